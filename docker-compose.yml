@@ -1,4 +1,5 @@
-# Three nodes in three containers, each queue on all of them. AMQP on this machine's ports 5672 to 5674 as guest, guest; HTTP on 15672 to 15674.
+# Three nodes in three containers, each queue on all of them. AMQP on this machine's ports 5672 to 5674 as guest, guest; HTTP on 15672 to 15674;
+# Kafka's clients on 9092 to 9094, and in containers of this file at node1:9092.
 #
 #   docker compose up                                   the three nodes; --build after a change of the sources
 #   docker compose --profile monitoring up              also Prometheus on 9090, and Grafana on 3000 with its dashboards
@@ -9,12 +10,13 @@
 #
 # For development: secret and password are known to everybody, and ports are published on this machine's loopback only. For anything else set
 # WARREN_CLUSTER_SECRET, WARREN_DEFAULT_USER and WARREN_DEFAULT_PASSWORD, in the environment or a file .env, the secret to the same at every
-# start; the user is made when the cluster is new. Messages are in the volumes: `docker compose down` keeps them, `down -v` deletes them.
-# Ports that are taken here are changed in the same way: NODE1_AMQP_PORT=5772 and so on.
+# start; the user is made when the cluster is new. Other settings reach the nodes in the same way: WARREN_LOG_LEVEL=debug. Messages are in the volumes: `docker compose down` keeps them, `down -v` deletes them.
+# Ports that are taken here are changed in the same way: NODE1_AMQP_PORT=5772, NODE1_KAFKA_PORT=9192 and so on.
 
 x-node: &node
   image: ${NODE_IMAGE:-warren:local}
   build: { context: ., dockerfile: node/Dockerfile }
+  env_file: node/compose.env
   init: true
   restart: unless-stopped
   # A node takes ten seconds for a clean stop at most.
@@ -38,25 +40,41 @@ services:
     environment:
       <<: *environment
       WARREN_NODE_NAME: node1
+      WARREN_NODE_ZONE: ${NODE1_ZONE:-a}
+      WARREN_KAFKA_OUTSIDE_ADDRESS: localhost:${NODE1_KAFKA_PORT:-9092}
       WARREN_CLUSTER_NODES: ${NODE1_PEERS:-1=node1@node1:25672,2=node2@node2:25672,3=node3@node3:25672}
     volumes: ["node1:/data"]
-    ports: ["127.0.0.1:${NODE1_AMQP_PORT:-5672}:5672", "127.0.0.1:${NODE1_HTTP_PORT:-15672}:15672"]
+    ports:
+      - "127.0.0.1:${NODE1_AMQP_PORT:-5672}:5672"
+      - "127.0.0.1:${NODE1_HTTP_PORT:-15672}:15672"
+      # Clients on this machine come by a port of their own, and are told addresses that they can reach.
+      - "127.0.0.1:${NODE1_KAFKA_PORT:-9092}:9192"
   node2:
     <<: *node
     environment:
       <<: *environment
       WARREN_NODE_NAME: node2
+      WARREN_NODE_ZONE: ${NODE2_ZONE:-b}
+      WARREN_KAFKA_OUTSIDE_ADDRESS: localhost:${NODE2_KAFKA_PORT:-9093}
       WARREN_CLUSTER_NODES: ${NODE2_PEERS:-1=node1@node1:25672,2=node2@node2:25672,3=node3@node3:25672}
     volumes: ["node2:/data"]
-    ports: ["127.0.0.1:${NODE2_AMQP_PORT:-5673}:5672", "127.0.0.1:${NODE2_HTTP_PORT:-15673}:15672"]
+    ports:
+      - "127.0.0.1:${NODE2_AMQP_PORT:-5673}:5672"
+      - "127.0.0.1:${NODE2_HTTP_PORT:-15673}:15672"
+      - "127.0.0.1:${NODE2_KAFKA_PORT:-9093}:9192"
   node3:
     <<: *node
     environment:
       <<: *environment
       WARREN_NODE_NAME: node3
+      WARREN_NODE_ZONE: ${NODE3_ZONE:-c}
+      WARREN_KAFKA_OUTSIDE_ADDRESS: localhost:${NODE3_KAFKA_PORT:-9094}
       WARREN_CLUSTER_NODES: ${NODE3_PEERS:-1=node1@node1:25672,2=node2@node2:25672,3=node3@node3:25672}
     volumes: ["node3:/data"]
-    ports: ["127.0.0.1:${NODE3_AMQP_PORT:-5674}:5672", "127.0.0.1:${NODE3_HTTP_PORT:-15674}:15672"]
+    ports:
+      - "127.0.0.1:${NODE3_AMQP_PORT:-5674}:5672"
+      - "127.0.0.1:${NODE3_HTTP_PORT:-15674}:15672"
+      - "127.0.0.1:${NODE3_KAFKA_PORT:-9094}:9192"
 
   # Proxies client-1 to client-3, and link-1-2 (what node 1 sends to node 2) to link-3-2.
   toxiproxy:

@@ -12,12 +12,22 @@ export interface ClusterView {
   readonly nodes: readonly {
     readonly node: number;
     readonly name: string;
-    /** joining, member, leaving */
+    /** The node's state: joining, member or leaving. */
     readonly state: string;
     readonly up: boolean;
     /** host:port of the node, as the answering node reaches it. */
     readonly peer: string;
+    readonly zone: string;
   }[];
+  readonly zones: {
+    /** Zones whose loss would stop queues. */
+    readonly losses: readonly { readonly zone: string }[];
+  };
+  readonly encryption: {
+    readonly isOn: boolean;
+    /** Files that are still to be rewritten; null: not all were counted yet. */
+    readonly filesLeft: number | null;
+  };
   readonly groups: readonly {
     readonly name: string;
     readonly leader: number;
@@ -33,7 +43,7 @@ const pollMilliseconds = 200;
 const healthMillisecondsMax = 1000;
 const viewMillisecondsMax = 2000;
 
-/** `http`: as `http://127.0.0.1:15672`. */
+/** Asks a node for its health. `http`: an address such as `http://127.0.0.1:15672`. */
 export async function askHealth(http: string): Promise<boolean> {
   try {
     const { statusCode, body } = await request(`${http}/health`, {
@@ -59,9 +69,13 @@ export async function askView(http: string): Promise<ClusterView> {
   return view as ClusterView;
 }
 
-/** Asks a node to remove another one from the cluster. Returns null if that has started, or the reason of a refusal. */
+/** Asks a node to remove another one from the cluster, as the administrator that a cluster on one machine begins with. Returns null if that has started, or the reason of a refusal. */
 export async function askLeave(http: string, node: number): Promise<string | null> {
-  const { statusCode, body } = await request(`${http}/cluster/nodes/${node}/leave`, { method: 'POST', reset: true });
+  const { statusCode, body } = await request(`${http}/cluster/nodes/${node}/leave`, {
+    method: 'POST',
+    headers: { authorization: `Basic ${Buffer.from('guest:guest').toString('base64')}` },
+    reset: true,
+  });
   const { reason, error } = Object(await body.json()) as { readonly reason?: string; readonly error?: string };
   return statusCode === 202 ? null : (reason ?? error ?? `status ${statusCode}`);
 }

@@ -8,7 +8,7 @@ const noise = Buffer.from(Array.from({ length: 301_000 }, (_, i) => (i * 2_654_4
 /** Each publisher sends its large messages at other times: with a common rhythm all would send them at the same moment, which real clients do not. */
 const strideOfPublishers = 113;
 
-/** Mostly small; some above 16 KiB, few above 256 KiB, because brokers may handle these differently. */
+/** Returns a body: mostly a small one; some above 16 KiB, few above 256 KiB, because brokers may handle these differently. */
 function payloadOf(id: string): Buffer {
   const sequence = sequenceOf(id);
   const publisher = Number(/\/p(\d+)\/\d+$/.exec(id)?.[1] ?? 0);

@@ -16,7 +16,7 @@ export async function openConnection(url: string, heartbeatSeconds: number): Pro
   const address = new URL(url);
   address.searchParams.set('heartbeat', String(heartbeatSeconds));
   const connection = await connect(address.href, { timeout: connectMillisecondsMax, noDelay: true });
-  // Errors show in the channels and in `close`.
+  // The channels and the event `close` report errors, so this event needs no handling.
   connection.on('error', () => {});
   return connection;
 }
@@ -33,7 +33,7 @@ export async function leaveConnection(connection: ChannelModel): Promise<void> {
 /** Breaks the connection as a failing network does; both sides detect it by themselves. */
 function dropConnection({ connection }: ChannelModel): void {
   const { stream } = connection as unknown as { readonly stream: Socket };
-  // Without an error the client library would not notice.
+  // Break the stream with an error, or the client library would not notice the end.
   stream.destroy(new Error('dropped'));
 }
 

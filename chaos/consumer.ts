@@ -9,20 +9,23 @@ import { isBodyOf } from './bodies.ts';
 import { Client } from './client.ts';
 
 export interface ConsumerOptions {
-  /** Prefix of the names of its sessions. */
+  /** Prefix of the names of the consumer's sessions. */
   readonly name: string;
   readonly url: string;
-  /** Counted from 1. */
+  /** The node's number, from 1 on. */
   readonly node: number;
   readonly queue: string;
   readonly heartbeatSeconds: number;
-  /** One of this many first deliveries is returned, or settled otherwise than by an ack; 0: none. */
+  /** 0: no limit. With a limit its node may return messages that the consumer has not seen, and others get them after later ones. */
+  readonly prefetch: number;
+  /** One first delivery in this many is returned by basic.nack; 0: none. */
   readonly requeueEvery: number;
+  /** One first delivery in this many is returned by basic.reject; 0: none. */
   readonly rejectEvery: number;
+  /** One first delivery in this many is discarded: it is deleted or becomes a dead letter; 0: none. */
   readonly discardEvery: number;
 }
 
-const prefetch = 100;
 const holdMilliseconds = 20;
 
 interface Held {
@@ -65,7 +68,7 @@ export class Consumer {
   }
 
   async #session(connection: ChannelModel): Promise<void> {
-    const { name, node, queue } = this.#options;
+    const { name, node, queue, prefetch } = this.#options;
     const history = this.#history;
     const session = `${name}.${this.#sessions++}`;
     history.open(session, node);
@@ -82,7 +85,7 @@ export class Consumer {
       channel.on('close', () => end(false));
       await channel.prefetch(prefetch);
       const held: Held[] = [];
-      const operation = { kind: 'consume', queue, consumer: session, noAck: false, releases: false } as const;
+      const operation = { kind: 'consume', queue, consumer: session, noAck: false, releases: prefetch > 0 } as const;
       const begun = history.invoke(session, operation);
       const { consumerTag } = await channel.consume(queue, (message) => {
         if (isOver) return;

@@ -1,5 +1,5 @@
-// `npm run demo`: a producer and a consumer beside a running cluster, with live counters to watch while nodes are killed: sent = confirmed =
-// received, lost 0.
+// `npm run demo`: runs a producer and a consumer on a running cluster, and shows live counts of sent, confirmed, received and lost messages while the
+// user kills nodes.
 //
 // State owned: three queues of the demo, deleted at the end. Ctrl-C stops the producer, waits until every message has arrived, and prints the sums.
 
@@ -8,7 +8,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { findStartedClusters } from '../node/started-clusters.ts';
+import { findStartedClusters } from '../node/launch/started-clusters.ts';
 import { leaveConnection, openConnection } from './client.ts';
 import { Consumer, Producer } from './demo/clients.ts';
 import { DemoScreen } from './demo/screen.ts';
@@ -45,14 +45,14 @@ Exit status: 0 no message was lost; 1 a message was lost; 2 no broker answers, o
 export interface DemoOptions {
   readonly urls: readonly string[];
   readonly rate: number;
-  /** Null: runs until it is interrupted. */
+  /** Duration of the demo; null: it runs until it is interrupted. */
   readonly seconds: number | null;
   readonly plain: boolean;
 }
 
 export interface DemoIo {
   readonly out: ViewStream;
-  /** Aborting it ends the demo. */
+  /** Aborting this signal ends the demo. */
   readonly signal: AbortSignal;
 }
 

@@ -1,14 +1,14 @@
 // Receives by HTTP through the client package, acknowledges everything, and records what it sees.
 //
-// A lease is no connection: no event tells when the broker gave it up. So an ack counts as one that may not have arrived, and the channel in the history
-// never ends gracefully. State owned: the client.
+// No event reports that the broker has ended a lease, unlike a connection. So an ack counts as one that may not have arrived, and the channel in the
+// history never ends gracefully. State owned: the client.
 
 import { WarrenClient, WarrenError } from 'warren-client';
 import type { History } from '../test/history.ts';
 import { isBodyOf } from './bodies.ts';
 import { httpPrefix } from './measure.ts';
 
-/** Shorter than the drain waits for a missing message: the answer to a receive may be lost with its node. */
+/** Leases end before the drain stops waiting for a missing message: the answer to a receive may be lost with its node. */
 const leaseMilliseconds = 5_000;
 
 export class HttpConsumer {
@@ -43,7 +43,7 @@ export class HttpConsumer {
         const place = history.deliver({ id, ...names, redelivered: message.isRedelivered, count: 0, intact });
         history.settle(place, 'ack');
         await message.ack().catch((error: WarrenError) => {
-          // The message comes again.
+          // A message whose lease is lost comes again.
           if (error.code !== 'lease-lost' && error.code !== 'unavailable') throw error;
         });
       }

@@ -21,7 +21,7 @@ export interface HttpPublisherOptions {
 
 const lanes = 2;
 const pauseMilliseconds = 25;
-/** Numbers that no other publisher of the run has. */
+/** The publisher counts its messages from here, so that no other publisher of the run has the same numbers. */
 const firstNumber = 1000;
 
 export class HttpPublisher {

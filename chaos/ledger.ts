@@ -104,7 +104,7 @@ function lineOf(value: object): string {
 export interface LedgerContent {
   readonly about: About;
   readonly events: HistoryEvent[];
-  /** The run has ended, and all its events are here. */
+  /** True if the run has ended and the ledger has all its events. */
   readonly isClosed: boolean;
   /** The last line is torn, as after a crash, and is skipped. */
   readonly isTorn: boolean;

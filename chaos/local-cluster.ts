@@ -17,7 +17,7 @@ import { askHealth, askView, type ClusterView } from './ask.ts';
 
 export type { ClusterView } from './ask.ts';
 
-/** The same flags as the `warren` command uses. */
+/** Flags for Node.js, the same as the `warren` command uses. */
 const nodeFlags = ['--single-threaded-gc', '--heap-growing-percent=300', '--max-semi-space-size=4', '--v8-pool-size=1'];
 
 export interface LocalClusterOptions {
@@ -26,13 +26,13 @@ export interface LocalClusterOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /** Keeps the folder after `stop`. */
   readonly keep?: boolean;
-  /** Three for each node: AMQP, HTTP, peers. Default: free ones. */
+  /** Three ports for each node: AMQP, HTTP, peers. Default: free ones. */
   readonly ports?: readonly number[];
   /** Settings of single nodes, which override those of all. */
   readonly settingsOf?: (node: number) => Readonly<Record<string, string>>;
   /** Called at every start of a node. */
   readonly launchOf?: (node: LocalNode) => Launch;
-  /** Default: this Node.js, and the compiled checkout. */
+  /** The program to run. Default: this Node.js, and the compiled checkout. */
   readonly program?: Program;
 }
 
@@ -46,7 +46,7 @@ export interface Program {
 export interface Launch {
   readonly flags: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** Default: the cluster's. */
+  /** The program to run. Default: that of the cluster. */
   readonly program?: Program;
 }
 
@@ -54,7 +54,7 @@ const plainLaunch: Launch = { flags: [], environment: {} };
 
 const startMillisecondsMax = 30_000;
 const stopMillisecondsMax = 15_000;
-/** Below the ports that systems use for outgoing connections: a restarting node must find its port free. */
+/** The first port to try, below those that systems use for outgoing connections: a restarting node must find its port free. */
 const firstPort = 12_000;
 const lastPort = 31_000;
 
@@ -197,7 +197,7 @@ export class LocalNode {
   /** Called whenever a process ends. */
   onEnd: () => void = () => {};
 
-  /** `folder`: of the cluster. `ports`: AMQP, HTTP, peers. */
+  /** `folder`: the cluster's folder. `ports`: those for AMQP, HTTP and peers. */
   constructor(
     number: number,
     folder: string,
@@ -223,7 +223,7 @@ export class LocalNode {
     return this.#child !== null;
   }
 
-  /** Null: the process does not run. */
+  /** The node's process; null: it does not run. */
   get child(): ChildProcess | null {
     return this.#child;
   }
@@ -232,8 +232,10 @@ export class LocalNode {
     if (this.#child) throw new Error(`${this.name} runs already`);
     const output = openSync(this.#outputFile, 'a');
     const { flags, environment, program = this.#program }: Launch = this.#launchOf?.(this) ?? plainLaunch;
+    // Only one node of a machine gets Kafka's usual port. Earlier releases do not know the setting.
+    const usual = program.script === programPath() ? { 'kafka.port': '0' } : {};
     const child = spawn(program.node, [...nodeFlags, ...flags, program.script, 'node'], {
-      env: { ...environmentOf(this.#settings), ...environment },
+      env: { ...environmentOf({ ...usual, ...this.#settings }), ...environment },
       stdio: ['ignore', output, output, 'ipc'],
     });
     closeSync(output);

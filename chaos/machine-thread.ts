@@ -22,7 +22,7 @@ export interface Delay {
 export type Measurable = readonly Delay['kind'][];
 
 const bytes = 512;
-/** Rare enough not to slow the nodes' disk down. */
+/** Pause between two syncs, so that they do not slow the nodes' disk down. */
 const sleepMilliseconds = 20;
 /** An idle disk and clock are much faster. */
 const longMillisecondsMin = 10;

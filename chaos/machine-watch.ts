@@ -20,7 +20,9 @@ export class MachineWatch {
   #measurable: Measurable = [];
   readonly #delays: Delay[] = [];
 
-  /** `folder`: on the measured disk. `now`: the clock of the later questions, in milliseconds. `thread`: its options, for tests. */
+  /**
+   * `folder`: a folder on the measured disk. `now`: the clock of the later questions, in milliseconds. `thread`: options of the thread, for tests.
+   */
   constructor(folder: string, now: () => number, thread: WorkerOptions = { execArgv: [] }) {
     this.#now = now;
     const workerData: WatchOptions = { file: join(folder, `warren-watch-${process.pid}-${++watches}`) };

@@ -30,17 +30,17 @@ interface Stream {
   node: number;
   /** Number of unconfirmed publishes. */
   open: number;
-  /** Start of the wait for a confirm; `never`: it does not wait. */
+  /** Start of the wait for a confirm; `never`: the stream does not wait. */
   since: number;
-  /** Its node was unhealthy while it waited. */
+  /** The stream's node was unhealthy while the stream waited. */
   isExcused: boolean;
 }
 
 interface Publisher {
   node: number;
-  /** Its connection broke, and it has not reconnected yet. */
+  /** The publisher's connection broke, and it has not reconnected yet. */
   isDisconnected: boolean;
-  /** Time of its last confirm; -1: none. */
+  /** Time of the publisher's last confirm; -1: none. */
   confirmedAt: number;
   readonly streams: Map<string, Stream>;
 }
@@ -67,7 +67,7 @@ export class Meter {
   readonly samples: Sample[] = [];
   readonly #confirms: RecordableHistogram = createHistogram();
   readonly #deliveries: RecordableHistogram = createHistogram();
-  /** By client name, without the number of the session. */
+  /** Publishers by their client's name, without the number of the session. */
   readonly #publishers = new Map<string, Publisher>();
   /** Unconfirmed publishes by their place in the history. */
   readonly #sent = new Map<number, Sent>();
@@ -92,7 +92,7 @@ export class Meter {
   confirmed = 0;
   received = 0;
 
-  /** `place`: of the event in the history. */
+  /** Takes note of an event. `place`: the event's place in the history. */
   note(event: HistoryEvent, place: number): void {
     if (this.#isOfHttp(event, place)) return;
     switch (event.kind) {
@@ -148,7 +148,7 @@ export class Meter {
       for (const stream of streams.values()) if (stream.since !== never) stream.since = at;
   }
 
-  /** Requests to these nodes may stay unanswered. Counted: each call needs its `markHealthy`. */
+  /** Requests to these nodes may stay unanswered from now on. Calls are counted: each needs its `markHealthy`. */
   markFaulty(nodes: readonly number[]): void {
     for (const node of nodes) {
       this.#faults.set(node, (this.#faults.get(node) ?? 0) + 1);
@@ -214,14 +214,14 @@ export class Meter {
     return [...this.#publishers.values()].filter(({ streams }) => streams.size > 0).length;
   }
 
-  /** Returns the publishers without a confirm since then. */
+  /** Returns the publishers that have had no confirm since the time `at`. */
   unservedSince(at: number): { readonly name: string; readonly node: number }[] {
     return [...this.#publishers]
       .filter(([, { streams, confirmedAt }]) => streams.size > 0 && confirmedAt < at)
       .map(([name, { node }]) => ({ name, node }));
   }
 
-  /** Sorted by start; of overlapping stalls only the longest. */
+  /** The stalls by their start; of overlapping ones only the longest. */
   get stalls(): Stall[] {
     const apart: Stall[] = [];
     let reach = -1;

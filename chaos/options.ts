@@ -5,18 +5,23 @@ import { scenarios } from './scenarios/index.ts';
 import type { Scenario } from './types.ts';
 import { type Feature, features } from './workload.ts';
 
+/** `amqp`: AMQP, and HTTP beside it. */
+export const protocols = ['amqp', 'kafka'] as const;
+export type Protocol = (typeof protocols)[number];
+
 export interface ChaosOptions {
   readonly scenarios: readonly Scenario[];
   /** Limit for the whole run; null: as long as all scenarios take. */
   readonly seconds: number | null;
-  /** Null: a random seed, which is printed. */
+  /** The seed of the run; null: a random one, which is printed. */
   readonly seed: number | null;
   readonly target: 'local' | 'compose' | readonly string[];
   readonly nodes: number;
   /** Messages per second; infinite: as fast as possible. */
   readonly rate: number;
   readonly features: readonly Feature[];
-  /** Null: the best available one. */
+  readonly protocol: Protocol;
+  /** The Toxiproxy to use; null: the best available one. */
   readonly toxiproxy: string | null;
   readonly out: string;
   readonly plain: boolean;
@@ -52,9 +57,10 @@ acknowledgement. Writes a report.
   --target TARGET    local: a new cluster of local processes for each scenario (default)
                      compose: the running cluster of docker-compose.yml, started with its profile chaos
                      amqp://…,amqp://…: the nodes of any broker; only connections to it get faults
-  --nodes 1|3|5      of a local cluster; default ${defaults.nodes}
+  --nodes 1|3|5      of a local cluster; default ${defaults.nodes}, or what a scenario needs
   --rate N|full      messages a second, over all publishers; default ${defaults.rate}. A scenario is limited to two million events,
                      because all of them are kept in memory for the check
+  --protocol P       what the clients speak: amqp (default) or kafka, whose producers and consumer groups need the local target
   --features LIST    features that queues use: ${features.join(', ')}
   --toxiproxy WHICH  the Toxiproxy that breaks links: embedded, path (toxiproxy-server on the PATH), /the/program, or the URL
                      of a running one; default: TOXIPROXY_URL, else the one on the PATH, else embedded
@@ -102,6 +108,7 @@ function parseFlags(flags: readonly string[]) {
       nodes: { type: 'string', default: defaults.nodes },
       rate: { type: 'string', default: defaults.rate },
       features: { type: 'string', default: '' },
+      protocol: { type: 'string', default: 'amqp' },
       toxiproxy: { type: 'string' },
       out: { type: 'string', default: defaults.out },
       strict: { type: 'boolean', default: false },
@@ -130,6 +137,7 @@ function readOptions(values: Values): ChaosOptions {
     nodes: Number(nodes),
     rate: rate === 'full' ? Number.POSITIVE_INFINITY : whole('rate', rate, 1, rateMax, ', or full'),
     features: readFeatures(values.features),
+    protocol: readProtocol(values),
     toxiproxy,
     out,
     strict,
@@ -152,6 +160,15 @@ function readTarget(text: string): ChaosOptions['target'] {
   const urls = text.split(',');
   if (urls.every((url) => /^amqps?:\/\/[^\s/]/.test(url) && URL.canParse(url))) return urls;
   throw new Error(`--target = "${text}": must be local, compose, or AMQP URLs separated by commas`);
+}
+
+function readProtocol({ protocol, target, features: wanted }: Values): Protocol {
+  const known = protocols.find((name) => name === protocol);
+  if (known === undefined) throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}`);
+  if (known === 'kafka' && target !== 'local') throw new Error('--protocol = "kafka": needs --target local');
+  if (known === 'kafka' && wanted !== '')
+    throw new Error(`--features = "${wanted}": are those of queues, not of Kafka`);
+  return known;
 }
 
 function readFeatures(text: string): Feature[] {
@@ -182,6 +199,7 @@ export function replayOf(options: ChaosOptions, seed: number): string {
   if (target === 'local') flags.push(`--nodes ${nodes}`);
   else flags.push(`--target ${target === 'compose' ? target : target.map(withoutPassword).join(',')}`);
   if (rate !== Number(defaults.rate)) flags.push(`--rate ${Number.isFinite(rate) ? rate : 'full'}`);
+  if (options.protocol !== 'amqp') flags.push(`--protocol ${options.protocol}`);
   if (options.features.length > 0) flags.push(`--features ${options.features.join(',')}`);
   if (toxiproxy !== null) flags.push(`--toxiproxy ${toxiproxy}`);
   if (options.strict) flags.push('--strict');

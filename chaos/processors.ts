@@ -15,7 +15,7 @@ const keptMilliseconds = 60_000;
 const waitMillisecondsMin = 1;
 
 interface Reading {
-  /** Time of the reading; the wait ended after the reading before. */
+  /** When the processors were read. The wait ended after the previous reading. */
   readonly to: number;
   readonly milliseconds: number;
 }

@@ -45,8 +45,9 @@ export class Publisher {
   readonly #options: PublisherOptions;
   readonly #history: History;
   readonly #client: Client;
-  /** Ids to send again, and how often each was sent. */
+  /** Ids of the messages to send again. */
   readonly #again: string[] = [];
+  /** How often each id in `#again` was sent. */
   readonly #attempts = new Map<string, number>();
   #node: number;
   #sequence = 0;

@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checkHistory, History, type Verdict } from '../test/history.ts';
+import type { DrainReport } from './load.ts';
 import type { LocalCluster } from './local-cluster.ts';
-import { type DrainReport, Workload } from './workload.ts';
+import { Workload } from './workload.ts';
 
 export interface RollingKillOptions {
   readonly kills: number;

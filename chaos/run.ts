@@ -11,13 +11,16 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checkHistory, History, type Verdict, type Violation } from '../test/history.ts';
+import { KafkaLoad } from './kafka-load.ts';
 import { type LedgerSummary, openLedger } from './ledger.ts';
+import type { DrainReport, Load } from './load.ts';
 import { MachineWatch } from './machine-watch.ts';
 import { Meter } from './measure.ts';
+import type { Protocol } from './options.ts';
 import { ProcessorWaits } from './processors.ts';
 import { createRandom, RunningStage, recoveryMillisecondsMax } from './stage.ts';
 import type { ChaosReport, MachinesPart, Observer, Outcome, Scenario, ScenarioReport, Stall, Target } from './types.ts';
-import { type DrainReport, type Feature, Workload } from './workload.ts';
+import { type Feature, Workload } from './workload.ts';
 
 export interface RunOptions {
   readonly scenarios: readonly Scenario[];
@@ -29,6 +32,8 @@ export interface RunOptions {
   /** Messages per second over all publishers; infinite: as fast as possible. */
   readonly rate: number;
   readonly features: readonly Feature[];
+  /** What the clients speak. Default: AMQP and HTTP. */
+  readonly protocol?: Protocol;
   /** A missed goal fails its scenario. */
   readonly strict: boolean;
   /** Folder for the ledgers; null: none are written. */
@@ -38,9 +43,10 @@ export interface RunOptions {
 }
 
 export interface RunContext {
-  open(): Promise<Target>;
+  /** `nodesMin`: for a target that starts its own cluster. */
+  open(nodesMin: number): Promise<Target>;
   readonly observer: Observer;
-  /** Aborting it ends the run as soon as all faults are healed. */
+  /** Aborting this signal ends the run as soon as all faults are healed. */
   readonly signal: AbortSignal;
 }
 
@@ -52,9 +58,9 @@ const leaderMilliseconds = 1000;
 const stableLeadersMillisecondsMax = 20_000;
 const aliveMilliseconds = 10;
 const processorSampleMilliseconds = 20;
-/** This soon after a stall, the machine's part in it is known. */
+/** The machine's part in a stall is known this long after it. */
 const knownMilliseconds = 1000;
-/** All nodes and the load have just started, and compile their code at the same time. */
+/** Time for the nodes and the load to compile their code, which they all do at once after the start. */
 const warmMilliseconds = 5000;
 const warmMillisecondsMax = 30_000;
 /** Every side disconnects a peer that is silent for three intervals. */
@@ -93,7 +99,7 @@ export async function runChaos(options: RunOptions, about: RunAbout, context: Ru
       try {
         if (context.signal.aborted) throw new Error('interrupted');
         context.observer.phase('starting');
-        target ??= await context.open();
+        target ??= await context.open(scenario.nodesMin);
         if (Object.keys(versions).length === 0) versions = await target.describe();
         const missing = missingFor(target, scenario);
         if (missing === null) {
@@ -141,7 +147,7 @@ export function exitCodeOf({ outcome }: Pick<ChaosReport, 'outcome'>): 0 | 1 | 2
 /** How a scenario ended. */
 export interface Ending {
   readonly verdict: Verdict;
-  /** Null: the scenario ended before the drain. */
+  /** The report of the drain. Null: the scenario ended before. */
   readonly drained: DrainReport | null;
   /** The first error on the way; null: none. */
   readonly trouble: string | null;
@@ -153,7 +159,7 @@ export interface Ending {
 /** Returns all violations, and the outcome of the scenario. */
 export function conclude(ending: Ending): { outcome: Outcome; reason: string; violations: readonly Violation[] } {
   const { verdict, drained, trouble, longestStallMilliseconds: stall, stallMillisecondsMax: goal } = ending;
-  const violations = [...verdict.violations];
+  const violations = [...verdict.violations, ...(drained?.violations ?? [])];
   if (drained !== null && drained.unanswered > 0) {
     const text = `${drained.unanswered} publishes got no answer though their connections stayed open`;
     violations.push({ kind: 'unanswered', place: verdict.counts.events, subject: 'the load', text });
@@ -204,13 +210,14 @@ class ScenarioRun {
   readonly #begun = performance.now();
   readonly #meter = new Meter();
   readonly #waits: ProcessorWaits;
-  /** Null: the nodes run on other machines. */
+  /** Watches this machine. Null: the nodes run on other machines. */
   readonly #machine: MachineWatch | null;
-  /** The longest stall at the last look, and the machine's part in it. */
+  /** The longest stall at the last look. */
   #longest: Stall | null = null;
+  /** The machine's part in the longest stall. */
   #machinesPart: MachinesPart = unknownPart;
   #history: History;
-  #workload: Workload | null = null;
+  #workload: Load | null = null;
   #leader = 0;
   /** The first error. */
   #trouble: string | null = null;
@@ -276,7 +283,7 @@ class ScenarioRun {
       this.#fail(error);
       this.#meter.finish(this.#now());
       await this.#target.heal().catch(() => {});
-      await Promise.all([this.#workload?.stopPublishing(), this.#workload?.stopConsuming()]);
+      await this.#workload?.stop();
     }
     return drained;
   }
@@ -295,8 +302,14 @@ class ScenarioRun {
     const load = { publishers, consumers: 2 * queuesCount, rate: rate / publishers, retry: true, ...settlements };
     const expected = this.#milliseconds + aroundMilliseconds;
     const mayPublish = () => this.#history.events.length < (eventsMax * (this.#now() + sampleMilliseconds)) / expected;
-    const options = { urls, https, queues, run: name, ...load, declarers, features, heartbeatSeconds, mayPublish };
-    this.#workload = await Workload.start(options, this.#history);
+    if (this.#options.protocol === 'kafka') {
+      const brokers = this.#target.nodes.flatMap(({ kafka }) => kafka ?? []);
+      const options = { brokers, run: name, partitions: queuesCount, publishers, rate: load.rate, mayPublish };
+      this.#workload = await KafkaLoad.start(options, this.#history);
+    } else {
+      const options = { urls, https, queues, run: name, ...load, declarers, features, heartbeatSeconds, mayPublish };
+      this.#workload = await Workload.start(options, this.#history);
+    }
     await sleep(warmMilliseconds, undefined, { signal: this.#context.signal });
     await this.#waitUntilServed(0, warmMillisecondsMax, publishers);
     return follower;
@@ -347,7 +360,7 @@ class ScenarioRun {
     await sleep(sampleMilliseconds * 2, undefined, { signal });
   }
 
-  /** Resolves when every publisher has got a confirm since then. */
+  /** Resolves when every publisher has got a confirm after the time `since`. */
   async #waitUntilServed(since: number, milliseconds: number, count = 0): Promise<void> {
     const deadline = this.#now() + milliseconds;
     for (;;) {
@@ -387,7 +400,7 @@ class ScenarioRun {
 
   #isAskingLeader = false;
 
-  /** Only for the display: a target under faults may not answer. */
+  /** Asks for the leader, for the display only: a target under faults may not answer. */
   async #findLeader(): Promise<void> {
     if (this.#isAskingLeader) return;
     this.#isAskingLeader = true;
@@ -395,7 +408,7 @@ class ScenarioRun {
     this.#isAskingLeader = false;
   }
 
-  /** Leaves a target that keeps running as it was. */
+  /** Removes the run's queues from a target that keeps running. */
   async #releaseTarget(): Promise<void> {
     if (this.#target.kind === 'local' || this.#workload === null) return;
     await this.#workload.remove().catch(() => {});

@@ -29,7 +29,7 @@ export const recoveryMillisecondsMax = 60_000;
 const recoveryMilliseconds = 3000;
 const calmMillisecondsMin = 700;
 const calmMillisecondsMax = 3000;
-/** Share of the scenario's time. */
+/** Share of the scenario's time that a calm lasts. */
 const calmShare = 1 / 12;
 
 /** Returns a source of random integers below a bound; the words alone determine them. */

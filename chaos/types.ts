@@ -21,6 +21,8 @@ export const abilities = [
   'clock',
   /** Nodes join and leave. */
   'membership',
+  /** The nodes are in three zones, and say when any one zone may be lost. */
+  'zones',
 ] as const;
 export type Ability = (typeof abilities)[number];
 
@@ -51,10 +53,12 @@ export type DiskFault =
 export interface TargetNode {
   readonly number: number;
   readonly name: string;
-  /** For clients; leads through a proxy if there is one. */
+  /** The AMQP address for clients, which is that of a proxy if there is one. */
   readonly url: string;
-  /** Its HTTP port, for the client package; absent: the broker is not known to be Warren. */
+  /** The node's HTTP port, for the client package; absent: the broker is not known to be Warren. */
   readonly http?: string;
+  /** HOST:PORT for Kafka's clients; absent: there is none. */
+  readonly kafka?: string;
 }
 
 /** A running cluster. Do not call methods for abilities that it lacks. */
@@ -65,7 +69,7 @@ export interface Target {
   readonly nodes: readonly TargetNode[];
   /** Process ids of the running nodes on this machine; empty if they run elsewhere. */
   readonly pids: readonly number[];
-  /** For people and the report: broker and version, Node.js, Toxiproxy, platform. */
+  /** Describes the target for people and the report: broker and version, Node.js, Toxiproxy, platform. */
   describe(): Promise<Readonly<Record<string, string>>>;
   /** Returns the node that leads most groups, or the first if the target does not report leaders. Asks any node but `except`. */
   leader(except?: number): Promise<number>;
@@ -93,12 +97,14 @@ export interface Target {
   /** `toNode`: affects what clients send; otherwise what they receive. */
   clientLink(node: number, toNode: boolean, fault: LinkFault | null): Promise<void>;
   disk(node: number, fault: DiskFault | null): Promise<void>;
-  /** Sets the offset of its wall clock; negative: behind. */
+  /** Sets the offset of a node's wall clock; negative: behind. */
   clock(node: number, milliseconds: number): Promise<void>;
   /** Adds a node. Resolves with its number when it is a member. */
   join(): Promise<number>;
-  /** Resolves when it has left. */
+  /** Resolves when the node has left. */
   leave(node: number): Promise<void>;
+  /** Returns the nodes of each zone, once the cluster reports no zone whose loss would stop a queue; rejects after this time. */
+  zones(milliseconds: number): Promise<readonly (readonly number[])[]>;
 }
 
 // ---- scenarios
@@ -108,6 +114,7 @@ export interface Scenario {
   /** One line for `--list`. */
   readonly says: string;
   readonly needs: readonly Ability[];
+  /** A local cluster is started with at least this many nodes. */
   readonly nodesMin: number;
   /** Needs a node that leads none of the load's queues: `Stage.follower`. */
   readonly needsFollower?: boolean;
@@ -213,17 +220,19 @@ export interface ScenarioReport extends MachinesPart {
   readonly startedAt: string;
   readonly seconds: number;
   readonly outcome: Outcome;
-  /** Why it is not a pass; '' if it is one. */
+  /** Why the scenario did not pass; '' if it did. */
   readonly reason: string;
   readonly counts: Counts | null;
-  /** The first violations; `violations` has their number. The names are those of report.json. */
+  /** The first violations. report.json has this field, so its name cannot change. */
   readonly faults: readonly Violation[];
+  /** Number of all violations. */
   readonly violations: number;
   /** The faults of the cluster. */
   readonly spans: readonly FaultSpan[];
   readonly samples: readonly Sample[];
-  /** Latencies of confirms, and from publish to first delivery, in milliseconds. */
+  /** Time from a publish to its confirm, in milliseconds. */
   readonly confirms: Latencies | null;
+  /** Time from a publish to the message's first delivery, in milliseconds. */
   readonly deliveries: Latencies | null;
   /** Stalls longer than 100 ms, in order. */
   readonly stalls: readonly Stall[];
@@ -241,7 +250,7 @@ export interface ChaosReport {
   /** The command that repeats the run. */
   readonly replay: string;
   readonly target: string;
-  /** `Target.describe`, and this machine. */
+  /** The versions of the target's parts (`Target.describe`) and of this machine's system. */
   readonly versions: Readonly<Record<string, string>>;
   readonly outcome: Outcome;
   readonly scenarios: readonly ScenarioReport[];

@@ -9,10 +9,15 @@ import { openConnection } from './client.ts';
 import { Consumer, type ConsumerOptions } from './consumer.ts';
 import { HttpConsumer } from './http-consumer.ts';
 import { HttpPublisher } from './http-publisher.ts';
+import type { DrainReport, Load } from './load.ts';
 import { Publisher } from './publisher.ts';
+import { StreamLoad } from './stream-load.ts';
 
-/** Features that queues can use. `delay`: messages wait in a separate queue until they expire into the next one. */
-export const features = ['dlx', 'ttl', 'delay', 'priorities'] as const;
+/**
+ * Features that queues can use. `delay`: messages wait in a separate queue until they expire into the next one. `streams`: there is also a stream, which
+ * readers at every node replay.
+ */
+export const features = ['dlx', 'ttl', 'delay', 'priorities', 'streams'] as const;
 export type Feature = (typeof features)[number];
 
 export interface WorkloadOptions {
@@ -29,11 +34,11 @@ export interface WorkloadOptions {
   readonly rate: number;
   /** Sends refused and unanswered messages again under the same id. */
   readonly retry: boolean;
-  /** One of this many first deliveries is returned by basic.nack; 0: none. */
+  /** One first delivery in this many is returned by basic.nack; 0: none. */
   readonly requeueEvery: number;
-  /** One of this many is returned by basic.reject. */
+  /** One first delivery in this many is returned by basic.reject. */
   readonly rejectEvery?: number;
-  /** One of this many is discarded: it is deleted or becomes a dead letter. */
+  /** One first delivery in this many is discarded: it is deleted or becomes a dead letter. */
   readonly discardEvery?: number;
   /** Nodes (from 1) that declare the queues, in turn: many brokers place a queue near the node that declares it. Default: the first declares all. */
   readonly declarers?: readonly number[];
@@ -44,25 +49,20 @@ export interface WorkloadOptions {
   readonly mayPublish?: () => boolean;
 }
 
-export interface DrainReport {
-  /** Publishes without an answer although their connection stayed open. */
-  readonly unanswered: number;
-  /** Messages that nodes still counted as ready after the drain. */
-  readonly leftovers: readonly string[];
-  /** Why the queues were not drained through every node; null: they were. */
-  readonly incomplete: string | null;
-}
-
 interface QueuePlan {
   readonly name: string;
   readonly arguments: Readonly<Record<string, unknown>>;
   readonly traits: QueueTraits;
-  /** Consumed during the run; other queues only by the drain. */
+  /** True if the queue is consumed during the run; false: only by the drain. */
   readonly isConsumed: boolean;
 }
 
 const defaultHeartbeatSeconds = 3;
+/** Records a second of each publisher to the stream. All are kept in memory for the check. */
+const streamRateMax = 500;
 const timeToLiveMilliseconds = 2000;
+/** Unsettled messages of a consumer that has a limit. */
+const prefetchMax = 100;
 const delayMilliseconds = 300;
 const drainMillisecondsMax = 60_000;
 /** A queue counts as empty after this time without a message; the longer time applies while a confirmed message is missing. */
@@ -85,7 +85,7 @@ function planQueues({ queues, run, features: wanted = [] }: WorkloadOptions): Qu
 }
 const delayQueueOf = (queue: string): string => `${queue}-later`;
 
-/** Null: no dead letters; messages wait for consumers without a limit. */
+/** `deadLetterTo` null: no dead letters; messages wait for consumers without a limit. */
 function planQueue(name: string, deadLetterTo: string | null, timeToLive: number | null): QueuePlan {
   const isTimed = timeToLive !== null;
   const time = isTimed ? { 'x-message-ttl': timeToLive } : {};
@@ -106,7 +106,7 @@ const deadLettersTo = (queue: string) => ({
   'x-overflow': 'reject-publish',
 });
 
-export class Workload {
+export class Workload implements Load {
   readonly #options: WorkloadOptions;
   readonly #history: History;
   readonly #queues: readonly QueuePlan[];
@@ -114,11 +114,13 @@ export class Workload {
   #httpPublisher: HttpPublisher | null = null;
   #httpConsumers: readonly HttpConsumer[] = [];
   readonly #consumers: Consumer[] = [];
+  #stream: StreamLoad | null = null;
 
   /** Declares the queues and starts all clients. */
   static async start(options: WorkloadOptions, history: History): Promise<Workload> {
     const workload = new Workload(options, history);
     await workload.#declare();
+    if (options.features?.includes('streams')) await workload.#beginStream();
     workload.#begin();
     return workload;
   }
@@ -131,12 +133,14 @@ export class Workload {
 
   /** Number of all clients' connections after their first. */
   get reconnects(): number {
-    return [...this.#publishers, ...this.#consumers].reduce((sum, client) => sum + client.reconnects, 0);
+    const clients = [...this.#publishers, ...this.#consumers];
+    return clients.reduce((sum, client) => sum + client.reconnects, this.#stream?.reconnects ?? 0);
   }
 
   /** Breaks all connections at once. */
   dropAll(): void {
     for (const client of [...this.#publishers, ...this.#consumers]) client.drop();
+    this.#stream?.drop();
   }
 
   /** Waits for the pending answers. Returns the number of publishes that got none although their connection stayed open. */
@@ -144,6 +148,7 @@ export class Workload {
     const [unanswered] = await Promise.all([
       Promise.all(this.#publishers.map((publisher) => publisher.stop())),
       this.#httpPublisher?.stop(),
+      this.#stream?.stopPublishing(),
     ]);
     return unanswered.reduce((total, count) => total + count, 0);
   }
@@ -152,13 +157,18 @@ export class Workload {
     await Promise.all([...this.#consumers, ...this.#httpConsumers].map((consumer) => consumer.stop()));
   }
 
+  async stop(): Promise<void> {
+    await Promise.all([this.stopPublishing(), this.stopConsuming(), this.#stream?.stopReading()]);
+  }
+
   /** Stops all clients and drains the queues through every node at once. Afterwards the history can be checked. */
   async finish(signal?: AbortSignal): Promise<DrainReport> {
     const unanswered = await this.stopPublishing();
     await this.stopConsuming();
-    const incomplete = await this.#drain(signal);
+    const [drained, stream] = await Promise.all([this.#drain(signal), this.#stream?.finish(signal)]);
     const leftovers = await this.#countLeft();
-    return { unanswered, leftovers, incomplete };
+    const incomplete = drained ?? stream?.incomplete ?? null;
+    return { unanswered, leftovers, incomplete, violations: stream?.violations ?? [] };
   }
 
   /** Deletes the queues from the broker. */
@@ -166,7 +176,20 @@ export class Workload {
     const connection = await openConnection(this.#options.urls[0]!, this.#heartbeatSeconds);
     const channel = await connection.createChannel();
     for (const { name } of this.#queues) await channel.deleteQueue(name);
+    if (this.#stream !== null) await channel.deleteQueue(this.#streamName);
     await connection.close();
+  }
+
+  get #streamName(): string {
+    return `${this.#options.run}-stream`;
+  }
+
+  /** The stream gets a part of the rate besides. */
+  async #beginStream(): Promise<void> {
+    const { urls, rate, mayPublish = () => true } = this.#options;
+    const load = { rate: Math.min(rate, streamRateMax), mayPublish };
+    const heartbeatSeconds = this.#heartbeatSeconds;
+    this.#stream = await StreamLoad.start({ urls, name: this.#streamName, heartbeatSeconds, ...load });
   }
 
   get #heartbeatSeconds(): number {
@@ -198,8 +221,11 @@ export class Workload {
     for (let i = 0; i < this.#options.consumers; i++) {
       const node = ((i + Math.floor(i / consumed.length)) % urls.length) + 1;
       const { requeueEvery, rejectEvery = 0, discardEvery = 0 } = this.#options;
-      const settlements = { requeueEvery, rejectEvery, discardEvery };
-      this.#consumers.push(this.#consumer(`consumer-${i}`, node, consumed[i % consumed.length]!.name, settlements));
+      const at = i % consumed.length;
+      // The order of first deliveries can be checked only without a limit. Beside HTTP consumers it cannot be checked in any case.
+      const prefetch = at === 0 && https.length > 0 ? prefetchMax : 0;
+      const how = { requeueEvery, rejectEvery, discardEvery, prefetch };
+      this.#consumers.push(this.#consumer(`consumer-${i}`, node, consumed[at]!.name, how));
     }
     const wanted = this.#options.features ?? [];
     const first = wanted.includes('delay') ? queues.map(delayQueueOf) : queues;
@@ -208,7 +234,7 @@ export class Workload {
     for (let i = 0; i < publishers; i++) this.#publishers.push(new Publisher(i, options, this.#history));
     if (https.length === 0) return;
     this.#httpPublisher = new HttpPublisher({ https, queues: first, run, mayPublish }, this.#history);
-    // One queue has consumers of both kinds.
+    // One queue has both AMQP and HTTP consumers.
     this.#httpConsumers = consumed.slice(0, 1).map(({ name }) => new HttpConsumer(https, name, this.#history));
   }
 
@@ -216,17 +242,17 @@ export class Workload {
     name: string,
     node: number,
     queue: string,
-    settlements: Pick<ConsumerOptions, 'requeueEvery' | 'rejectEvery' | 'discardEvery'>,
+    how: Pick<ConsumerOptions, 'requeueEvery' | 'rejectEvery' | 'discardEvery' | 'prefetch'>,
   ): Consumer {
     const url = this.#options.urls[node - 1]!;
     const heartbeatSeconds = this.#heartbeatSeconds;
-    return new Consumer({ name, url, node, queue, heartbeatSeconds, ...settlements }, this.#history);
+    return new Consumer({ name, url, node, queue, heartbeatSeconds, ...how }, this.#history);
   }
 
   /** Returns null, or the reason why the queues may not be empty. */
   async #drain(signal: AbortSignal | undefined): Promise<string | null> {
     const { events } = this.#history;
-    const plain = { requeueEvery: 0, rejectEvery: 0, discardEvery: 0 };
+    const plain = { requeueEvery: 0, rejectEvery: 0, discardEvery: 0, prefetch: prefetchMax };
     const consumers = this.#options.urls.flatMap((_, i) =>
       this.#queues.map(({ name }, queue) => this.#consumer(`drain-${i + 1}-${queue}`, i + 1, name, plain)),
     );
@@ -263,7 +289,7 @@ export class Workload {
     return leftovers;
   }
 
-  /** Null: no answer. */
+  /** Counts messages by their id. Null: no answer. */
   async #count(url: string): Promise<Map<string, number | null>> {
     const counts = new Map<string, number | null>(this.#queues.map(({ name }) => [name, null]));
     try {

@@ -1,29 +1,44 @@
 // The cluster, as the broker of one node uses it.
 
+import { Conversion, type EncryptionStatus } from './encryption/conversion.ts';
+import { encryptedDisk } from './encryption/encrypted-file.ts';
+import { openEncryption } from './encryption/node-key.ts';
 import type { Feed } from './feed/feed.ts';
 import type { LatestStatus } from './feed/feeds.ts';
 import type { MessageViews } from './feed/messages.ts';
+import { lostGroupsMark } from './group/lost-groups.ts';
 import { Host } from './host/host.ts';
-import { Door } from './joining.ts';
-import { owesSomething } from './leading/outbox-driver.ts';
-import { openLog } from './log/index.ts';
+import { Door, joinRefusalText } from './joining.ts';
+import { type DeadLetterCounts, owesSomething } from './leading/outbox-driver.ts';
 import type { Durations } from './log/time-histogram.ts';
 import type { Log } from './log/types.ts';
 import { ResultCode } from './machine/commands.ts';
 import { isVolatileGroup, metadataGroup } from './machine/groups.ts';
 import type { PipeId, QueueStatus } from './machine/machine.ts';
+import { blockedLeaves } from './machine/metadata/blocked-leaves.ts';
+import { replicasWanted, wouldLeaveOneCopy } from './machine/metadata/copies.ts';
+import { leavesWith, nodesOf } from './machine/metadata/processes.ts';
 import { MemberRefusal, refusalText } from './machine/metadata/refusals.ts';
+import { lossesOf, type ZoneLoss } from './machine/metadata/zones.ts';
 import type { MemberState, MetadataCommand, MetadataView, NodeAddress } from './machine/metadata-types.ts';
 import type { WaitingMessage } from './machine/queue/fifo.ts';
-import type { QueueTotals } from './machine/queue/totals.ts';
-import type { ShardMachine } from './machine/shard/shard.ts';
+import type { ShardMachine, ShardTotals } from './machine/shard/shard.ts';
+import type { ConsumerGroups } from './machine/streams/consumer-groups.ts';
+import { StreamMachine } from './machine/streams/stream-machine.ts';
+import { isInForce, notYetInForce } from './machine/versions.ts';
+import { openNodeLog } from './node-log.ts';
 import { type ClusterOptions, checkLimits, type HostEvents } from './options.ts';
 import type { Pipe } from './origin/pipe.ts';
 import type { CommandReply, Source } from './origin/pipe-types.ts';
 import { changeWithPolicies } from './policies.ts';
 import type { Clock, Ports } from './ports.ts';
+import { limitsOfProcess } from './process-share.ts';
 import type { AnswerQuestion } from './questions/answerer.ts';
 import type { Answers, AskOptions } from './questions/questions.ts';
+import type { StreamAnswer, StreamStart, StreamStatus, Streams } from './streams/api.ts';
+import type { StreamGap } from './streams/missing-ranges.ts';
+import { Segments } from './streams/segments.ts';
+import { isStream } from './streams/stream-service.ts';
 import { createTransport } from './transport.ts';
 import type { TransportEvents } from './transport-types.ts';
 
@@ -38,11 +53,20 @@ export interface GroupStatus {
   readonly applied: number;
   readonly lastIndex: number;
   readonly snapshotIndex: number;
-  /** Only on the leader: for each other replica, how many entries it lacks. */
-  readonly lag: readonly { readonly node: number; readonly match: number; readonly behind: number }[];
+  /** For each other replica, how many entries it lacks. Only the leader knows that. */
+  readonly lag: readonly {
+    readonly node: number;
+    readonly match: number;
+    readonly behind: number;
+    /** The replica does not vote in the group. */
+    readonly learns: boolean;
+  }[];
   /** Why this replica halted; null if it works. */
   readonly halted: string | null;
-  /** The replica lost entries that it may have acknowledged, and does not vote until it has them again. */
+  /**
+   * The replica lacks something that it should have: it lost entries, and does not vote until it has them again; or records of streams are being copied from other
+   * nodes.
+   */
   readonly repairing: boolean;
   /** The replica's files are damaged, or were damaged and it still lacks entries. */
   readonly damaged: boolean;
@@ -56,20 +80,30 @@ export interface GroupStatus {
 export interface ClusterMeasures {
   /** Elections this node started, and elections it won. */
   readonly elections: { readonly begun: number; readonly won: number };
-  /** Time until writes were durable; then the time until publishes were confirmed, for the first one of each batch. */
+  /** Time until writes were durable. */
   readonly writeTimes: Durations;
+  /** Time until publishes were confirmed, measured for the first one of each batch. */
   readonly confirmTimes: Durations;
   /** Requests of this node's sessions that are not applied yet: their bytes, and the age of the oldest. */
   readonly unapplied: { readonly bytes: number; readonly milliseconds: number };
-  /** For each group, as the replicas here know it; volatile groups are combined. */
+  readonly deadLetters: Readonly<DeadLetterCounts>;
+  /** Numbers of each group's queues, as the replicas here know them; volatile groups are combined. */
   readonly queues: readonly {
     readonly group: string;
     readonly queues: number;
     readonly ready: number;
     readonly unsettled: number;
-    /** Messages that wait for their time. */
+    /** Delayed messages that are not due yet. */
     readonly delayed: number;
+    readonly departing: number;
     readonly consumers: number;
+    readonly bytes: number;
+  }[];
+  /** Streams by group. */
+  readonly streams: readonly {
+    readonly group: string;
+    readonly streams: number;
+    readonly records: number;
     readonly bytes: number;
   }[];
 }
@@ -77,13 +111,16 @@ export interface ClusterMeasures {
 /** Queues of one group, for statistics. */
 export interface OwnQueues {
   readonly group: number;
-  /** Index of the last applied entry; then the stamp of an entry made now, in milliseconds since 1970. */
+  /** True: the group's queues are streams, and `ready` counts their records. */
+  readonly areStreams: boolean;
+  /** Index of the last applied entry. */
   readonly applied: number;
+  /** The stamp that an entry made now would get, in milliseconds since 1970. */
   readonly now: number;
   /** May be read over several turns: queues that are created or deleted meanwhile may be missing. */
   readonly queues: Iterable<QueueStatus>;
-  /** The sums of their numbers. */
-  totals(): QueueTotals;
+  /** Sums of the numbers of these queues. */
+  totals(): ShardTotals;
   /** Index of the entry with the first ready message of a queue; 0 if there is none. */
   headOf(uid: number): number;
 }
@@ -97,6 +134,8 @@ export interface ClusterStatus {
   readonly ready: boolean;
   /** This node leads nothing, for maintenance (`drain`). */
   readonly drained: boolean;
+  /** True if this node runs alone, because all others are lost for good (`ClusterOptions.isRescue`). */
+  readonly isRescue: boolean;
   /** The nodes of the cluster, by number. */
   readonly nodes: readonly {
     readonly node: number;
@@ -109,7 +148,29 @@ export interface ClusterStatus {
     readonly pid: number;
     readonly amqp: string;
     readonly http: string;
+    /** '': none, or not known yet. */
+    readonly zone: string;
+    /** The number of the node's first process, which is this one if the node has one process. */
+    readonly processOf: number;
+    /** Why this node refuses the other one's certificate. Absent: it does not. */
+    readonly certificateProblem?: string;
   }[];
+  /** Nodes and processes that cannot leave now, because no other one can take their replicas. All by name. */
+  readonly blockedLeaves: readonly {
+    readonly name: string;
+    readonly shards: number;
+    /** These cannot be reached, or have low disks, and could take the replicas otherwise. */
+    readonly down: readonly string[];
+    readonly low: readonly string[];
+  }[];
+  readonly zones: {
+    /** Zones whose loss would stop shards, or the metadata. */
+    readonly losses: readonly ZoneLoss[];
+    /** Why this node's own zone does not count yet; null: it does, or there is none. */
+    readonly waitsFor: string | null;
+    /** Nodes that get no new replicas, because their disks are low. */
+    readonly low: readonly number[];
+  };
   /** The nodes of each shard, and its target nodes; `target` is null if no move is in progress. */
   readonly placements: readonly {
     readonly group: number;
@@ -118,24 +179,31 @@ export interface ClusterStatus {
     /** Node number of the leader; 0 if unknown. */
     readonly leader: number;
   }[];
+  /** The replicas that each shard should have. It has fewer after nodes have left, and until new ones have their copies. */
+  readonly replicasWanted: number;
   readonly groups: readonly GroupStatus[];
   readonly log: {
     readonly files: number;
     readonly bytes: number;
     readonly cachedBytes: number;
-    /** Live bytes in files behind the compaction points, as far as known; then the upper bound for `bytes`. */
+    /** Live bytes in files behind the compaction points, as far as known. */
     readonly liveBytes: number;
+    /** The upper bound for `bytes`. */
     readonly boundBytes: number;
-    /** Bytes appended since the start of the process; then bytes rewritten by compaction. */
+    /** Bytes appended since the start of the process. */
     readonly appendedBytes: number;
+    /** Bytes rewritten by compaction since the start of the process. */
     readonly rewrittenBytes: number;
     readonly syncs: number;
-    /** Complete passes over all sealed files to find damage; then the bytes read for that. */
+    /** Complete passes over all sealed files to find damage. */
     readonly scrubPasses: number;
+    /** Bytes read to find damage in sealed files. */
     readonly scrubbedBytes: number;
     /** Damaged files that were set aside. They may be examined and deleted. */
     readonly setAside: readonly string[];
   };
+  /** Whether messages are encrypted on the disk of this node. */
+  readonly encryption: EncryptionStatus;
   readonly disk: {
     readonly room: 'ok' | 'low' | 'full';
     readonly free: number | null;
@@ -145,6 +213,14 @@ export interface ClusterStatus {
   };
   /** Why publishers are paused; null if they are not. */
   readonly alarm: string | null;
+  readonly streams: {
+    /** Nodes whose disks are so full that streams with a replica there take no records. Publishers to queues do not wait yet. */
+    readonly refusedBy: readonly number[];
+    /** The largest stream with a replica on this node; null: there is none. */
+    readonly largest: { readonly uid: number; readonly bytes: number } | null;
+    /** Records that replicas on this node lack, and could not copy from other nodes: the first hundred gaps. */
+    readonly gaps: readonly StreamGap[];
+  };
 }
 
 /** A node with an empty data folder that asks to join the cluster. */
@@ -154,9 +230,12 @@ export interface JoinRequest {
   readonly address: NodeAddress;
   /** The node that the new one replaces, and that then leaves; null if none. */
   readonly replaces: number | null;
+  /** The first process of the node, if this is a further one. */
+  readonly processOf?: number;
 }
 
-export interface Cluster {
+export interface Cluster extends Streams {
+  readonly clusterId: string;
   readonly node: number;
   readonly incarnation: number;
   readonly metadata: MetadataView;
@@ -186,8 +265,8 @@ export interface Cluster {
    */
   queueStatus(shard: number, uid: number, done: (status: QueueStatus | undefined) => void): void;
   /**
-   * The same, but up to date: it includes everything that was answered on any node before, and all earlier requests of `source` here. `isKnown`: an
-   * unfound queue was deleted; otherwise its shard did not answer in time.
+   * The state of a queue, up to date: it includes everything that was answered on any node before, and all earlier requests of `source` here.
+   * `isKnown`: an unfound queue was deleted; otherwise its shard did not answer in time.
    */
   latestQueueStatus(source: Source, shard: number, uid: number, done: LatestStatus): void;
   /** True if the shard has pending dead letters, by this node's replica. False without a replica. */
@@ -199,11 +278,21 @@ export interface Cluster {
   isInDoubt(home: PipeId): boolean;
   /** True if `isInDoubt` holds for any open incarnation: its consumers may be about to go. */
   readonly hasDoubts: boolean;
-  /** Shards led by this node now. */
+  /** Groups with queues or streams that this node leads now. */
   ledShards(): number[];
+  /** The node that leads a group; 0 if unknown. */
+  leaderOf(group: number): number;
+  /** The term in which this node leads a group, and has all that was ever confirmed there; 0: it does not. */
+  ledTerm(group: number): number;
+  /** The consumer groups of Kafka's clients that a stream keeps, by this node's replica. Undefined: there are none, or no replica. */
+  consumerGroups(group: number, stream: number): ConsumerGroups | undefined;
+  /** True if this node reaches the other one, and it is not about to stop. */
+  isUp(node: number): boolean;
+  /** True if a disk has no room for more records of this group's streams: publishes to them fail. */
+  refusesRecords(group: number): boolean;
   /** Queues that this node reports to the others: those of shards that it leads, and its volatile ones. */
   ownQueues(): OwnQueues[];
-  /** When an entry was made, in milliseconds since 1970; null if it is not on this node. `done` may be called before this returns. */
+  /** Reads the time of an entry, in milliseconds since 1970; null if this node does not have it. `done` may be called before this returns. */
   entryTime(group: number, entryIndex: number, done: (stamp: number | null) => void): void;
   /** The first ready messages of a queue, by this node's replica. They stay in the queue. Null if there is no replica here. */
   waitingMessages(group: number, uid: number, max: number): readonly WaitingMessage[] | null;
@@ -242,15 +331,15 @@ export interface Cluster {
   /** Lets a node join the cluster. Resolves with its number, which is the same if the request is repeated, or with the reason for a refusal. */
   join(request: JoinRequest): Promise<number | string>;
   /**
-   * Makes a node leave the cluster: its leaderships and replicas move first. Resolves with null once that has begun, else with the reason for a
-   * refusal.
+   * Makes a node leave the cluster with all its processes, or a further process alone: leaderships and replicas move first. Resolves with null once that has begun, else with the reason for a
+   * refusal. `isForced`: also if every message then has a single copy.
    */
-  leave(node: number): Promise<string | null>;
+  leave(node: number, isForced?: boolean): Promise<string | null>;
   /** Hands all leaderships over, as far as other nodes take them in time. */
   handOver(): Promise<void>;
   /**
-   * On, for maintenance: this node hands its leaderships to nodes that have served for a while, and takes none as long as others can lead. Its clients
-   * stay. Until it is off again, or the process ends.
+   * On, for maintenance: this node hands its leaderships to nodes that have served for a while, and takes none as long as others can lead. Its
+   * clients stay. Until it is off again, or the process ends.
    */
   drain(on: boolean): void;
   /** Closes the connections to other nodes, and the log. Nothing else works afterwards. */
@@ -260,12 +349,34 @@ export interface Cluster {
 /**
  * Opens the node's log and recovers its groups. Nothing is sent or served before `start`. Throws if the folder is damaged or belongs to another node.
  */
-export async function openCluster(options: ClusterOptions, ports: Ports, events: HostEvents): Promise<Cluster> {
+export async function openCluster(given: ClusterOptions, ports: Ports, events: HostEvents): Promise<Cluster> {
+  const options = { ...given, limits: limitsOfProcess(given.limits, given.processes ?? 1) };
   checkLimits(options.limits);
   const incarnation = await options.nextIncarnation();
   const { clusterId, nodeUuid, limits } = options;
-  const mayHold = { replica: options.node, groups: Array.from({ length: limits.shards + 1 }, (_, group) => group) };
-  const { log, groups } = await openLog(ports.disk, ports.clock, { clusterId, nodeUuid, mayHold, ...limits.log });
+  const firstGroups = Array.from({ length: limits.shards + 1 }, (_, group) => group);
+  const mayHold = { replica: options.node, groups: [...firstGroups, lostGroupsMark] };
+  const encryption = await openEncryption(ports.disk, ports.random, options.encryption ?? { key: null, oldKey: null });
+  const common = { clusterId, nodeUuid, encryption, diskParts: options.processes ?? 1 };
+  const mayHoldStreams = { replica: options.node, groups: [lostGroupsMark] };
+  const { log, groups, streamGroups } = await openNodeLog(ports.disk, ports.clock, {
+    node: options.node,
+    main: { ...common, mayHold, ...limits.log },
+    streams: { ...common, mayHold: mayHoldStreams, ...limits.streams.log },
+  });
+  const segments = new Segments({
+    disk: encryptedDisk(ports.disk, encryption),
+    encryption,
+    clock: ports.clock,
+    readsMax: limits.streams.readsMax,
+    damaged: ({ group, range }, error) =>
+      events.log('error', 'records of streams are damaged here, and are copied from another node', {
+        group,
+        range,
+        error: error.message,
+      }),
+  });
+  await segments.start();
   const transportOptions = {
     clusterId,
     node: options.node,
@@ -275,6 +386,7 @@ export async function openCluster(options: ClusterOptions, ports: Ports, events:
     listen: options.peerListen,
     peers: [...options.nodes, ...(options.contacts ?? [])].filter(({ node }) => node !== options.node),
     secret: options.secret,
+    otherSecrets: options.otherSecrets ?? [],
     ...limits.transport,
   };
   let cluster: NodeCluster | null = null;
@@ -283,13 +395,22 @@ export async function openCluster(options: ClusterOptions, ports: Ports, events:
     options,
     ports,
     log,
+    segments,
     recovered: groups,
+    recoveredStreams: streamGroups,
     incarnation,
     events,
     createTransport: (transportEvents) => createTransport(ports, transportOptions, { ...transportEvents, joining }),
   });
   events.opened?.(host.groups, log);
-  cluster = new NodeCluster(options, host, log, (its) => openDoor(options, host, its, ports.clock, events));
+  const filesLeft = () => {
+    const segmentsLeft = segments.outdatedFiles;
+    return segmentsLeft === null ? null : log.status().outdatedFiles + segmentsLeft;
+  };
+  const { disk, clock } = ports;
+  const report: HostEvents['log'] = (level, event, details) => events.log(level, event, details);
+  const conversion = encryption === undefined ? null : new Conversion({ disk, clock, encryption, filesLeft, report });
+  cluster = new NodeCluster(options, host, log, conversion, (its) => openDoor(options, host, its, ports.clock, events));
   return cluster;
 }
 
@@ -307,6 +428,8 @@ function openDoor(options: ClusterOptions, host: Host, cluster: Cluster, clock: 
     report: (level, event, details) => events.log(level, event, details),
     isReady: () => cluster.isReady,
     change: (command, reply) => cluster.changeMetadata(command, reply),
+    isUp: (node) => host.isUp(node),
+    leave: (node) => cluster.leave(node),
     addressOf: (node) => {
       const text = host.addressOf(node);
       const colon = text.lastIndexOf(':');
@@ -316,18 +439,29 @@ function openDoor(options: ClusterOptions, host: Host, cluster: Cluster, clock: 
 }
 
 class NodeCluster implements Cluster {
+  readonly clusterId: string;
   readonly node: number;
   readonly door: Door;
   readonly #options: ClusterOptions;
   readonly #host: Host;
   readonly #log: Log;
+  /** Null: nothing here is encrypted. */
+  readonly #conversion: Conversion | null;
   #ready = false;
 
-  constructor(options: ClusterOptions, host: Host, log: Log, open: (cluster: Cluster) => Door) {
+  constructor(
+    options: ClusterOptions,
+    host: Host,
+    log: Log,
+    conversion: Conversion | null,
+    open: (cluster: Cluster) => Door,
+  ) {
+    this.clusterId = options.clusterId;
     this.node = options.node;
     this.#options = options;
     this.#host = host;
     this.#log = log;
+    this.#conversion = conversion;
     this.door = open(this);
   }
 
@@ -363,7 +497,7 @@ class NodeCluster implements Cluster {
   }
   changeMetadata(command: MetadataCommand, reply: CommandReply): void {
     const change = (one: MetadataCommand, answer: CommandReply) => this.#host.origin.change(one, answer);
-    changeWithPolicies(this.#host.metadata, command, change, reply);
+    this.#host.whenPlaceable(command, () => changeWithPolicies(this.#host.metadata, command, change, reply));
   }
   queueStatus(shard: number, uid: number, done: (status: QueueStatus | undefined) => void): void {
     this.#host.feeds.status(shard, uid, done);
@@ -389,17 +523,36 @@ class NodeCluster implements Cluster {
   }
 
   ledShards(): number[] {
-    return [...this.#host.shards.keys()].filter((id) => !isVolatileGroup(id) && this.#host.groups.get(id)!.leads);
+    return [...this.#host.holders.keys()].filter((id) => !isVolatileGroup(id) && this.#host.groups.get(id)!.leads);
+  }
+
+  leaderOf(group: number): number {
+    return this.#host.leaderOf(group);
+  }
+  ledTerm(group: number): number {
+    const replica = this.#host.groups.get(group);
+    return replica?.leads === true ? replica.raft.status().term : 0;
+  }
+  consumerGroups(group: number, stream: number): ConsumerGroups | undefined {
+    const machine = this.#host.groups.get(group)?.machine;
+    return machine instanceof StreamMachine ? (machine.stream(stream)?.groups ?? undefined) : undefined;
+  }
+  isUp(node: number): boolean {
+    return node === this.node || !this.#host.isInDoubt(node);
+  }
+  refusesRecords(group: number): boolean {
+    return this.#host.room.withoutStreams(this.#host.metadata.replicas(group)).length > 0;
   }
 
   ownQueues(): OwnQueues[] {
     const own: OwnQueues[] = [];
-    for (const [id, shard] of this.#host.shards) {
+    for (const [id, shard] of this.#host.holders) {
       const group = this.#host.groups.get(id)!;
       if (!isVolatileGroup(id) && !group.leads) continue;
       const [applied, now] = [group.appliedIndex, group.stamp()];
       own.push({
         group: id,
+        areStreams: isStream(this.#host.metadata, id),
         applied,
         now,
         queues: shard.queues(),
@@ -433,6 +586,26 @@ class NodeCluster implements Cluster {
     this.#host.feeds.read(shard, entryIndex, ordinals, isWanted, done);
   }
 
+  streamStatus(group: number, uid: number, done: (status: StreamStatus | undefined) => void): void {
+    this.#host.streams.streamStatus(group, uid, done);
+  }
+  readStream(
+    group: number,
+    uid: number,
+    from: StreamStart,
+    bytesMax: number,
+    isWanted: () => boolean,
+    done: (answer: StreamAnswer) => void,
+  ): void {
+    this.#host.streams.readStream(group, uid, from, bytesMax, isWanted, done);
+  }
+  awaitStream(group: number, uid: number, from: number, readable: () => void): () => void {
+    return this.#host.streams.awaitStream(group, uid, from, readable);
+  }
+  storeStreamPlace(group: number, uid: number, name: string, next: number): void {
+    this.#host.streams.storeStreamPlace(group, uid, name, next);
+  }
+
   ask(name: string, body: unknown, options: AskOptions): Promise<Answers> {
     return this.#host.questions.ask(name, body, options);
   }
@@ -462,16 +635,21 @@ class NodeCluster implements Cluster {
     if (this.#options.secret === '') return 'nodes can only join a cluster that has a secret (cluster.secret)';
     const result = await this.#change({ kind: 'joinNode', ...request });
     if (result === null) return unknownFate;
-    return result.code === ResultCode.ok ? result.value : refusalText(result.value);
+    return result.code === ResultCode.ok ? result.value : joinRefusalText(result.value, this.#host.metadata);
   }
 
-  async leave(node: number): Promise<string | null> {
+  async leave(node: number, isForced = false): Promise<string | null> {
     const { metadata } = this.#host;
     // A node that has just died still counts as up, until the metadata fences it. The request to shrink the cluster can be repeated.
-    const staying = [...metadata.members()].filter((other) => other.state === 'member' && other.node !== node);
+    const nodes = nodesOf(metadata);
+    const stays = (other: number) => !leavesWith(nodes, other, node);
+    const members = [...metadata.members()].filter((other) => other.state === 'member' && stays(other.node));
+    const voting = members.filter((other) => metadata.replicas(metadataGroup).includes(other.node));
+    const staying = voting.length > 0 ? voting : members;
     const reached = staying.filter((other) => other.node === this.node || this.#host.reaches(other.node)).length;
     if (metadata.member(node)?.state === 'member' && staying.length > 0 && 2 * reached <= staying.length)
       return refusalText(MemberRefusal.tooFewUp);
+    if (!isForced && wouldLeaveOneCopy(metadata, node)) return oneCopyLeft(metadata.member(node)!.name);
     const result = await this.#change({ kind: 'leaveNode', node });
     if (result === null) return unknownFate;
     return result.code === ResultCode.ok ? null : refusalText(result.value);
@@ -492,28 +670,55 @@ class NodeCluster implements Cluster {
   async stop(): Promise<void> {
     this.#ready = false;
     this.door.close();
+    this.#conversion?.stop();
     await this.#host.stop();
   }
 
   measures(): ClusterMeasures {
-    const { elections, origin, shards } = this.#host;
-    const volatile: ShardMachine[] = [];
+    const { deadLetters, elections, origin, holders, metadata } = this.#host;
+    const volatile: Totalled[] = [];
     const queues: ClusterMeasures['queues'][number][] = [];
-    for (const [id, shard] of shards) {
-      if (isVolatileGroup(id)) volatile.push(shard);
-      else queues.push(countQueues(nameOf(id), [shard]));
+    const streams: ClusterMeasures['streams'][number][] = [];
+    for (const [id, machine] of holders) {
+      if (isVolatileGroup(id)) volatile.push(machine);
+      else if (isStream(metadata, id)) streams.push(countRecords(nameOf(id, metadata), machine));
+      else queues.push(countQueues(nameOf(id, metadata), [machine]));
     }
     queues.push(countQueues('volatile', volatile));
     const { writeTimes } = this.#log.status();
-    return { elections, writeTimes, confirmTimes: origin.confirmTimes, unapplied: origin.unapplied, queues };
+    const { confirmTimes, unapplied } = origin;
+    return { elections, writeTimes, confirmTimes, unapplied, deadLetters, queues, streams };
+  }
+
+  #zoneWaitsFor(): string | null {
+    const { metadata } = this.#host;
+    const { zone = '' } = this.#options;
+    const isKnown = zone === '' || isInForce('groups', metadata.machineVersion);
+    return isKnown ? null : notYetInForce('groups', 'the zone of a node (node.zone)', metadata);
+  }
+
+  #blockedLeaves(): ClusterStatus['blockedLeaves'] {
+    const { metadata, room } = this.#host;
+    const isUp = (member: number) => member === this.node || this.#host.isUp(member);
+    const alive = new Set(Array.from(metadata.members(), ({ node }) => node).filter(isUp));
+    const namesOf = (members: readonly number[]) => members.map((member) => metadata.member(member)!.name);
+    return blockedLeaves(metadata, { alive, low: new Set(room.low) }).map(({ member, groups, down, low }) => ({
+      name: metadata.member(member)!.name,
+      shards: groups.length,
+      down: namesOf(down),
+      low: namesOf(low),
+    }));
   }
 
   status(): ClusterStatus {
     const { clusterName, clusterId, node, nodeName } = this.#options;
     const host = this.#host;
     const present = [...host.metadata.members()].filter(({ state }) => state !== 'gone');
+    const processOf = nodesOf(host.metadata);
     const known = new Map([...host.metadata.nodes()].map((record) => [record.node, record]));
     const logStatus = this.#log.status();
+    // A new group holds nothing until it has formed, so nobody misses its leader.
+    const placed = [...host.metadata.placements()].filter(([, { state }]) => state !== 'new');
     return {
       clusterName,
       clusterId,
@@ -522,6 +727,7 @@ class NodeCluster implements Cluster {
       incarnation: host.origin.incarnation,
       ready: this.isReady,
       drained: host.isDrained,
+      isRescue: this.#options.isRescue === true,
       nodes: present.map(({ node: number, name, state }) => ({
         node: number,
         name,
@@ -533,21 +739,31 @@ class NodeCluster implements Cluster {
         pid: known.get(number)?.contact.pid ?? 0,
         amqp: known.get(number)?.contact.amqp ?? '',
         http: known.get(number)?.contact.http ?? '',
+        zone: host.metadata.member(number)?.described?.zone ?? '',
+        processOf: processOf.get(number)!,
+        ...certificateProblemOf(host.certificateProblem(number)),
       })),
-      placements: [...host.metadata.placements()].map(([group, { voters, target }]) => ({
+      blockedLeaves: this.#blockedLeaves(),
+      zones: {
+        losses: lossesOf(host.metadata),
+        waitsFor: this.#zoneWaitsFor(),
+        low: host.room.low,
+      },
+      placements: placed.map(([group, { voters, target }]) => ({
         group,
         voters,
         target,
         leader: host.leaderOf(group),
       })),
-      // Volatile groups concern only this process.
+      replicasWanted: replicasWanted(host.metadata),
+      // Without volatile groups, which concern only this process.
       groups: Array.from(
-        [...host.groups.values()].filter(({ id }) => !isVolatileGroup(id)),
+        [...host.groups.values()].filter(({ id }) => id === metadataGroup || placed.some(([group]) => group === id)),
         (group) => {
           const status = group.raft.status();
           return {
             group: group.id,
-            name: nameOf(group.id),
+            name: nameOf(group.id, host.metadata),
             role: status.role,
             leader: status.leader,
             term: status.term,
@@ -555,9 +771,14 @@ class NodeCluster implements Cluster {
             applied: group.appliedIndex,
             lastIndex: status.lastIndex,
             snapshotIndex: group.snapshotIndex,
-            lag: status.progress.map(({ id, match }) => ({ node: id, match, behind: status.lastIndex - match })),
+            lag: status.progress.map(({ id, match, learner }) => ({
+              node: id,
+              match,
+              behind: status.lastIndex - match,
+              learns: learner,
+            })),
             halted: group.halted?.message ?? null,
-            repairing: status.repairing,
+            repairing: status.repairing || !host.streams.isWhole(group),
             damaged: group.isDamaged || group.isRepairing,
             waitsFor: host.waitsFor(group.id),
             damagedOn: host.damagedOn(group.id),
@@ -577,6 +798,7 @@ class NodeCluster implements Cluster {
         scrubbedBytes: logStatus.scrubbedBytes,
         setAside: logStatus.setAside,
       },
+      encryption: this.#conversion?.status ?? { isOn: false, filesLeft: 0 },
       disk: {
         room: host.room.own,
         free: host.room.space?.free ?? null,
@@ -584,24 +806,45 @@ class NodeCluster implements Cluster {
         lowBytes: host.room.lowBytes,
       },
       alarm: this.alarm,
+      streams: {
+        refusedBy: host.room.withoutStreams(present.map(({ node: number }) => number)),
+        largest: host.streams.largest(),
+        gaps: host.streams.gaps(),
+      },
     };
   }
 }
 
-const nameOf = (group: number): string => (group === metadataGroup ? 'meta' : `shard-${group}`);
+const certificateProblemOf = (problem: string | null) => (problem === null ? {} : { certificateProblem: problem });
 
-function countQueues(group: string, shards: readonly ShardMachine[]): ClusterMeasures['queues'][number] {
-  let [queues, ready, unsettled, delayed, consumers, bytes] = [0, 0, 0, 0, 0, 0];
+function nameOf(group: number, metadata: MetadataView): string {
+  if (group === metadataGroup) return 'meta';
+  return isStream(metadata, group) ? `stream-${group}` : `shard-${group}`;
+}
+
+type Totalled = Pick<ShardMachine, 'totals'>;
+
+function countQueues(group: string, shards: readonly Totalled[]): ClusterMeasures['queues'][number] {
+  let [queues, ready, unsettled, delayed, departing, consumers, bytes] = [0, 0, 0, 0, 0, 0, 0];
   for (const shard of shards) {
     const totals = shard.totals();
     queues += totals.queues;
     ready += totals.ready;
     unsettled += totals.unsettled;
     delayed += totals.delayed;
+    departing += totals.departing;
     consumers += totals.consumers;
     bytes += totals.bytes;
   }
-  return { group, queues, ready, unsettled, delayed, consumers, bytes };
+  return { group, queues, ready, unsettled, delayed, departing, consumers, bytes };
 }
+
+function countRecords(group: string, machine: Totalled): ClusterMeasures['streams'][number] {
+  const { queues: streams, ready: records, bytes } = machine.totals();
+  return { group, streams, records, bytes };
+}
+
+const oneCopyLeft = (name: string): string =>
+  `every message would have a single copy, and the loss of one disk would lose messages. Start another node first (warren cluster join), or one that takes the place of ${name} (warren cluster replace ${name}). To remove it at that price: warren cluster leave ${name} --force`;
 
 const unknownFate = 'the cluster did not answer in time: its status shows whether the change was made';

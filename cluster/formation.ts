@@ -33,7 +33,7 @@ export interface Format {
 }
 
 export interface FormationOptions {
-  /** Made from the settings that the nodes have in common. It must be equal on all nodes that form one cluster. */
+  /** An id made from the settings that the nodes have in common. It must be equal on all nodes that form one cluster. */
   readonly settingsId: string;
   readonly node: number;
   readonly nodeName: string;
@@ -41,9 +41,10 @@ export interface FormationOptions {
   readonly nodes: readonly PeerAddress[];
   readonly peerListen: { readonly host: string; readonly port: number };
   readonly secret: string;
+  readonly otherSecrets?: readonly string[];
   /** A format that this node prepared in an earlier run, and whose commit it never learned of. */
   readonly prepared: Format | null;
-  /** Durable when this returns. */
+  /** Stores the format durably before it returns. */
   prepare(format: Format): void;
   commit(format: Format): void;
   readonly handshakeMilliseconds: number;
@@ -115,7 +116,7 @@ class Forming {
       this.#finish = resolve;
       this.#fail = reject;
     });
-    // It may reject before it is awaited.
+    // The promise may reject before it is awaited.
     done.catch(() => {});
     const listener = await this.#ports.net.listen(this.#options.peerListen, (connection) => this.#accept(connection));
     if (this.#ended) await listener.close();
@@ -128,7 +129,7 @@ class Forming {
     }
   }
 
-  /** Closes everything. `done` never settles unless it has already. */
+  /** Closes all connections. If the promise of `run` is pending, it never settles. */
   end(): void {
     this.#ended = true;
     for (const timer of this.#timers.values()) timer.cancel();
@@ -155,11 +156,12 @@ class Forming {
   // ---- connections ----
 
   #party(): HandshakeParty {
-    const { settingsId, node, nodeName, nodes, secret } = this.#options;
+    const { settingsId, node, nodeName, nodes, secret, otherSecrets = [] } = this.#options;
     const uuid = this.#prepared?.nodes.find((row) => row.node === node)?.uuid ?? '';
     return {
       self: { clusterId: `${formationPrefix}${settingsId}`, node, name: nodeName, uuid, incarnation: 1 },
       secret,
+      otherSecrets,
       nonce: this.#ports.random.bytes(nonceBytes),
       check: (peer) =>
         nodes.some((known) => known.node === peer.node && known.name === peer.name)

@@ -2,6 +2,8 @@
 
 export type { Cluster, ClusterMeasures, ClusterStatus, GroupStatus, JoinRequest, OwnQueues } from './cluster.ts';
 export { openCluster } from './cluster.ts';
+export { EncryptionError } from './encryption/errors.ts';
+export { type EncryptionKeys, findNodeKey, nodeKeyPaths } from './encryption/node-key.ts';
 export type { Feed } from './feed/feed.ts';
 export type { MessageViews } from './feed/messages.ts';
 export { type Format, type Formation, FormationError, formCluster, parseFormat } from './formation.ts';
@@ -9,8 +11,10 @@ export { type Joining, joinCluster, type Membership, parseMembership } from './j
 export { type Death, hiddenHeaders } from './leading/deaths.ts';
 export { sparePath } from './log/spare-room.ts';
 export type { Durations } from './log/time-histogram.ts';
+export type { NewMessage } from './machine/batch-builder.ts';
 export {
   CancelFlag,
+  CommitFlag,
   ConsumeFlag,
   PublishFlag,
   PurgeFlag,
@@ -18,22 +22,27 @@ export {
   ReceivedFlag,
   RemoveFlag,
   ResultCode,
+  restOrdinals,
   SettleOperation,
   settleFailed,
+  settleRest,
 } from './machine/commands.ts';
 export { type Extras, noExtras, repeatKeyBytes } from './machine/extras.ts';
 export { isVolatileGroup } from './machine/groups.ts';
-export type { QueueStatus } from './machine/machine.ts';
+export type { NewLease, QueueStatus } from './machine/machine.ts';
 export { Memo } from './machine/memo.ts';
 export type { MessageView } from './machine/message-view.ts';
 export { viewMessage } from './machine/message-view.ts';
 export type { Difference } from './machine/metadata/arguments.ts';
-export { exchangeDifference, queueDifference } from './machine/metadata/arguments.ts';
+export { comparedQueueArguments, exchangeDifference, queueDifference } from './machine/metadata/arguments.ts';
 export { effectiveArguments, mergeDefinitions, retryKeys } from './machine/metadata/effective.ts';
+export { nodeOfProcess, nodesOf, processName } from './machine/metadata/processes.ts';
 export { Refusal, refusalText } from './machine/metadata/refusals.ts';
 export { routingTypeOf } from './machine/metadata/routing-types.ts';
+export { rateLimits, tenantLimits, userLimits, vhostLimits } from './machine/metadata/tenant-limits.ts';
 export { tenantCommandProblem } from './machine/metadata/tenant-parse.ts';
 export type * from './machine/metadata/tenant-types.ts';
+export { predeclaredExchanges } from './machine/metadata/topology.ts';
 export type {
   Arguments,
   ArgumentValue,
@@ -49,13 +58,32 @@ export type {
 } from './machine/metadata-types.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
 export { isHeadersBinding } from './machine/routing.ts';
+export {
+  type ConsumerGroups,
+  type GroupCommand,
+  nextVersion,
+  type StoredGroup,
+} from './machine/streams/consumer-groups.ts';
+export { parseMaxAge } from './machine/streams/limits.ts';
+export { batchHeadBytes, isRecordBatch, offsetsOf, recordsPerByteMax } from './machine/streams/record-batch.ts';
 export { isInForce, type Novelty, notYetInForce } from './machine/versions.ts';
 export type { ClusterLimits, ClusterOptions, HostEvents } from './options.ts';
 export { defaultLimits, LeftClusterError } from './options.ts';
 export { justMade } from './origin/origin.ts';
 export { type Pipe, relayedTo } from './origin/pipe.ts';
 export type { CommandReply, ConfirmTarget } from './origin/pipe-types.ts';
-export { createNet, createPorts, type OsNet, type TlsIdentity } from './os.ts';
+export {
+  createNet,
+  createPeerNet,
+  createPorts,
+  type OsNet,
+  type PeerNet,
+  type PeerTls,
+  type ServerFront,
+  type StartListening,
+  startListening,
+  type TlsIdentity,
+} from './os.ts';
 export { createPattern, matches, type Pattern } from './patterns.ts';
 export type {
   Address,
@@ -74,3 +102,15 @@ export { isWithoutRoom } from './ports.ts';
 export type { AnswerQuestion } from './questions/answerer.ts';
 export type { MissingReason } from './questions/asker.ts';
 export type { Answers, AskOptions } from './questions/questions.ts';
+export type {
+  LostRecords,
+  StreamAnswer,
+  StreamPiece,
+  StreamRecord,
+  StreamStart,
+  StreamStatus,
+  Streams,
+} from './streams/api.ts';
+export type { StreamGap } from './streams/missing-ranges.ts';
+export type { KeyedRecord, RecordFormat } from './streams/record-format.ts';
+export { isStream } from './streams/stream-service.ts';

@@ -12,9 +12,23 @@
 
 import { type Format, FormationError, parseFormat } from './formation.ts';
 import { ResultCode } from './machine/commands.ts';
+import { membersMax } from './machine/metadata/members.ts';
 import { MemberRefusal, refusalText } from './machine/metadata/refusals.ts';
-import type { MetadataCommand, MetadataView, NodeAddress, OriginalNode } from './machine/metadata-types.ts';
-import { latestVersion, machineVersions } from './machine/versions.ts';
+import type {
+  MemberRecord,
+  MetadataCommand,
+  MetadataView,
+  NodeAddress,
+  OriginalNode,
+} from './machine/metadata-types.ts';
+import {
+  isInForce,
+  type KnownNodes,
+  latestVersion,
+  type MachineVersions,
+  machineVersions,
+  notYetInForce,
+} from './machine/versions.ts';
 import type { ReportEvent } from './options.ts';
 import type { CommandReply } from './origin/pipe-types.ts';
 import type { Address, Clock, Connection, Ports, Timer } from './ports.ts';
@@ -25,8 +39,9 @@ import type { PeerAddress } from './transport-types.ts';
 
 /** What a node that has joined must remember for ever. */
 export interface Membership {
-  /** This node's number and UUID. */
+  /** The number that the cluster assigned to this node. */
   readonly node: number;
+  /** The UUID of this node's data folder. */
   readonly uuid: string;
   /** The format of the cluster when it was formed. */
   readonly format: Format;
@@ -39,6 +54,11 @@ export interface Membership {
 export interface JoinOptions {
   readonly clusterName: string;
   readonly nodeName: string;
+  /**
+   * The name of the node's first process, if this is a further one. Then `contacts` must be that first process alone: it runs the same release, while an older
+   * node would let this process in as a node of its own. Default: null, this is a node's first process.
+   */
+  readonly firstProcess?: string | null;
   /** Chosen once for this data folder, durably. */
   readonly uuid: string;
   /** The address at which the others will reach this node. */
@@ -51,6 +71,8 @@ export interface JoinOptions {
   readonly handshakeMilliseconds: number;
   readonly redialMilliseconds: number;
   readonly redialMillisecondsMax: number;
+  /** The machine versions that this code knows. Other values than the default are for tests. */
+  readonly machineVersions?: MachineVersions;
   readonly report: ReportEvent;
 }
 
@@ -67,6 +89,7 @@ interface Request {
   readonly clusterName: string;
   readonly address: NodeAddress;
   readonly replaces: string | null;
+  readonly firstProcess: string | null;
   readonly machineVersion: number;
 }
 
@@ -75,7 +98,7 @@ type Answer =
   | { readonly kind: 'refused'; readonly reason: string; readonly isFinal: boolean }
   | ({ readonly kind: 'joined' } & Omit<Membership, 'uuid'>);
 
-/** Long, because the metadata may have to elect a leader first. */
+/** The timeout is long, because the metadata may have to elect a leader first. */
 const answerMilliseconds = 30_000;
 
 export function joinCluster(options: JoinOptions, ports: Pick<Ports, 'net' | 'clock' | 'random'>): Joining {
@@ -107,12 +130,12 @@ class Asking {
       this.#finish = resolve;
       this.#fail = reject;
     });
-    // It may reject before it is awaited.
+    // The promise may reject before it is awaited.
     this.done.catch(() => {});
     this.#ask();
   }
 
-  /** Closes everything. `done` never settles unless it has already. */
+  /** Closes all connections. If `done` is pending, it never settles. */
   end(): void {
     this.#ended = true;
     this.#timer?.cancel();
@@ -148,7 +171,7 @@ class Asking {
   }
 
   #converse(connection: Connection, where: string, clusterId: string): void {
-    const { clusterName, address, replaces } = this.#options;
+    const { clusterName, address, replaces, firstProcess = null } = this.#options;
     this.#connection = connection;
     const over = (reason: string) => {
       if (this.#connection !== connection) return;
@@ -173,8 +196,8 @@ class Asking {
         this.#finish({ ...membership, uuid: this.#options.uuid });
       },
     );
-    const machineVersion = latestVersion(machineVersions);
-    say(connection, { kind: 'join', clusterName, address, replaces, machineVersion } satisfies Request);
+    const machineVersion = latestVersion(this.#options.machineVersions ?? machineVersions);
+    say(connection, { kind: 'join', clusterName, address, replaces, firstProcess, machineVersion } satisfies Request);
   }
 
   /** Tries the next address; after the last one only after a pause. */
@@ -203,6 +226,10 @@ export interface DoorContext {
   /** True if this node can request changes of the metadata. */
   isReady(): boolean;
   change(command: MetadataCommand, reply: CommandReply): void;
+  /** False: this node cannot reach that one. */
+  isUp(node: number): boolean;
+  /** Lets a node leave for good. Resolves with null if that has started, or with the reason of a refusal. */
+  leave(node: number): Promise<string | null>;
   /** The address of a node, as far as this one knows; undefined if it does not. */
   addressOf(node: number): Address | undefined;
 }
@@ -254,15 +281,37 @@ export class Door {
       return refuse(`this is cluster "${clusterName}", not "${request.clusterName}"`, true);
     if (request.machineVersion < metadata.machineVersion) return refuse(refusalText(MemberRefusal.oldVersion), true);
     if (!this.#context.isReady()) return refuse('the node that was asked is not ready itself', false);
+    const { address, firstProcess } = request;
+    // The process waits: the last node of a rolling upgrade may still run the earlier release.
+    if (firstProcess !== null && !isInForce('processes', metadata.machineVersion))
+      return refuse(notYetInForce('processes', 'more than one process for a node (node.processes)', metadata), false);
+    const processOf = firstProcess === null ? null : memberNamed(metadata, firstProcess);
+    if (processOf === undefined) return refuse(refusalText(MemberRefusal.noFirstProcess), true);
+    const former = processOf === null ? undefined : formerProcess(metadata, name, uuid);
+    if (former !== undefined) return void this.#letGo(former).then((reason) => refuse(reason, false));
     const replaced = request.replaces === null ? null : memberNamed(metadata, request.replaces);
     if (replaced === undefined) return refuse(`there is no node ${request.replaces} to replace`, true);
-    const command: MetadataCommand = { kind: 'joinNode', name, uuid, address: request.address, replaces: replaced };
+    const joining = { kind: 'joinNode', name, uuid, address, replaces: replaced } as const;
+    const command: MetadataCommand = processOf === null ? joining : { ...joining, processOf };
     this.#context.change(command, (result) => {
       if (result === null) return refuse('the cluster has no majority that could let it in', false);
-      if (result.code !== ResultCode.ok) return refuse(refusalText(result.value), true);
+      if (result.code !== ResultCode.ok) return refuse(joinRefusalText(result.value, metadata), true);
       report('info', 'node joins', { node: result.value, name, replaces: replaced });
       answer(this.#welcome(result.value));
     });
+  }
+
+  /** The process has an empty folder, so the data of the member with its name is lost. Returns what it waits for. */
+  async #letGo({ node, name, state }: MemberRecord): Promise<string> {
+    const { isUp, leave, report } = this.#context;
+    if (state !== 'leaving') {
+      if (isUp(node)) return `${name} still runs with other data: this process waits for its end`;
+      const problem = await leave(node);
+      if (problem !== null)
+        return `the data of ${name} is lost, and it cannot leave the cluster to begin anew: ${problem}`;
+      report('warn', 'the data of a process is lost: it leaves, and joins again without data', { node, name });
+    }
+    return `the data of ${name} is lost: it joins again once other nodes have copies of its replicas`;
   }
 
   #welcome(node: number): Answer {
@@ -277,9 +326,20 @@ export class Door {
   }
 }
 
+/** The sentence for a refused `joinNode`. More nodes than earlier releases allow need a version that all nodes know. */
+export function joinRefusalText(value: number, metadata: KnownNodes & Pick<MetadataView, 'machineVersion'>): string {
+  if (value !== MemberRefusal.tooManyNodes || isInForce('groups', metadata.machineVersion)) return refusalText(value);
+  return notYetInForce('groups', `a cluster of more than ${membersMax} nodes`, metadata);
+}
+
+/** The member that has the name of a further process, and another data folder. */
+const formerProcess = (metadata: Pick<MetadataView, 'members'>, name: string, uuid: string) =>
+  [...metadata.members()].find((member) => member.name === name && member.uuid !== uuid && member.state !== 'gone');
+
 /** The number of the member with this name or number; undefined if there is none. */
 export function memberNamed(metadata: Pick<MetadataView, 'members'>, text: string): number | undefined {
-  for (const { node, name } of metadata.members()) if (name === text) return node;
+  // A further process may have the name of one that has left.
+  for (const { node, name } of [...metadata.members()].reverse()) if (name === text) return node;
   for (const { node } of metadata.members()) if (String(node) === text) return node;
   return undefined;
 }
@@ -289,11 +349,13 @@ export function memberNamed(metadata: Pick<MetadataView, 'members'>, text: strin
 type Fields = Partial<Record<string, unknown>>;
 
 function parseRequest(value: unknown): Request | null {
-  const { kind, clusterName, address, replaces, machineVersion } = Object(value) as Fields;
+  // Earlier releases know no further processes.
+  const { kind, clusterName, address, replaces, firstProcess = null, machineVersion } = Object(value) as Fields;
   const where = parseAddress(address);
   if (kind !== 'join' || typeof clusterName !== 'string' || where === null) return null;
   if ((replaces !== null && typeof replaces !== 'string') || !Number.isSafeInteger(machineVersion)) return null;
-  return { kind, clusterName, address: where, replaces, machineVersion: machineVersion as number };
+  if (firstProcess !== null && typeof firstProcess !== 'string') return null;
+  return { kind, clusterName, address: where, replaces, firstProcess, machineVersion: machineVersion as number };
 }
 
 function parseAnswer(value: unknown): Answer | null {

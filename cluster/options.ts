@@ -2,24 +2,34 @@
 // the name says ticks.
 
 import type { Raft } from '#raft-ts';
+import type { EncryptionKeys } from './encryption/node-key.ts';
 import type { Death } from './leading/deaths.ts';
 import type { LeaseOptions } from './lease/lease-holder.ts';
 import type { EntryData, Log, LogOptions } from './log/types.ts';
+import type { GroupKinds } from './machine/kinds.ts';
 import type { Machine } from './machine/machine.ts';
 import type { Arguments, NodeContact } from './machine/metadata-types.ts';
 import type { MachineVersions } from './machine/versions.ts';
 import type { PipeOptions } from './origin/pipe-types.ts';
 import type { Address } from './ports.ts';
+import type { RecordFormat } from './streams/record-format.ts';
 import type { PeerAddress, TransportOptions } from './transport-types.ts';
 
 export interface ClusterOptions {
   readonly clusterName: string;
-  /** The same on all nodes of a cluster, and different for every cluster. */
+  /** Identifies the cluster: equal on all its nodes, and different for every cluster. */
   readonly clusterId: string;
   readonly node: number;
+  /** The member's name: of a node's further processes by `processName`. */
   readonly nodeName: string;
   readonly nodeUuid: string;
   readonly contact: NodeContact;
+  /** The number of processes of this node, which share its disk and memory (`process-share.ts`). Default: 1. */
+  readonly processes?: number;
+  /** A name that the nodes of one rack or availability zone share. Default: none. */
+  readonly zone?: string;
+  /** Where clients reach this node: HOST:PORT by the name of the protocol. Default: none. */
+  readonly doors?: Readonly<Record<string, string>>;
   /** Ascends at every start, and whenever this node was fenced. Durable before it is returned. */
   readonly nextIncarnation: () => Promise<number>;
   /**
@@ -35,15 +45,28 @@ export interface ClusterOptions {
   /** The address on which this node listens for the others. */
   readonly peerListen: Address;
   readonly secret: string;
+  /** Further values of the secret that other nodes may still have, or have already. */
+  readonly otherSecrets?: readonly string[];
   /** Reads the headers from a message's encoded properties, because dead letters may go through a headers exchange. Default: none. */
   readonly readHeaders?: (properties: Buffer) => Arguments;
   /** Makes the properties of a dead letter. Default: unchanged. */
   readonly withDeath?: (properties: Buffer, death: Death) => Buffer;
-  /** The same for a message that leaves a dead-letter queue again. */
+  /** Makes the properties of a message that leaves a dead-letter queue again. Default: unchanged. */
   readonly withoutDeaths?: (properties: Buffer, noted: string) => Buffer;
+  /** Keys for messages on the disk. Default: none, and they are plain. */
+  readonly encryption?: EncryptionKeys;
+  /** Reads the keys of records. Without it, compacted streams keep all records. */
+  readonly recordFormat?: RecordFormat;
   readonly limits: ClusterLimits;
+  /** The kinds of groups that this code knows. Other values than the default are for tests. */
+  readonly groupKinds?: GroupKinds;
   /** The machine versions that this code knows. Other values than the default are for tests. */
   readonly machineVersions?: MachineVersions;
+  /**
+   * True if all other nodes are lost for good, and this one only serves its data to be saved. It then needs no majority, and does not connect to
+   * other nodes. Default: false. Its data must never again be part of its cluster, which does not know the changes that this node made alone.
+   */
+  readonly isRescue?: boolean;
   /** False, for tests: this node behaves like a release without questions between nodes. */
   readonly answersQuestions?: boolean;
 }
@@ -105,15 +128,19 @@ export interface FeedOptions {
   readonly answerBytesMax: number;
   /** Maximum of questions of one node that wait here. */
   readonly questionsMax: number;
+  /** Memory for entries that other nodes send ahead of leases. */
+  readonly entriesBytesMax: number;
 }
 
 /** Messages sent from one group to another: dead letters. */
 export interface OutboxOptions {
-  /** Rows in flight from one group to another; then their bytes. A single row may be larger. */
+  /** Maximum of rows in flight from one group to another. */
   readonly rowsInFlightMax: number;
+  /** Maximum bytes of rows in flight from one group to another. A single row may be larger. */
   readonly bytesInFlightMax: number;
-  /** Dead letters routed with one entry; then their target queues, beyond those of the last one. */
+  /** Maximum of dead letters that one entry routes. */
   readonly lettersPerRouteMax: number;
+  /** An entry routes no further dead letter once those before it have this many target queues. */
   readonly queuesPerRouteMax: number;
 }
 
@@ -123,8 +150,9 @@ export interface QuestionOptions {
   readonly answerBytesMax: number;
   /** Bytes of an answer sent at a time; also the maximum size of a question. */
   readonly pieceBytes: number;
-  /** Questions of one node that are answered here at a time; then the bytes of all answers stored here until they are received. */
+  /** Maximum of questions of one node that are answered here at a time. */
   readonly questionsMax: number;
+  /** Maximum bytes of all answers that wait here until they are received. */
   readonly keptBytesMax: number;
   /** A frame without a reaction is sent again after this time. */
   readonly retryMilliseconds: number;
@@ -132,9 +160,9 @@ export interface QuestionOptions {
 
 /** Limits for the free room on the disk. */
 export interface DiskOptions {
-  /** With less free than this (or than a tenth of the disk, if that is less), publishers of the whole cluster are paused. */
+  /** With less free disk space than this (or than a tenth of the disk, if that is less), publishers of the whole cluster are paused. */
   readonly freeBytesMin: number;
-  /** With less free than this (or than a fiftieth of the disk, if that is less), groups with a replica there take no messages. */
+  /** With less free disk space than this (or than a fiftieth of the disk, if that is less), groups with a replica there take no messages. */
   readonly reserveBytes: number;
   readonly checkMilliseconds: number;
 }
@@ -143,8 +171,45 @@ export interface DiskOptions {
 export interface LargeOptions {
   /** Bytes of a large message read for a consumer at a time. */
   readonly bytesAtOnce: number;
-  /** Pause after that; 0: none. */
+  /** Pause after each `bytesAtOnce`; 0: none. */
   readonly restMilliseconds: number;
+}
+
+/** Groups of streams. */
+export interface StreamLimits {
+  /** The least number of groups that take new streams, for each node, once there are streams. */
+  readonly groupsPerNode: number;
+  /** A group with this many bytes of records takes no new streams. Groups are placed by how near they are to this. */
+  readonly groupBytesMax: number;
+  /** A group that takes this many bytes a second, as a mean over ten minutes, takes no new streams. */
+  readonly groupBytesPerSecondMax: number;
+  /** Reads of segments at a time. The process has few threads for files, and some must be free to write. */
+  readonly readsMax: number;
+  /** A range whose records are limited by age is closed early, but not more often than this: limits count for closed ranges only. */
+  readonly closeMilliseconds: number;
+  /** A range with at least this many bytes of records is closed early if it keeps old files of the log in use. */
+  readonly earlyCloseBytesMin: number;
+  /** Bytes per second of segments that are read to find damage early; 0: none. */
+  readonly scrubBytesPerSecond: number;
+  /** A node that leaves the cluster and is silent for so long has lost its disk: records that it alone may have count as lost. */
+  readonly leftMilliseconds: number;
+  readonly compaction: CompactionLimits;
+  /** The log of streams is one of its own. */
+  readonly log: ClusterLimits['log'];
+}
+
+export interface CompactionLimits {
+  /** How often a leader looks for a stream to compact. */
+  readonly lookMilliseconds: number;
+  /** A stream is compacted once this part of its records came since the last time. */
+  readonly dirtyShare: number;
+  /** Memory for the keys of one pass. With more keys a stream takes several passes. */
+  readonly keyBytesMax: number;
+  /** Ranges that are written again become one, up to this size. */
+  readonly rangeBytesMax: number;
+  readonly partsMax: number;
+  /** A range that other replicas could not copy for this long is given up. */
+  readonly copyMilliseconds: number;
 }
 
 export interface ClusterLimits {
@@ -152,10 +217,14 @@ export interface ClusterLimits {
   readonly shards: number;
   /** Number of replicas of each shard: 1, 3, 5 or 7; if there are fewer nodes, one on each. */
   readonly replication: number;
+  /** The least number of shards for each process. More are made when processes join, and dropped, once empty, when they leave; never fewer than `shards`. */
+  readonly shardsPerNode: number;
+  /** The most members that vote on the metadata, one of each node at most; the others learn it. */
+  readonly metadataVotersMax: number;
   readonly tickMilliseconds: number;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** Ticks that the other replicas wait after a leader's connection broke; the next in line campaigns at once. */
+  /** After a leader's connection broke, the next replica in line campaigns at once, and the others after this many ticks. */
   readonly hintDelayTicks: number;
   readonly appendBytesMax: number;
   readonly inflightBytesMax: number;
@@ -186,7 +255,9 @@ export interface ClusterLimits {
   readonly suspectMilliseconds: number;
   /** The metadata's leader fences a node that is silent for this long: its unsettled messages return. */
   readonly nodeDeadMilliseconds: number;
-  /** It also fences a node that is silent for this long while its machine refuses connections of two others: its process has died. */
+  /**
+   * The metadata's leader also fences a node that is silent for this long while its machine refuses connections of two others: its process has died.
+   */
   readonly nodeRefusedMilliseconds: number;
   readonly balanceMilliseconds: number;
   readonly handOverMilliseconds: number;
@@ -201,9 +272,11 @@ export interface ClusterLimits {
   readonly feed: FeedOptions;
   readonly outbox: OutboxOptions;
   readonly questions: QuestionOptions;
+  readonly streams: StreamLimits;
   readonly log: Pick<
     LogOptions,
     | 'fileBytesMax'
+    | 'reusedFilesMax'
     | 'cacheBytesMax'
     | 'keptBytesMax'
     | 'pressureBytes'
@@ -222,9 +295,24 @@ export interface ClusterLimits {
 const kib = 1024;
 const mib = 1024 * kib;
 
+const log: ClusterLimits['log'] = {
+  fileBytesMax: 32 * mib,
+  reusedFilesMax: 2,
+  cacheBytesMax: 64 * mib,
+  keptBytesMax: 16 * mib,
+  pressureBytes: 256 * mib,
+  spareBytes: 16 * mib,
+  volatileWaitingBytesMax: 16 * mib,
+  compactionBytesPerSecond: 32 * mib,
+  compactionSlackBytes: 64 * mib,
+  scrubBytesPerSecond: 4 * mib,
+};
+
 export const defaultLimits: ClusterLimits = {
   shards: 12,
   replication: 3,
+  shardsPerNode: 2,
+  metadataVotersMax: 7,
   tickMilliseconds: 50,
   electionTicks: 12,
   heartbeatTicks: 2,
@@ -259,6 +347,7 @@ export const defaultLimits: ClusterLimits = {
   pipe: {
     batchBytesMax: 256 * kib,
     batchesInFlightMax: 3,
+    largeInFlightBytes: 4 * mib,
     windowBytes: 16 * mib,
     deadlineMilliseconds: 15_000,
     resendMilliseconds: 1_000,
@@ -279,6 +368,7 @@ export const defaultLimits: ClusterLimits = {
     statusMilliseconds: 10_000,
     answerBytesMax: 4 * mib,
     questionsMax: 1_024,
+    entriesBytesMax: 8 * mib,
   },
   outbox: { rowsInFlightMax: 256, bytesInFlightMax: 256 * kib, lettersPerRouteMax: 256, queuesPerRouteMax: 16_384 },
   questions: {
@@ -288,17 +378,27 @@ export const defaultLimits: ClusterLimits = {
     keptBytesMax: 32 * mib,
     retryMilliseconds: 500,
   },
-  log: {
-    fileBytesMax: 32 * mib,
-    cacheBytesMax: 64 * mib,
-    keptBytesMax: 16 * mib,
-    pressureBytes: 256 * mib,
-    spareBytes: 16 * mib,
-    volatileWaitingBytesMax: 16 * mib,
-    compactionBytesPerSecond: 32 * mib,
-    compactionSlackBytes: 64 * mib,
-    scrubBytesPerSecond: 4 * mib,
+  // Open ranges are in this log, up to 64 MiB for each group.
+  streams: {
+    groupsPerNode: 1,
+    groupBytesMax: 64 * 1024 * mib,
+    groupBytesPerSecondMax: 16 * mib,
+    readsMax: 2,
+    closeMilliseconds: 600_000,
+    earlyCloseBytesMin: 8 * mib,
+    scrubBytesPerSecond: 2 * mib,
+    leftMilliseconds: 600_000,
+    compaction: {
+      lookMilliseconds: 10_000,
+      dirtyShare: 0.5,
+      keyBytesMax: 32 * mib,
+      rangeBytesMax: 64 * mib,
+      partsMax: 256,
+      copyMilliseconds: 120_000,
+    },
+    log: { ...log, pressureBytes: 1024 * mib, scrubBytesPerSecond: 2 * mib },
   },
+  log,
   transport: {
     frameBytesMax: 64 * mib,
     handshakeMilliseconds: 5_000,
@@ -318,6 +418,7 @@ export function checkLimits(limits: ClusterLimits): void {
   };
   demand(limits.shards >= 1 && limits.shards <= 1024, 'shards must be between 1 and 1024');
   demand([1, 3, 5, 7].includes(limits.replication), 'replication must be 1, 3, 5 or 7');
+  demand(limits.metadataVotersMax >= 1, 'metadataVotersMax must be at least 1');
   demand(limits.electionTicks >= 4 * limits.heartbeatTicks, 'electionTicks must be at least four times heartbeatTicks');
   demand(limits.inflightBytesMax >= limits.appendBytesMax, 'inflightBytesMax must be at least appendBytesMax');
   demand(

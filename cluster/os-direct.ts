@@ -12,7 +12,7 @@ const pieceBytes = 1024 * 1024;
 /** Buffers begin at a multiple of this. */
 const addressStep = 16;
 
-/** Null if this system or file system has no such reads. */
+/** Opens a file for reads past the system's cache; null if this system or file system has no such reads. */
 export async function openDirect(file: string): Promise<DiskFile | null> {
   const { O_RDONLY, O_DIRECT } = fs.constants;
   if (process.platform !== 'linux' || O_DIRECT === undefined) return null;
@@ -78,7 +78,7 @@ class DirectFile implements DiskFile {
     const bytes = Buffer.allocUnsafeSlow(length);
     for (let filled = 0; filled < length; ) {
       const skipped = (offset + filled) % blockBytes;
-      // No more than is asked for: the scrub reads many small records, far apart.
+      // Read no more than is asked for: the scrub reads many small records, far apart.
       const wanted = Math.min(pieceBytes, Math.ceil((skipped + length - filled) / blockBytes) * blockBytes);
       const { bytesRead } = await this.#handle.read(this.#buffer, 0, wanted, offset + filled - skipped);
       if (bytesRead <= skipped) return bytes.subarray(0, filled);

@@ -31,13 +31,16 @@ export function createDisk(root: string): Disk {
     async open(file, mode) {
       const direct = mode === 'direct' ? await openDirect(resolve(file)) : null;
       if (direct !== null) return direct;
-      const flags = { read: 'r', direct: 'r', write: 'r+', create: 'wx+' }[mode];
+      const flags = { read: 'r', direct: 'r', write: 'r+', overwrite: 'r+', create: 'wx+' }[mode];
       const descriptor = await openDescriptor(resolve(file), flags);
+      const { size, ino, nlink } = fs.fstatSync(descriptor);
+      if (mode === 'overwrite' && nlink !== 1) {
+        fs.closeSync(descriptor);
+        throw Object.assign(new Error(`${file} has another name`), { code: 'EMLINK' });
+      }
       // A second descriptor, for writes that are durable when they return: this takes one trip through the thread pool instead of two.
-      const flag = durableWriteFlag(process.platform);
-      const durable =
-        mode === 'create' && flag !== null ? await openDescriptor(resolve(file), fs.constants.O_WRONLY | flag) : null;
-      const { size, ino } = fs.fstatSync(descriptor);
+      const flag = mode === 'create' || mode === 'overwrite' ? durableWriteFlag(process.platform) : null;
+      const durable = flag === null ? null : await openDescriptor(resolve(file), fs.constants.O_WRONLY | flag);
       remains.opened(ino);
       return new OsFile(descriptor, durable, size, () => remains.closed(ino));
     },
@@ -62,7 +65,7 @@ export function createDisk(root: string): Disk {
     },
     async space() {
       const { bsize, bavail, blocks } = await fs.promises.statfs(base);
-      blockBytes ??= countedBlockBytes(base, bsize);
+      blockBytes ??= countedBlockBytes(base, bsize, blocks);
       const unit = await blockBytes;
       return { free: bavail * unit, total: blocks * unit };
     },
@@ -87,17 +90,32 @@ export function durableWriteFlag(platform: NodeJS.Platform): number | null {
 
 const statMilliseconds = 2_000;
 
+/** Larger blocks are rare as units of counting free space, and usual as sizes of transfers. */
+const usualBlockBytes = 4096;
+
 /**
- * The size of the blocks in which free space is counted. Node.js only gives the preferred size of transfers, which is larger on some file systems.
+ * The size of the blocks in which free space is counted. Node.js only gives the preferred size of transfers, which is larger on some file systems. So
+ * does BusyBox's `stat`, but its `df` counts right.
  */
-function countedBlockBytes(folder: string, transferBytes: number): Promise<number> {
-  // On other systems the two are the same field.
-  if (process.platform !== 'linux') return Promise.resolve(transferBytes);
-  return new Promise((resolve) => {
-    execFile('stat', ['-f', '-c', '%S', folder], { timeout: statMilliseconds }, (error, printed) =>
-      resolve(blockBytesOf(error === null ? printed : '', transferBytes)),
-    );
+async function countedBlockBytes(folder: string, transferBytes: number, blocks: number): Promise<number> {
+  // Other systems do not tell the two sizes apart.
+  if (process.platform !== 'linux') return transferBytes;
+  const bytes = blockBytesOf(await printedBy('stat', ['-f', '-c', '%S', folder]), transferBytes);
+  if (bytes !== transferBytes || bytes <= usualBlockBytes) return bytes;
+  return blockBytesOfTotal(await printedBy('df', ['-P', '-k', folder]), blocks, bytes);
+}
+
+/** '' if the program fails, hangs, or is missing. */
+const printedBy = (program: string, words: readonly string[]): Promise<string> =>
+  new Promise((resolve) => {
+    execFile(program, words, { timeout: statMilliseconds }, (error, printed) => resolve(error === null ? printed : ''));
   });
+
+/** The block size by which `blocks` are the total that `df` printed, in KiB; or `otherwise`. */
+export function blockBytesOfTotal(printed: string, blocks: number, otherwise: number): number {
+  const total = Number(/\s(\d+)\s+\d+\s+-?\d+\s+\d+%\s/.exec(printed)?.[1]);
+  const bytes = 2 ** Math.round(Math.log2((total * 1024) / blocks));
+  return bytes >= 512 && bytes <= otherwise ? bytes : otherwise;
 }
 
 /**

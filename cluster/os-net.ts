@@ -3,9 +3,10 @@
 // State owned: sockets. This file decides nothing: no error is retried, hidden or translated.
 // Invariant: `onClose` is called exactly once per connection, and no other handler after it.
 
-import { createServer, createConnection as dial, type Socket } from 'node:net';
+import { createServer, createConnection as dial, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, TLSSocket, type Server as TlsServer } from 'node:tls';
-import type { Address, CertifiedName, Connection, ListenAddress, Net } from './ports.ts';
+import { namesOf } from './os-certificate.ts';
+import type { Address, CertifiedName, Connection, ListenAddress, Net, PeerProof } from './ports.ts';
 
 export interface NetOptions {
   /** A longer connection attempt fails with ETIMEDOUT. The kernel's own timeout is over two minutes. */
@@ -16,7 +17,22 @@ export interface NetOptions {
   readonly lingerMilliseconds: number;
   /** Listeners use TLS; null: plain TCP. Outgoing connections are always plain. */
   readonly tls: TlsIdentity | null;
+  /** Stands before the servers of `listen`; null: nothing does. */
+  readonly front: ServerFront | null;
+  /** How a server begins to get connections, and what port it has. Default: it listens by itself. */
+  readonly listen: StartListening;
 }
+
+/** Gets the connections of a port first, such as to read what a load balancer says about them. */
+export interface ServerFront {
+  /** Returns the server that listens. It passes connections on as `connection` events of `server`, and closes it at its own end. */
+  before(server: Server, options: object): Server;
+  /** The address of a connection's client, as HOST:PORT; undefined: that of the socket. */
+  addressOf(socket: Socket): string | undefined;
+}
+
+/** Makes a server get the connections of an address, as its `connection` events. Resolves with the port. */
+export type StartListening = (server: Server, address: ListenAddress) => Promise<number>;
 
 /** The identity of a TLS server and the clients that it trusts, all in PEM. */
 export interface TlsIdentity {
@@ -24,80 +40,95 @@ export interface TlsIdentity {
   readonly key: Buffer;
   /** The authority that must have signed certificates of clients; null: clients are not asked for one. */
   readonly authority: Buffer | null;
-  /** Only with an authority: clients without a certificate are refused. */
+  /** Lists of revoked certificates, in PEM, one from each authority of the chain. Absent: none is revoked. */
+  readonly revoked?: readonly string[];
+  /** Clients without a certificate are refused. This needs an authority. */
   readonly demandsCertificate: boolean;
   /** A longer handshake closes the connection. */
   readonly handshakeMilliseconds: number;
+  /** Default: TLSv1.2. */
+  readonly versionMin?: 'TLSv1.2' | 'TLSv1.3';
 }
 
-const netDefaults: NetOptions = {
+export const netDefaults: NetOptions = {
   connectMilliseconds: 3_000,
   highWaterBytes: 256 * 1024,
   lingerMilliseconds: 1_000,
   tls: null,
+  front: null,
+  listen: startListening,
 };
 
 export interface OsNet extends Net {
+  /**
+   * Lets a server of another protocol listen, such as one for HTTP; resolves with the port. With TLS, the server must be one for TLS, and gets the
+   * identity.
+   */
+  serve(address: ListenAddress, server: Server): Promise<number>;
   /** Replaces the identity for new handshakes of all TLS listeners. */
   identify(tls: TlsIdentity): void;
 }
 
 export function createNet(options: Partial<NetOptions> = {}): OsNet {
   const settings: NetOptions = { ...netDefaults, ...options };
-  const listening = new Set<TlsServer>();
+  let { tls } = settings;
+  const secureServers = new Set<TlsServer>();
+  const serve = async (address: ListenAddress, server: Server, first = server): Promise<number> => {
+    const port = await settings.listen(first, address);
+    // No client has been accepted yet: that takes another turn of the event loop.
+    if (tls !== null) {
+      const secure = server as TlsServer;
+      secure.setSecureContext(secureOptions(tls));
+      secureServers.add(secure);
+      secure.once('close', () => secureServers.delete(secure));
+    }
+    return port;
+  };
   return {
-    listen: (address, onConnection) => listen(address, onConnection, settings, listening),
+    async listen(address, onConnection) {
+      const tcp = {
+        noDelay: true,
+        keepAlive: true,
+        keepAliveInitialDelay: 30_000,
+        highWaterMark: settings.highWaterBytes,
+      };
+      const accept = (socket: Socket) => onConnection(new OsConnection(socket, settings));
+      const server = tls === null ? createServer(tcp, accept) : createServerForTls(tcp, tls, accept);
+      const first = settings.front?.before(server, tcp) ?? server;
+      const port = await serve(address, server, first);
+      // The port is free at once. The server's own callback would wait until all connections have ended.
+      return { port, close: async () => void first.close() };
+    },
     connect: (address, done) => connect(address, done, settings),
-    identify: (tls) => {
-      for (const server of listening) server.setSecureContext(secureOptions(tls));
+    serve: (address, server) => serve(address, server),
+    identify(identity) {
+      tls = identity;
+      for (const server of secureServers) server.setSecureContext(secureOptions(identity));
     },
   };
 }
 
-function listen(
-  address: ListenAddress,
-  onConnection: (connection: Connection) => void,
-  settings: NetOptions,
-  listening: Set<TlsServer>,
-): Promise<{ readonly port: number; close(): Promise<void> }> {
+/** Begins to listen in this process. Resolves with the port. */
+export function startListening(server: Server, { host, port, ipv6Only = false }: ListenAddress): Promise<number> {
   return new Promise((resolve, reject) => {
-    const tcp = {
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: 30_000,
-      highWaterMark: settings.highWaterBytes,
-    };
-    const accept = (socket: Socket) => onConnection(new OsConnection(socket, settings));
-    const secure = settings.tls === null ? null : listenForTls(tcp, settings.tls, accept);
-    const server = secure ?? createServer(tcp, accept);
     server.once('error', reject);
-    const { host, port, ipv6Only = false } = address;
     server.listen({ host, port, ipv6Only }, () => {
       server.off('error', reject);
       // Accepting failed, because no descriptors are left: the client's connection fails, and open ones continue.
       server.on('error', () => {});
-      if (secure !== null) listening.add(secure);
       const bound = server.address();
       if (bound === null || typeof bound === 'string') throw new Error('a TCP server without a port');
-      resolve({
-        port: bound.port,
-        // The port is free at once. The server's own callback would wait until all connections have ended.
-        async close() {
-          if (secure !== null) listening.delete(secure);
-          server.close();
-        },
-      });
+      resolve(bound.port);
     });
   });
 }
 
 /** Passes a connection on once its handshake is done, and its certificate, if it has one, was accepted. */
-function listenForTls(tcp: object, tls: TlsIdentity, accept: (socket: Socket) => void): TlsServer {
+function createServerForTls(tcp: object, tls: TlsIdentity, accept: (socket: Socket) => void): TlsServer {
   const server = createTlsServer({
     ...tcp,
-    ...secureOptions(tls),
     requestCert: tls.authority !== null,
-    // Checked below, because a missing certificate may be allowed.
+    // Certificates are checked below, because a missing one may be allowed.
     rejectUnauthorized: false,
     handshakeTimeout: tls.handshakeMilliseconds,
   });
@@ -112,26 +143,35 @@ function listenForTls(tcp: object, tls: TlsIdentity, accept: (socket: Socket) =>
   return server;
 }
 
-const secureOptions = ({ certificate, key, authority }: TlsIdentity) => ({
+const secureOptions = ({ certificate, key, authority, revoked = [], versionMin = 'TLSv1.2' }: TlsIdentity) => ({
   cert: certificate,
   key,
+  minVersion: versionMin,
   ...(authority === null ? {} : { ca: authority }),
+  ...(revoked.length === 0 ? {} : { crl: [...revoked] }),
 });
 
 /** Null if the client has shown no certificate, or none that is trusted. */
 function certifiedName(socket: Socket): CertifiedName | null {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return null;
   const subject = socket.getPeerX509Certificate()?.subject;
-  if (subject === undefined) return null;
-  const parts = subject.split('\n').reverse();
-  const commonName = parts.find((part) => part.startsWith('CN='))?.slice(3) ?? '';
-  return { subject: parts.join(','), commonName };
+  return subject === undefined ? null : namesOf(subject);
 }
 
-function connect(
+const connect = (
   address: Address,
   done: (error: Error | null, connection: Connection | null) => void,
   settings: NetOptions,
+): void =>
+  dialSocket(address, settings, (error, socket) =>
+    done(error, socket === null ? null : new OsConnection(socket, settings)),
+  );
+
+/** `done` gets a connected socket or an error. */
+export function dialSocket(
+  address: Address,
+  settings: NetOptions,
+  done: (error: Error | null, socket: Socket | null) => void,
 ): void {
   const socket = dial({
     host: address.host,
@@ -139,7 +179,7 @@ function connect(
     noDelay: true,
     keepAlive: true,
     keepAliveInitialDelay: 30_000,
-    // Sockets pass these on to their streams, although the type of the options lacks them.
+    // Sockets pass the high-water marks on to their streams, although the type of the options lacks them.
     ...{ readableHighWaterMark: settings.highWaterBytes, writableHighWaterMark: settings.highWaterBytes },
   });
   const failed = (error: Error) => {
@@ -154,7 +194,7 @@ function connect(
   socket.once('connect', () => {
     clearTimeout(timer);
     socket.off('error', failed);
-    done(null, new OsConnection(socket, settings));
+    done(null, socket);
   });
 }
 
@@ -163,10 +203,11 @@ interface Handle {
   readonly writeQueueSize?: number;
 }
 
-class OsConnection implements Connection {
+export class OsConnection implements Connection {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly certificate: CertifiedName | null;
+  readonly proof: PeerProof | null;
   onData: (chunk: Buffer) => void = () => {};
   onDrain: () => void = () => {};
   onClose: (error: Error | null) => void = () => {};
@@ -181,11 +222,12 @@ class OsConnection implements Connection {
   #error: Error | null = null;
   #linger: NodeJS.Timeout | null = null;
 
-  constructor(socket: Socket, settings: NetOptions) {
+  constructor(socket: Socket, settings: NetOptions, proof: PeerProof | null = null) {
+    this.proof = proof;
     this.#socket = socket;
     this.#highWaterBytes = settings.highWaterBytes;
     this.#lingerMilliseconds = settings.lingerMilliseconds;
-    this.remoteAddress = formatAddress(socket.remoteAddress, socket.remotePort);
+    this.remoteAddress = settings.front?.addressOf(socket) ?? formatAddress(socket.remoteAddress, socket.remotePort);
     this.localAddress = formatAddress(socket.localAddress, socket.localPort);
     this.certificate = certifiedName(socket);
     socket.on('data', (chunk: Buffer) => {
@@ -233,7 +275,7 @@ class OsConnection implements Connection {
       for (let i = 0; i < buffers.length; i++) socket.write(buffers[i]!);
       socket.uncork();
     }
-    // The return value of the stream's write is older than the write itself, and would count bytes that the kernel has taken since.
+    // The return value of `socket.write` does not serve here: it also counts bytes that the kernel has taken by now.
     if (socket.writableLength <= this.#highWaterBytes) return true;
     this.#wantsDrain = true;
     return false;

@@ -4,14 +4,23 @@ import { randomBytes, randomFillSync } from 'node:crypto';
 import { createClock } from './os-clock.ts';
 import { createDisk } from './os-disk.ts';
 import { createNet } from './os-net.ts';
-import type { Ports, Random } from './ports.ts';
+import type { Net, Ports, Random } from './ports.ts';
 
 export { createClock } from './os-clock.ts';
 export { createDisk } from './os-disk.ts';
-export { createNet, type OsNet, type TlsIdentity } from './os-net.ts';
+export {
+  createNet,
+  type OsNet,
+  type ServerFront,
+  type StartListening,
+  startListening,
+  type TlsIdentity,
+} from './os-net.ts';
+export { createPeerNet, type PeerNet, type PeerTls } from './os-peers.ts';
 
-export function createPorts(dataFolder: string): Ports {
-  return { disk: createDisk(dataFolder), net: createNet(), clock: createClock(), random: createRandom() };
+/** `net`: how nodes connect to each other; default: without TLS. */
+export function createPorts(dataFolder: string, net: Net = createNet()): Ports {
+  return { disk: createDisk(dataFolder), net, clock: createClock(), random: createRandom() };
 }
 
 export function createRandom(): Random {

@@ -1,16 +1,16 @@
-// Patterns of names, as permissions and policies have them: regular expressions in time that grows with the name alone (RE2), so that no
-// pattern stops a node.
+// Patterns for names, used by permissions and policies: regular expressions whose time grows only with the length of the name (RE2), so that no
+// pattern can block a node.
 //
-// People bring patterns of RabbitMQ, which knows lookahead; RE2 does not. Taken are those that say "and" or "and not" of the whole name:
+// Patterns written for RabbitMQ may have lookaheads, which RE2 does not support. This file supports those that add a condition for the whole name:
 //
 //   ^(?!amq\.).*        every name that does not begin with amq.
 //   ^(?=eu\.)(?!x).*    one condition after the other
-//   ^((?!test).)*$      every name without test in it
+//   ^((?!test).)*$      every name that does not contain test
 //
-// Anything else that RE2 lacks is refused with a reason, never taken for something similar. A pattern may match anywhere in a name, like
-// RabbitMQ's, unless it is anchored. Patterns are never part of the replicated state's work: another version of the engine may differ.
+// Everything else that RE2 does not support is refused with a reason. Unless it is anchored, a pattern may match any part of a name, as in RabbitMQ.
+// Replicated state machines never match patterns, because another version of the engine may give another result.
 //
-// State owned: the patterns that were made last.
+// State owned: a cache of the latest patterns.
 
 import { RE2JS } from 're2js';
 import { Memo } from './machine/memo.ts';
@@ -19,11 +19,11 @@ export interface Pattern {
   matches(name: string): boolean;
 }
 
-/** So many patterns are kept ready; beyond it all are forgotten. */
+/** Maximum of patterns that stay compiled. One more, and all are forgotten. */
 const patternsKept = 4_096;
 const patterns = new Memo<string, Pattern | string>(patternsKept);
 
-/** The pattern; or what is wrong with it, for people. */
+/** Returns the pattern, or a text that says why it is invalid. */
 export const createPattern = (text: string): Pattern | string => patterns.get(text, patternOf);
 
 function patternOf(text: string): Pattern | string {
@@ -34,7 +34,7 @@ function patternOf(text: string): Pattern | string {
   }
 }
 
-/** Does the pattern match? One that cannot be used matches nothing. */
+/** True if the pattern matches. An invalid pattern matches nothing. */
 export function matches(text: string, name: string): boolean {
   const pattern = createPattern(text);
   return typeof pattern !== 'string' && pattern.matches(name);
@@ -52,7 +52,7 @@ const literal = '[\\w:/@=, -]|\\\\[.$^*+?()[\\]{}|/-]';
 const prefix = new RegExp(`^\\^((?:${literal})*)(\\.\\*|\\$)?$`);
 
 function compile(text: string): Pattern {
-  // The patterns of nearly everybody: all names, one name, all that begin alike.
+  // The most common patterns need no engine: all names, a single name, all names with a prefix.
   if (text === '' || text === '.*' || text === '^.*') return always;
   const [, escaped, end] = prefix.exec(text) ?? [];
   if (escaped !== undefined) {
@@ -69,7 +69,7 @@ function expression(text: string): Pattern {
   return { matches: (name) => compiled.test(name) };
 }
 
-/** `((?!x).)*` and nothing more: x is nowhere. */
+/** Finds expressions like `^((?!x).)*$`, which match the names without x. */
 const without = /^\^\((?:\?:)?\(\?!(.*)\)\.\)\*\$$/s;
 
 function compileAlternative(text: string): Pattern {
@@ -82,7 +82,7 @@ function compileAlternative(text: string): Pattern {
   let rest = text;
   while (/^\^\(\?[!=]/.test(rest)) {
     const end = closing(rest, 1);
-    // A repeated condition is none.
+    // A lookahead with a quantifier is no condition.
     if (end < 0 || /^[*+?{]/.test(rest.slice(end + 1))) break;
     conditions.push({ pattern: expression(`^(?:${rest.slice(4, end)})`), isWanted: rest[3] === '=' });
     rest = `^${rest.slice(end + 1)}`;
@@ -105,7 +105,7 @@ function closing(text: string, start: number): number {
   return -1;
 }
 
-/** At each `|` that is in no bracket. */
+/** Splits a pattern at each `|` outside of brackets. */
 function splitAlternatives(text: string): string[] {
   const alternatives: string[] = [];
   let [depth, start] = [0, 0];
@@ -126,7 +126,7 @@ function* plainCharacters(text: string): Generator<[at: number, character: strin
     const character = text[at]!;
     if (character === '\\') at++;
     else if (classStart < 0 && character === '[') classStart = text[at + 1] === '^' ? at + 1 : at;
-    // The first one in a class means itself.
+    // A `]` that comes first in a class stands for itself.
     else if (classStart >= 0) classStart = character === ']' && at > classStart + 1 ? -1 : classStart;
     else yield [at, character];
   }

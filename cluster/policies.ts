@@ -17,10 +17,10 @@ import { isInForce } from './machine/versions.ts';
 import type { CommandReply } from './origin/pipe-types.ts';
 import { createPattern, type Pattern } from './patterns.ts';
 
-/** How often a declaration looks again at policies that change meanwhile. */
+/** How often a declaration matches the policies again if they change meanwhile. */
 const attemptsMax = 32;
 
-/** What a policy can be for; `exchanges`, or the type of a queue. */
+/** The kinds of objects that a policy can apply to: `exchanges`, or a type of queues. */
 export type PolicySubject = Exclude<PolicyTarget, 'all' | 'queues'>;
 
 export function queueSubject(declared: Arguments): PolicySubject {
@@ -54,7 +54,7 @@ export class PolicyFinder {
     subject: PolicySubject,
     name: string,
   ): { readonly policy?: PolicyRecord; readonly operatorPolicy?: PolicyRecord } {
-    // The default exchange is nobody's to configure.
+    // No policy applies to the default exchange.
     if (name === '') return {};
     const applies = ({ record: { applyTo }, pattern }: Candidate): boolean => {
       const isMeant = applyTo === 'all' || applyTo === subject || (applyTo === 'queues' && subject !== 'exchanges');
@@ -78,8 +78,8 @@ function candidatesOf(records: Iterable<PolicyRecord>): Candidate[] {
 }
 
 /**
- * Names in a declaration the virtual host that is meant and the policies that apply, and looks again when those have changed meanwhile. Other
- * commands go as they are.
+ * Adds the uid of the virtual host and the matching policies to a declaration, and matches again if the policies have changed meanwhile. Passes other
+ * commands on unchanged.
  */
 export function changeWithPolicies(
   metadata: Pick<MetadataView, 'policies' | 'vhost' | 'machineVersion'>,
@@ -114,7 +114,7 @@ const isInVhost = (command: MetadataCommand): command is InVhost => inVhost.has(
 
 type Declaration = Extract<MetadataCommand, { readonly kind: 'declareQueue' | 'declareExchange' }>;
 
-/** Null: the virtual host never had any. */
+/** Returns the policies that apply to a name; null: the virtual host never had any. */
 function matchOf(policies: PoliciesView, command: Declaration): PolicyMatch | null {
   const version = policies.versionOf(command.vhost);
   if (version === 0) return null;
@@ -123,7 +123,7 @@ function matchOf(policies: PoliciesView, command: Declaration): PolicyMatch | nu
   return { version, policy: policy?.name ?? null, operatorPolicy: operatorPolicy?.name ?? null };
 }
 
-/** The last one that was made: declarations come in bursts, and sorting anew for each would cost more than matching. */
+/** The latest finder. It is kept because declarations come in bursts, and sorting the policies for each would take longer than matching. */
 let latest: { readonly policies: PoliciesView; readonly vhost: string; readonly finder: PolicyFinder } | null = null;
 
 function finderOf(policies: PoliciesView, vhost: string, version: number): PolicyFinder {

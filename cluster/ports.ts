@@ -21,7 +21,7 @@ export interface DiskFile {
   readonly isDirect?: boolean;
 }
 
-export type OpenMode = 'read' | 'write' | 'create' | 'direct';
+export type OpenMode = 'read' | 'write' | 'overwrite' | 'create' | 'direct';
 
 /** One folder tree. Paths are relative to it, with `/`. Created, renamed and removed names are durable only after `syncFolder` of the parent. */
 export interface Disk {
@@ -29,7 +29,8 @@ export interface Disk {
   /** Names in a folder, sorted. */
   list(path: string): Promise<string[]>;
   /**
-   * `create`: the file must not exist (fails with code EEXIST). `direct`: reads past the system's cache, or like `read` if that is impossible. The
+   * `create`: the file must not exist (fails with code EEXIST). `overwrite`: it exists, and nobody needs its content; fails with code EMLINK if it has
+   * another name, such as in a copy made of links. `direct`: reads past the system's cache, or like `read` if that is impossible. The
    * file must not be removed while it is open like this.
    */
   open(path: string, mode: OpenMode): Promise<DiskFile>;
@@ -52,9 +53,21 @@ export function isWithoutRoom(error: unknown): boolean {
 export interface CertifiedName {
   /** The full name, the most specific part first: `CN=client,O=shop`. */
   readonly subject: string;
-  /** '' if it has none. */
+  /** The subject's common name; '' if it has none; several are separated by commas. */
   readonly commonName: string;
+  /** The two names in the form of the first release, by which users may still be called. */
+  readonly released?: { readonly subject: string; readonly commonName: string };
 }
+
+/** What a connection between nodes proves about the other side. */
+export type PeerProof =
+  | {
+      readonly subject: string;
+      /** Whether the certificate is for the node of this name. */
+      isFor(name: string): boolean;
+    }
+  /** Why the other side must be refused, as the end of a sentence about it. */
+  | { readonly problem: string };
 
 /**
  * One connection, a stream of bytes. After `close`, after an error, or when the other side ends, `onClose` is called exactly once, never during a
@@ -75,6 +88,8 @@ export interface Connection {
   readonly localAddress: string;
   /** The proven identity of the other side; null or absent if it has proved none. */
   readonly certificate?: CertifiedName | null;
+  /** Between nodes with TLS; null or absent: the connection has none, and is taken as it is. */
+  readonly proof?: PeerProof | null;
   /** Stops reading, or resumes it: backpressure towards the sender. */
   pause(): void;
   resume(): void;
@@ -90,8 +105,10 @@ export interface Address {
 }
 
 export interface ListenAddress extends Address {
-  /** For an IPv6 listener if IPv4 has its own. Absent: it accepts both if it can. */
+  /** True for an IPv6 listener if IPv4 has its own. Absent: the listener accepts both if it can. */
   readonly ipv6Only?: boolean;
+  /** The most connections at a time, for a port that several processes share. One that listens by itself counts them itself. */
+  readonly connectionsMax?: number;
 }
 
 export interface Net {

@@ -18,6 +18,8 @@ export interface TransportOptions {
   readonly peers: readonly PeerAddress[];
   /** The cluster's secret. Both sides prove that they know it (HMAC-SHA-256 over both nonces and both identities). */
   readonly secret: string;
+  /** Further values that a dialling peer may prove, while the secret changes. */
+  readonly otherSecrets?: readonly string[];
   readonly frameBytesMax: number;
   readonly handshakeMilliseconds: number;
   /** First pause before redialling; doubles up to `redialMillisecondsMax`. */
@@ -59,7 +61,7 @@ export interface TransportEvents {
   refused(address: string, reason: string): void;
   /** Why the metadata refuses this identity; null if it is accepted. */
   checkPeer(node: number, name: string, uuid: string, incarnation: number): string | null;
-  /** True if the metadata says that this node has left the cluster for good. It is told so when it calls. */
+  /** True if the metadata says that this node has left the cluster for good. When it connects, it gets that answer. */
   isGone(node: number): boolean;
   /**
    * A node that is not a peer, and has not left, proved that it belongs to the cluster: it joined while this one was away. It becomes a peer if
@@ -92,6 +94,8 @@ export interface Transport {
   isolate(on: boolean): void;
   /** The newest incarnation that proved itself; 0 if none has. */
   incarnationOf(node: number): number;
+  /** Why this node refuses the certificate that a peer has shown last; null: it does not. */
+  certificateProblem(node: number): string | null;
   /** Sends queued frames, then closes everything. No event follows this call. */
   close(): Promise<void>;
 }

@@ -6,7 +6,7 @@
 //
 // State owned: the listener, the connections without a finished handshake, and one `Peer` for each other node. This file knows nothing of Raft, and
 // drops frames that it cannot deliver. Invariants: frames are exchanged only with peers that have proved that they know the secret; at most
-// `strangersMax` connections wait for that, each for a limited time.
+// `strangersMax` connections, or four for each peer, wait for that, each for a limited time.
 
 import type { Connection, Ports, Timer } from './ports.ts';
 import {
@@ -31,10 +31,12 @@ import type {
   TransportOptions,
 } from './transport-types.ts';
 
-/** Maximum of accepted connections in their handshake. One more closes the oldest, which has had its chance. */
+/** Maximum of accepted connections in their handshake, unless `strangersPerPeer` allows more. One more closes the oldest, which has had its chance. */
 const strangersMax = 64;
+/** After a restart all peers connect at once, with two connections each, and some of them try again. */
+const strangersPerPeer = 4;
 const silenceMillisecondsDefault = 5_000;
-/** The same reason from the same host is reported once in this time. */
+/** Time in which refusals with the same reason from the same host are reported once. */
 const refusalMilliseconds = 10_000;
 const refusalsRememberedMax = 100;
 
@@ -132,6 +134,10 @@ class PeerTransport implements Transport {
     return this.#peers.get(node)?.incarnation ?? 0;
   }
 
+  certificateProblem(node: number): string | null {
+    return this.#peers.get(node)?.certificateProblem ?? null;
+  }
+
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -148,8 +154,9 @@ class PeerTransport implements Transport {
 
   #accept(connection: Connection): void {
     if (this.#closed || this.#isolated) return connection.close();
+    const max = Math.max(strangersMax, strangersPerPeer * this.#peers.size);
     for (const oldest of this.#strangers) {
-      if (this.#strangers.size < strangersMax) break;
+      if (this.#strangers.size < max) break;
       this.#strangers.delete(oldest);
       oldest.cancel();
     }
@@ -182,6 +189,7 @@ class PeerTransport implements Transport {
     return {
       self: this.#self,
       secret: this.#options.secret,
+      otherSecrets: this.#options.otherSecrets ?? [],
       nonce: this.#ports.random.bytes(nonceBytes),
       check: (peer) => (isFormation(peer.clusterId) || isJoining(peer.clusterId) ? null : this.#check(peer)),
       isGone: (peer) => peer.clusterId === this.#self.clusterId && this.#events.isGone(peer.node),

@@ -1,8 +1,8 @@
 # One node of Warren. Built from the checkout's root: docker build -f node/Dockerfile -t warren .
 # Settings come as WARREN_* environment variables; `docker run --rm warren node --help all` lists them.
 #
-# BASE: what the node runs on, Node.js 20.19 or later with a user "node". BUILDER: what it is built on, npm too; another image where npm
-# needs certificates or a registry of its own, of which nothing comes into the result. Plain instructions only, for builders of any age.
+# BASE: what the node runs on, best Node.js 24 (20.19 or later works), with a user "node". BUILDER: what it is built on, npm too; another image
+# where npm needs certificates or a registry of its own, of which nothing comes into the result. Plain instructions only, for builders of any age.
 
 ARG BASE=node:24-slim
 ARG BUILDER=${BASE}
@@ -38,10 +38,10 @@ RUN chmod +x node/warren.js && ln -s /warren/node/warren.js /usr/local/bin/warre
     && mkdir /data && chown node:node /data
 USER node
 VOLUME /data
-# AMQP, HTTP, peers.
-EXPOSE 5672 15672 25672
+# AMQP, Kafka's protocol, HTTP, peers.
+EXPOSE 5672 9092 15672 25672
 # It runs every few seconds: `http` loads faster than `fetch`.
 HEALTHCHECK --interval=5s --timeout=10s --start-period=20s --retries=3 \
-  CMD ["node", "-e", "http.get('http://127.0.0.1:' + (process.env.WARREN_HTTP_PORT ?? 15672) + '/health', (answer) => process.exit(answer.statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
+  CMD ["node", "-e", "process.env.WARREN_HTTP_PORT === '0' ? import('/warren/dist/node/launch/probe.js') : http.get('http://127.0.0.1:' + (process.env.WARREN_HTTP_PORT ?? 15672) + '/health', (answer) => process.exit(answer.statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
 ENTRYPOINT ["warren"]
 CMD ["node"]

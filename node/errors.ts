@@ -14,9 +14,11 @@ const table = {
   /** The client, or all clients of the node together, ask for too much at once. */
   'too-many-requests': [506, 'RESOURCE_ERROR', 'channel', 429],
   'not-found': [404, 'NOT_FOUND', 'channel', 404],
+  /** Records of a stream that no node has any more. */
+  'records-lost': [404, 'NOT_FOUND', 'channel', 410],
   'resource-locked': [405, 'RESOURCE_LOCKED', 'channel', 405],
   'precondition-failed': [406, 'PRECONDITION_FAILED', 'channel', 400],
-  /** Somebody else has the message, or may get it. */
+  /** Another consumer has the message, or may get it. */
   'lease-lost': [406, 'PRECONDITION_FAILED', 'message', 409],
   'frame-error': [501, 'FRAME_ERROR', 'connection', 400],
   'syntax-error': [502, 'SYNTAX_ERROR', 'connection', 400],

@@ -2,7 +2,7 @@
 
 export const ExitCode = {
   clean: 0,
-  /** The user can fix it: a setting, the data folder, a port. One line on stderr explains it. */
+  /** The user can fix the problem: a setting, the data folder, a port. One line on stderr explains it. */
   refused: 1,
   /** The node has left its cluster for good: do not restart it with this data folder. */
   left: 69,
@@ -10,12 +10,15 @@ export const ExitCode = {
   failed: 70,
 } as const;
 
+/** A node cannot start, and the user can fix it. The message is one line that names the setting. */
+export class RefusedStart extends Error {}
+
 export const CommandExit = {
   done: 0,
   /** The answer is "no", the node refused, or something is wrong. */
   no: 1,
   /** The command was not understood, and nothing was done. */
   usage: 2,
-  /** No node answered. What was asked for may have been done. */
+  /** No node answered. The request may have taken effect all the same. */
   noAnswer: 3,
 } as const;

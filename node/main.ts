@@ -10,32 +10,25 @@ async function main(command: string | undefined, flags: readonly string[]): Prom
   const wantsHelp = flags.includes('--help') || flags.includes('-h');
   switch (command) {
     case 'start': {
-      if (wantsHelp) return console.log((await import('./launch-options.ts')).launchHelp);
+      if (wantsHelp) return console.log((await import('./launch/launch-options.ts')).launchHelp);
       return start(flags);
     }
     case 'node': {
       if (wantsHelp) {
-        const { nodeHelp } = await import('./config-sources.ts');
+        const { nodeHelp } = await import('./settings/config-sources.ts');
         return console.log(nodeHelp(flags.includes('all') ? 'all' : 'essential'));
       }
-      const [{ runNode }, { createParts }] = await Promise.all([import('./run.ts'), import('./parts.ts')]);
-      return runNode(flags, createParts);
-    }
-    case 'rebuild': {
-      const { rebuildGroup, rebuildHelp } = await import('./cli/rebuild.ts');
-      if (wantsHelp) return console.log(rebuildHelp);
-      process.exitCode = await rebuildGroup(flags);
-      return;
-    }
-    case 'cluster': {
-      const { clusterHelp, runClusterCommand } = await import('./cli/cluster.ts');
-      if (wantsHelp) return console.log(clusterHelp);
-      process.exitCode = await runClusterCommand(flags);
-      return;
+      const { runNode } = await import('./process/run.ts');
+      // The parent of several processes does without the parts of a node.
+      return runNode(flags, async () => (await import('./process/parts.ts')).createParts);
     }
     case 'chaos':
       return chaos(flags);
     case 'version':
+      // Programs read a single line.
+      if (flags.length === 0) console.log((await import('./version.ts')).readVersion());
+      if (flags.length > 0 || process.stdout.isTTY) process.exitCode = await runOther(command, flags);
+      return;
     case '--version':
     case '-v':
       return console.log((await import('./version.ts')).readVersion());
@@ -88,10 +81,10 @@ const waitingOutputBytesMax = 1024 * 1024;
 
 async function start(flags: readonly string[]): Promise<void> {
   const [{ launch }, { parseLaunchFlags }, { terminalInput }, { openOutput }] = await Promise.all([
-    import('./launch.ts'),
-    import('./launch-options.ts'),
-    import('./launch-keys.ts'),
-    import('./output.ts'),
+    import('./launch/launch.ts'),
+    import('./launch/launch-options.ts'),
+    import('./launch/launch-keys.ts'),
+    import('./process/output.ts'),
   ]);
   const parsed = parseLaunchFlags(flags);
   if (!parsed.ok) {

@@ -13,6 +13,11 @@ function refuse(error) {
 }
 
 if (major < 20 || (major === 20 && minor < 19))
-  refuse(`this is Node.js ${process.versions.node}, and Warren needs 20.19 or later. Install a newer one: https://nodejs.org`);
-if (compiles && !existsSync(new URL('../node_modules/typescript', import.meta.url)))
-  refuse('the packages that Warren needs are not installed yet. Run "npm ci" in this folder first');
+  refuse(`this is Node.js ${process.versions.node}, and Warren needs 20.19 or later. Install Node.js 24: https://nodejs.org`);
+const installed = (name) => existsSync(new URL(`../node_modules/${name}`, import.meta.url));
+if (compiles && !installed('typescript'))
+  refuse(
+    installed('pino')
+      ? 'a checkout compiles itself, and needs its development packages for that. Run "npm ci --include=dev" (NODE_ENV=production leaves them out)'
+      : 'the packages that Warren needs are not installed yet. Run "npm ci" in this folder first',
+  );

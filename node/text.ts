@@ -34,6 +34,9 @@ export function decodeText(bytes: Buffer): Decoded<string> {
   return decoded.ok ? { ok: true, value: decoded.value.toString('utf8') } : decoded;
 }
 
+/** Removes what a file adds to its only line: the line end, and a byte-order mark. Kubernetes and `.env` files pass these on in variables. */
+export const withoutLineEnd = (text: string): string => text.replace(/^\ufeff/, '').replace(/[\r\n]+$/, '');
+
 /** Detects the encoding by the byte-order mark, or by the zeros beside the first character, which is ASCII in all files that are read here. */
 function wideEncodingOf(bytes: Buffer): 'utf-16le' | 'utf-16be' | 'utf-32' | null {
   const [a, b, c, d] = bytes;
@@ -89,7 +92,7 @@ const hiddenOrAscii = /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u061c\u200e\u200
 
 const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 
-/** Returns an equivalent line of JSON without such characters. JSON escapes those of ASCII anyway. */
+/** Returns an equivalent line of JSON without characters that a terminal executes or that mislead the reader. JSON escapes those of ASCII anyway. */
 export const withoutHidden = (json: string): string => json.replace(hidden, escaped);
 
 /** Returns untrusted text as a part of one line for people. */

@@ -254,7 +254,7 @@ describe('purged and deleted messages', () => {
       recording.operate(get('g.1'), 'ok', 0, 'g');
       const first = recording.deliver('a', { channel: 'g', consumer: 'g.1' });
       recording.history.settle(first, 'requeue');
-      // Another consumer may have got it in between, and returned it.
+      // Another consumer may have got the message in between, and returned it.
       if (other !== null) recording.operate(get('h.1'), null, null, other);
       recording.operate({ kind: 'purge', queue: 'q' }, 'ok', 1, channel);
       recording.operate(get('g.2'), 'ok', 0, 'g');
@@ -454,7 +454,7 @@ describe('a delay', () => {
 });
 
 describe('an ordered group', () => {
-  /** Groups by the first letter of the id. */
+  /** Records messages whose groups are the first letters of their ids. */
   const grouped = (...ids: string[]) => {
     const recording = withConsumer().consume('d');
     for (const id of ids) recording.publish(id, 'confirmed', { group: id[0]! });

@@ -18,6 +18,7 @@ const plainTestLines = 30;
 
 type ZoneName =
   | 'raft-ts'
+  | 'checksum'
   | 'machine'
   | 'ports'
   | 'os'
@@ -26,13 +27,18 @@ type ZoneName =
   | 'cluster/index'
   | 'host'
   | 'errors'
+  | 'operations'
   | 'message'
+  | 'records'
   | 'api'
   | 'codec'
   | 'listener'
+  | 'door'
   | 'amqp server'
   | 'amqp'
+  | 'kafka'
   | 'cli'
+  | 'migration'
   | 'pages'
   | 'http'
   | 'broker'
@@ -56,15 +62,19 @@ interface Zone {
   readonly globals: 'pure' | 'ports' | 'all';
 }
 
-const inCluster: readonly ZoneName[] = ['raft-ts', 'machine', 'ports', 'transport', 'log', 'host'];
+const inCluster: readonly ZoneName[] = ['raft-ts', 'machine', 'checksum', 'ports', 'transport', 'log', 'host'];
 const inNode: readonly ZoneName[] = [
   'errors',
+  'operations',
   'message',
+  'records',
   'api',
   'codec',
   'listener',
+  'door',
   'amqp server',
   'amqp',
+  'kafka',
   'http',
   'broker',
   'started',
@@ -75,10 +85,18 @@ const inNode: readonly ZoneName[] = [
 
 const zones: readonly Zone[] = [
   { name: 'raft-ts', files: /^cluster\/raft-ts\/src\//, imports: ['raft-ts'], modules: 'none', globals: 'pure' },
+  // The only function of a module that replicated states may depend on.
+  {
+    name: 'checksum',
+    files: /^cluster\/machine\/checksum\.ts$/,
+    imports: [],
+    modules: 'computing',
+    globals: 'pure',
+  },
   {
     name: 'machine',
     files: /^cluster\/machine\//,
-    imports: ['machine'],
+    imports: ['machine', 'checksum'],
     types: ['raft-ts'],
     modules: 'none',
     globals: 'pure',
@@ -95,7 +113,7 @@ const zones: readonly Zone[] = [
   },
   {
     name: 'log',
-    files: /^cluster\/log\//,
+    files: /^cluster\/(log|encryption)\//,
     imports: ['log', 'ports', 'raft-ts'],
     modules: 'computing',
     globals: 'ports',
@@ -109,6 +127,8 @@ const zones: readonly Zone[] = [
   },
   { name: 'host', files: /^cluster\//, imports: inCluster, modules: 'computing', globals: 'ports' },
   { name: 'errors', files: /^node\/errors\.ts$/, imports: [], modules: 'none', globals: 'pure' },
+  // The table of rights, for all doors.
+  { name: 'operations', files: /^node\/access\/operations\.ts$/, imports: [], modules: 'none', globals: 'pure' },
   {
     name: 'message',
     files: /^node\/message\//,
@@ -117,11 +137,19 @@ const zones: readonly Zone[] = [
     modules: 'none',
     globals: 'pure',
   },
+  // Batches in the format of Kafka.
+  {
+    name: 'records',
+    files: /^node\/records\//,
+    imports: ['records', 'message', 'errors', 'cluster/index'],
+    modules: 'computing',
+    globals: 'pure',
+  },
   // The part of the broker that every door may import.
   {
     name: 'api',
-    files: /^node\/broker\/(api|names)\.ts$/,
-    imports: [],
+    files: /^node\/broker\/((topics\/)?([a-z]+-)?api|names)\.ts$/,
+    imports: ['api'],
     types: ['message', 'errors', 'cluster/index'],
     modules: 'none',
     globals: 'pure',
@@ -137,8 +165,17 @@ const zones: readonly Zone[] = [
   {
     name: 'listener',
     files: /^node\/listener\//,
-    imports: ['listener', 'errors'],
+    imports: ['listener', 'message', 'errors'],
     types: ['cluster/index'],
+    modules: 'none',
+    globals: 'ports',
+  },
+  // A protocol in the list of doors.
+  {
+    name: 'door',
+    files: /^node\/[a-z0-9-]+\/door\.ts$/,
+    imports: ['amqp server', 'kafka', 'http', 'listener', 'process', 'cluster/index'],
+    types: ['amqp', 'operations'],
     modules: 'none',
     globals: 'ports',
   },
@@ -158,11 +195,27 @@ const zones: readonly Zone[] = [
     modules: 'none',
     globals: 'pure',
   },
+  {
+    name: 'kafka',
+    files: /^node\/kafka\//,
+    imports: ['kafka', 'api', 'listener', 'message', 'records', 'errors', 'plain'],
+    types: ['cluster/index'],
+    modules: 'computing',
+    globals: 'ports',
+  },
+  // An AMQP client of another broker.
+  {
+    name: 'migration',
+    files: /^node\/migration\//,
+    imports: ['migration', 'codec', 'message'],
+    modules: 'all',
+    globals: 'all',
+  },
   // Commands know the cluster only by HTTP.
   {
     name: 'cli',
     files: /^node\/cli[\w-]*(\.ts$|\/)/,
-    imports: ['cli', 'started', 'plain'],
+    imports: ['cli', 'started', 'plain', 'operations', 'migration'],
     modules: 'all',
     globals: 'all',
   },
@@ -171,7 +224,7 @@ const zones: readonly Zone[] = [
   {
     name: 'http',
     files: /^node\/http\//,
-    imports: ['http', 'broker', 'api', 'message', 'errors', 'plain', 'process', 'cluster/index'],
+    imports: ['http', 'broker', 'api', 'message', 'errors', 'operations', 'plain', 'process', 'cluster/index'],
     types: ['listener'],
     modules: 'all',
     globals: 'all',
@@ -179,13 +232,13 @@ const zones: readonly Zone[] = [
   {
     name: 'broker',
     files: /^node\/broker(\.ts$|\/)/,
-    imports: ['broker', 'api', 'message', 'errors', 'cluster/index'],
+    imports: ['broker', 'api', 'message', 'records', 'errors', 'operations', 'cluster/index'],
     types: ['process'],
     modules: 'all',
     globals: 'all',
   },
   // The file in which `warren start` announces its nodes' ports.
-  { name: 'started', files: /^node\/started-clusters\.ts$/, imports: [], modules: 'all', globals: 'all' },
+  { name: 'started', files: /^node\/launch\/started-clusters\.ts$/, imports: [], modules: 'all', globals: 'all' },
   // An npm package of its own.
   { name: 'client', files: /^node\/client\//, imports: ['client'], modules: 'all', globals: 'all' },
   // What a node and the commands have in common.
@@ -211,9 +264,10 @@ const zones: readonly Zone[] = [
 
 /** Modules without side effects; of `node:crypto` only deterministic functions. */
 const computingModules = new Map<string, readonly string[]>([
-  ['node:zlib', ['crc32']],
+  ['node:zlib', ['crc32', 'gunzipSync', 'gzipSync']],
+  ['fzstd', ['Decompress']],
   ['re2js', ['RE2JS']],
-  ['node:crypto', ['createHash', 'createHmac', 'timingSafeEqual']],
+  ['node:crypto', ['createCipheriv', 'createDecipheriv', 'createHash', 'createHmac', 'hkdfSync', 'timingSafeEqual']],
 ]);
 
 const worldGlobals = [
@@ -406,15 +460,22 @@ function checkForm(path: string, node: AstNode, report: Report): void {
 }
 
 const comment = /^\s*(?:\/\/|\/\*(?!.*\*\/)|\*(?!\/))/;
+const beginningWith = (words: string): RegExp => new RegExp(`(?:^|\\s)(?://|/\\*\\*?|\\*) (${words})\\b`);
+const unnamed = 'Who|Whoever|Nobody|Those|One that';
+/** The last alternative allows "The same flags", which names the thing. */
+const pronouns = 'It|Its|They|Their|The same(?=[,.:;]| (?:as|before|by|for|in|of|on|to|with)\\b)';
 /** Beginnings of comments that make the reader search for their subject. */
-const subjectless = /(?:^|\s)(?:\/\/|\/\*\*?|\*) (Who|Whoever|Nobody|Those|One that)\b/;
+const subjectless = beginningWith(`${unnamed}|${pronouns}`);
+/** Comments of the simulator may still begin with a pronoun. */
+const subjectlessInSimulator = beginningWith(unnamed);
 
 /** Refuses paragraphs of comments that do not name the thing that they are about. */
-function checkComments(source: string, report: Report): void {
+function checkComments(path: string, source: string, report: Report): void {
+  const refused = path.startsWith('test/sim/') ? subjectlessInSimulator : subjectless;
   let at = 0;
   let isContinued = false;
   for (const line of source.split('\n')) {
-    const [, word] = (isContinued && comment.test(line) ? null : subjectless.exec(line)) ?? [];
+    const [, word] = (isContinued && comment.test(line) ? null : refused.exec(line)) ?? [];
     if (word !== undefined)
       report(
         at,
@@ -426,7 +487,7 @@ function checkComments(source: string, report: Report): void {
 }
 
 function checkWhole(path: string, source: string, program: AstNode, report: Report): void {
-  checkComments(source, report);
+  checkComments(path, source, report);
   const lines = source.split('\n').length - (source.endsWith('\n') ? 1 : 0);
   if (lines > fileLinesMax)
     report(source.length - 1, `has ${lines} lines, more than ${fileLinesMax}. Split it where it has two purposes`);
@@ -503,7 +564,7 @@ describe('the repository', () => {
     const flags = flagsIn('node/warren.js');
     expect(flags).toContain('--single-threaded-gc');
     // The load of chaos too: its garbage collector and compiler take processor time from the nodes.
-    const others = ['node/launch.ts', 'chaos/local-cluster.ts', 'package.json'];
+    const others = ['node/launch/launch.ts', 'chaos/local-cluster.ts', 'package.json'];
     expect(others.map(flagsIn)).toEqual(others.map(() => flags));
   });
 });
@@ -662,7 +723,8 @@ describe('the checker', () => {
     ]);
   });
 
-  it.each(['Who', 'Whoever', 'Nobody', 'Those', 'One that'])('refuses comments that begin with %s', (word) => {
+  const refusedWords = ['Who', 'Whoever', 'Nobody', 'Those', 'One that', 'It', 'Its', 'They', 'Their'];
+  it.each(refusedWords)('refuses comments that begin with %s', (word) => {
     const broken = [
       `// ${word} waits.`,
       `const a = 1; // ${word} waits.`,
@@ -676,6 +738,13 @@ describe('the checker', () => {
       ]);
     for (const source of [`// The leader asks\n// ${word} waits.`, `/** The leader.\n * ${word} waits. */`])
       expect(check('node/broker/a.ts', `const b = 1;\n${source}`), source).toEqual([]);
+  });
+
+  it('refuses comments that begin with "The same" without a noun', () => {
+    const check = (text: string) => checkSource('node/broker/a.ts', `// Header.\n\n// ${text}\nconst a = 1;\n`);
+    for (const text of ['The same, but up to date.', 'The same of all queues.', 'The same: none.'])
+      expect(check(text), text).toEqual([expect.stringContaining('begins a comment with "The same". Name the thing')]);
+    expect(check('The same flags as on the command line.')).toEqual([]);
   });
 
   it('asks for a header', () => {

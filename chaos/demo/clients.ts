@@ -82,7 +82,7 @@ export class Producer {
     // First resend what the previous connection left unconfirmed. The broker may have stored it, and then it arrives twice.
     const toResend = tally.unconfirmed();
     const began = performance.now();
-    /** Sent on this connection and not confirmed. */
+    /** Messages sent on this connection and not confirmed. */
     const open = new Set<number>();
     let due = 0;
     let last = began;

@@ -43,7 +43,7 @@ export class DemoScreen {
     this.#area = isLive(out, state.plain, process.env) ? new Area(out, false) : null;
   }
 
-  /** Call this often; it draws when it is time. `status`: shown beside the figures. */
+  /** Call this often: the screen is drawn again when enough time has passed. `status`: shown beside the figures. */
   draw(status: string): void {
     const now = performance.now();
     if (now - this.#began - this.#sampledAt < sampleMilliseconds) return;

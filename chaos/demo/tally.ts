@@ -30,8 +30,9 @@ export class Tally {
   readonly #confirmedAt: number[];
   /** Messages that are confirmed and not received, with the time of the confirm; oldest first. */
   readonly #awaited = new Map<number, number>();
-  /** All messages with smaller numbers have been received. */
+  /** The lowest number of a message that has not been received. */
   #receivedBelow = 0;
+  /** Received messages with higher numbers than `#receivedBelow`. */
   readonly #receivedAbove = new Set<number>();
 
   constructor(queues: number) {

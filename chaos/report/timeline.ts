@@ -193,7 +193,7 @@ interface PlacedSpan {
   readonly lane: number;
   readonly from: number;
   readonly width: number;
-  /** Position of its name: beside the bar if it does not fit inside. */
+  /** Position of the fault's name: beside the bar if it does not fit inside. */
   readonly label: 'inside' | 'behind' | 'before' | 'none';
 }
 

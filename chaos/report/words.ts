@@ -113,10 +113,11 @@ export interface Sums {
   readonly seconds: number;
   readonly violations: number;
   readonly longestStallMilliseconds: number;
-  /** Confirmed and never delivered, as text: a scenario with very many violations lists only the first. */
+  /** Names the messages that were confirmed and never delivered. A scenario with very many violations lists only the first. */
   readonly lost: string;
-  /** Number of conclusive scenarios with a goal, and of those that met it. */
+  /** Number of conclusive scenarios that met their goal. */
   readonly goalsMet: number;
+  /** Number of conclusive scenarios with a goal. */
   readonly goals: number;
 }
 
@@ -142,7 +143,7 @@ export function sumsOf(scenarios: readonly ScenarioReport[]): Sums {
   };
 }
 
-/** True also without a goal. */
+/** True if no stall was longer than the scenario's goal, or if there is no goal. */
 export function meetsGoal({ stallMillisecondsMax, longestStallMilliseconds }: ScenarioReport): boolean {
   return stallMillisecondsMax === null || longestStallMilliseconds <= stallMillisecondsMax;
 }

@@ -5,7 +5,7 @@
 import type { DiskFault, LinkFault, Scenario, Stage } from '../types.ts';
 
 export interface Fault {
-  /** Its name on the timeline. */
+  /** The fault's name on the timeline. */
   readonly name: string;
   /** The affected nodes: their own clients may wait. */
   readonly nodes: readonly number[];
@@ -58,13 +58,13 @@ export function scenarioOf(name: string, says: string, faults: FaultSeries, over
   };
 }
 
-/** For a leader that is killed or cut off, and for a node that leads nothing. */
+/** Longest pause of clients, in milliseconds, after the fault of a leader or of a node that leads nothing. */
 export const goals = { leaderKilled: 300, leaderSilent: 2500, follower: 100 } as const;
 export const toFollower: Overrides = { needsFollower: true, stallMillisecondsMax: goals.follower };
 
 export const anyNode = (stage: Stage): number => stage.pick(stage.nodes, 1)[0]!;
 
-/** Returns a random time between these, and at most half of the scenario's time. */
+/** Returns a random time between `least` and `most`, and at most half of the scenario's time. */
 export function between(stage: Stage, least: number, most: number): number {
   const top = Math.min(most, stage.milliseconds / 2);
   return Math.round(Math.min(least, top) + stage.random(Math.max(1, Math.round(top - Math.min(least, top)))));

@@ -1,7 +1,18 @@
 // Disks that are full, slow, failing or hanging; clocks that jump; nodes that join and leave during a partition.
 
 import type { DiskFault, Scenario, Stage } from '../types.ts';
-import { anyNode, between, clock, disk, inject, isolate, type Overrides, scenarioOf, toFollower } from './faults.ts';
+import {
+  anyNode,
+  between,
+  clock,
+  disk,
+  inject,
+  isolate,
+  kill,
+  type Overrides,
+  scenarioOf,
+  toFollower,
+} from './faults.ts';
 
 /** Affects the leader and a random node in turn, except for scenarios about a follower's disk. */
 const diskScenario = (
@@ -72,4 +83,41 @@ const membership: Scenario = {
   },
 };
 
-export const machineScenarios: readonly Scenario[] = [...disks, clockJumps, membership];
+/** A new cluster first moves its replicas until each zone may be lost. */
+const spreadMillisecondsMax = 60_000;
+
+const zoneLost = scenarioOf(
+  'zone-lost',
+  'kill -9 of all nodes of a zone at once, of six nodes in three zones',
+  {
+    needs: ['processes', 'zones'],
+    least: 1500,
+    most: 8000,
+    next: async (stage) => kill(stage, stage.pick(await stage.target.zones(spreadMillisecondsMax), 1)[0]!),
+  },
+  { nodesMin: 6 },
+);
+
+const growAndShrink: Scenario = {
+  name: 'grow-and-shrink',
+  says: 'nodes join and leave at the same time, so that shards are made, moved and removed, while another node dies',
+  needs: ['processes', 'membership'],
+  nodesMin: 3,
+  stallMillisecondsMax: null,
+  async run(stage) {
+    for (let round = 0; round === 0 || !stage.isOver; round++) {
+      let first = 0;
+      const join = async () => {
+        first = await stage.join();
+      };
+      await Promise.all([inject(stage, kill(stage, [anyNode(stage)]), between(stage, 500, 3000)), join()]);
+      await stage.calm();
+      // The shards for the first one are still being made, or have just begun to move.
+      const [second] = await Promise.all([stage.join(), stage.leave(first)]);
+      await stage.leave(second);
+      await stage.calm();
+    }
+  },
+};
+
+export const machineScenarios: readonly Scenario[] = [...disks, clockJumps, membership, growAndShrink, zoneLost];

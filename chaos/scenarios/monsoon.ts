@@ -69,7 +69,7 @@ const kinds: readonly Kind[] = [
   },
 ];
 
-/** One of this many rounds kills all nodes. */
+/** One round in this many kills all nodes. */
 const deathEvery = 4;
 
 export const monsoon: Scenario = {

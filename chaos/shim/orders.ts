@@ -6,7 +6,7 @@
 import type { DiskFault } from '../types.ts';
 
 export interface Orders {
-  /** Absolute; only calls below it get faults. */
+  /** The absolute path of the folder whose files get faults. */
   readonly folder: string;
   readonly disk: DiskFault | null;
   /** The wall clock's offset. */
@@ -15,7 +15,7 @@ export interface Orders {
   readonly redirects: Readonly<Record<number, number>>;
 }
 
-/** Not a WARREN_ variable: a node refuses to start with an unknown one. */
+/** The name does not begin with WARREN_, because a node refuses to start with an unknown variable of that kind. */
 export const ordersVariable = 'CHAOS_SHIM';
 
 export interface OrdersMessage {

@@ -6,7 +6,7 @@ import { leaveConnection, openConnection } from '../client.ts';
 const heartbeatSeconds = 5;
 const pollMilliseconds = 200;
 
-/** Returns product and version, and the platform, where Warren puts its own name. Rejects if no connection succeeds. */
+/** Returns the broker's product, version and platform, as it states them. Rejects if no connection succeeds. */
 export async function brokerAt(url: string): Promise<string> {
   const connection = await openConnection(url, heartbeatSeconds);
   const { product, version, platform } = connection.connection.serverProperties;

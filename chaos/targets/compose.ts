@@ -25,7 +25,7 @@ const howToStart = 'start it with "docker compose --env-file chaos/compose.env u
 
 export async function openComposeTarget(): Promise<Target> {
   const compose = await findCompose();
-  // Fails with a clear error if the engine does not run, too.
+  // This also fails with a clear error if the container engine does not run.
   await compose.run('ps');
   const https: string[] = [];
   for (let node = 1; node <= nodesMax; node++) {
@@ -147,7 +147,7 @@ class ComposeTarget implements Target {
     }
   }
 
-  /** By this target's own actions: the engine restarts a container that ends by itself. */
+  /** True if this target has not stopped the node itself: the engine restarts a container that ends by itself. */
   isRunning(node: number): boolean {
     return !this.#stopped.has(node);
   }
@@ -191,6 +191,7 @@ class ComposeTarget implements Target {
   clock = () => this.#missing('clock');
   join = () => this.#missing('membership');
   leave = () => this.#missing('membership');
+  zones = () => this.#missing('zones');
 
   #missing(ability: Ability): Promise<never> {
     return missing('a docker compose project', ability);

@@ -10,7 +10,7 @@
 
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askHealth, askLeave, askViews, busiestLeader, followersOnceStable } from '../ask.ts';
+import { askHealth, askLeave, askViews, busiestLeader, type ClusterView, followersOnceStable } from '../ask.ts';
 import { freePorts, LocalCluster, type LocalNode } from '../local-cluster.ts';
 import type { Orders } from '../shim/orders.ts';
 import { sendOrders, shimEnvironment, shimFlags } from '../shim/send-orders.ts';
@@ -30,12 +30,15 @@ const leaveMillisecondsMax = 120_000;
 /** Time for a node that left to end by itself; it may not know that it left. */
 const leftMillisecondsMax = 10_000;
 const pollMilliseconds = 100;
-/** After it serves again, a node compiles its code for about this long. */
+/** A fourth node already brings further shards, and a node belongs to one of three zones. */
+const ownSettings = { 'shards.per.node': '4' };
+const zoneOf = (node: number): string => 'abc'[(node - 1) % 3]!;
+/** After a node serves again, it compiles its code for about this long. */
 const settledMilliseconds = 2_000;
-/** For this time after its disk was healed, a process may still end because of the fault. */
+/** For this time after a node's disk was healed, the process may still end because of the fault. */
 const excuseMilliseconds = 15_000;
 
-/** Resolves when all its nodes serve. */
+/** Starts a cluster on this machine, and resolves when all its nodes serve. */
 export async function startLocalTarget(options: TargetOptions = {}): Promise<Target> {
   for (let attempt = 1; ; attempt++) {
     const target = new LocalTarget(await openToxiproxy({ use: options.toxiproxy ?? null }));
@@ -53,16 +56,16 @@ export async function startLocalTarget(options: TargetOptions = {}): Promise<Tar
 /** A node with its process, links and faults. */
 interface Member {
   readonly node: LocalNode;
-  /** Ports of its own proxies, by target node. */
+  /** Ports of the node's own proxies, by target node. */
   readonly links: Map<number, number>;
   disk: DiskFault | null;
-  /** Until this time, an end of its process counts as an answer to its disk's fault. */
+  /** Until this time, the end of the node's process counts as an answer to the fault of its disk. */
   excusedUntil: number;
   clockMilliseconds: number;
   isPaused: boolean;
-  /** It should run: if its process ends anyway, it has crashed. */
+  /** The node should run: if its process ends anyway, it has crashed. */
   isWanted: boolean;
-  /** It has left the cluster, or is leaving. */
+  /** The node has left the cluster, or is leaving. */
   hasLeft: boolean;
 }
 
@@ -87,11 +90,13 @@ class LocalTarget implements Target {
 
   async begin(count: number, options: TargetOptions): Promise<void> {
     const numbers = Array.from({ length: count }, (_, i) => i + 1);
-    const free = await freePorts(3 * count + count * (count - 1) + count);
+    const hasKafka = options.hasKafka === true;
+    const free = await freePorts(3 * count + count * (count - 1) + count + (hasKafka ? 2 * count : 0));
     const own = free.splice(0, 3 * count);
     const peerPorts = new Map(numbers.map((number) => [number, own[3 * number - 1]!]));
     const links = new Map<number, Map<number, number>>();
     const nodes: TargetNode[] = [];
+    const kafkaPorts = new Map<number, number>();
     for (const number of numbers) {
       const to = new Map<number, number>();
       for (const other of numbers) {
@@ -103,7 +108,15 @@ class LocalTarget implements Target {
       const clientPort = free.pop()!;
       await this.#links.add(clientName(number), host, clientPort, `${host}:${own[3 * number - 3]}`);
       const http = `http://${host}:${own[3 * number - 2]}`;
-      nodes.push({ number, name: `n${number}`, url: `amqp://guest:guest@${host}:${clientPort}`, http });
+      const node = { number, name: `n${number}`, url: `amqp://guest:guest@${host}:${clientPort}`, http };
+      if (!hasKafka) {
+        nodes.push(node);
+        continue;
+      }
+      const [port, proxyPort] = [free.pop()!, free.pop()!];
+      await this.#links.add(kafkaName(number), host, proxyPort, `${host}:${port}`);
+      nodes.push({ ...node, kafka: `${host}:${proxyPort}` });
+      kafkaPorts.set(number, port);
     }
     this.nodes = nodes;
     const addressOf = (by: number, of: number) =>
@@ -111,9 +124,14 @@ class LocalTarget implements Target {
     const cluster = await LocalCluster.create({
       nodes: count,
       ports: own,
-      ...(options.settings === undefined ? {} : { settings: options.settings }),
+      settings: { ...ownSettings, ...options.settings },
       keep: options.keep ?? false,
-      settingsOf: (by) => ({ 'cluster.nodes': numbers.map((of) => addressOf(by, of)).join(',') }),
+      settingsOf: (by) => ({
+        'cluster.nodes': numbers.map((of) => addressOf(by, of)).join(','),
+        'node.zone': zoneOf(by),
+        'kafka.port': `${kafkaPorts.get(by) ?? 0}`,
+        ...(hasKafka ? { 'kafka.address': nodes[by - 1]!.kafka! } : {}),
+      }),
       launchOf: ({ number }) => ({ flags: shimFlags(), environment: shimEnvironment(this.#ordersOf(number)) }),
     });
     this.#cluster = cluster;
@@ -265,7 +283,9 @@ class LocalTarget implements Target {
 
   async clientLink(node: number, toNode: boolean, fault: LinkFault | null): Promise<void> {
     if (!this.nodes.some(({ number }) => number === node)) throw new Error(`no client knows node ${node}`);
-    await this.#links.set(clientName(node), fault, toNode ? 'upstream' : 'downstream');
+    const direction = toNode ? 'upstream' : 'downstream';
+    await this.#links.set(clientName(node), fault, direction);
+    if (this.nodes[node - 1]?.kafka !== undefined) await this.#links.set(kafkaName(node), fault, direction);
   }
 
   async disk(node: number, fault: DiskFault | null): Promise<void> {
@@ -307,7 +327,7 @@ class LocalTarget implements Target {
 
   // ---- membership ----
 
-  /** One at a time: the cluster assigns numbers in order, and the proxies need the number before the node starts. */
+  /** Nodes join one at a time: the cluster assigns numbers in order, and the proxies need the number before the node starts. */
   join(): Promise<number> {
     const joined = this.#joins.then(() => this.#join());
     this.#joins = joined.catch(() => {});
@@ -327,7 +347,7 @@ class LocalTarget implements Target {
       await this.#links.add(linkName(node.number, number), host, back.get(number)!, `${host}:${own[2]}`);
     }
     const contacts = [...links.values()].map((port) => `${host}:${port}`).join(',');
-    const node = this.#cluster!.add(number, own, { 'cluster.join': contacts });
+    const node = this.#cluster!.add(number, own, { 'cluster.join': contacts, 'node.zone': zoneOf(number) });
     const member = this.#addMember(node, links);
     await Promise.all(others.map((other) => this.#sendOrders(other)));
     await this.start(number);
@@ -364,10 +384,20 @@ class LocalTarget implements Target {
       const views = await askViews(this.#reachable(node).map((other) => other.node.http));
       return views.some(({ nodes }) => nodes.every((known) => known.name !== name));
     });
-    // It ends by itself once it knows that it left, but it may never learn that.
+    // The node's process ends by itself once the node knows that it left, but it may never learn that.
     const deadline = performance.now() + leftMillisecondsMax;
     while (member.node.isRunning && performance.now() < deadline) await sleep(pollMilliseconds);
     await member.node.kill();
+  }
+
+  async zones(milliseconds: number): Promise<readonly (readonly number[])[]> {
+    const numbers = this.#present().map(({ node }) => node.number);
+    await this.#until('a zone may not be lost', milliseconds, async () => {
+      const views = await askViews(this.#reachable(0).map(({ node }) => node.http));
+      return views.length > 0 && views.every(({ nodes, zones }) => isEachInZone(nodes) && zones.losses.length === 0);
+    });
+    const names = [...new Set(numbers.map(zoneOf))];
+    return names.map((name) => numbers.filter((number) => zoneOf(number) === name));
   }
 
   /** Finds a member in the view of another node. */
@@ -418,13 +448,16 @@ class LocalTarget implements Target {
   }
 }
 
+const isEachInZone = (nodes: ClusterView['nodes']): boolean => nodes.every(({ zone }) => zone !== '');
+
 const linkName = (from: number, to: number): string => `link-${from}-${to}`;
 const clientName = (node: number): string => `client-${node}`;
+const kafkaName = (node: number): string => `kafka-${node}`;
 
 /** A disk that fails syncs or writes ends its node's process, which is the only safe reaction. */
 const endsProcess = (fault: DiskFault | null): boolean => fault?.kind === 'failing' || fault?.kind === 'full';
 
-/** It ended because its disk failed, as it reported. */
+/** True if the node's process ended because its disk failed, as it reported. */
 function isExcused({ node, disk, excusedUntil }: Member): boolean {
   return (endsProcess(disk) || performance.now() < excusedUntil) && /EIO|ENOSPC/.test(node.output(10));
 }

@@ -12,8 +12,10 @@ export interface TargetOptions {
   readonly nodes?: number;
   /** Settings of all nodes, by key. */
   readonly settings?: Readonly<Record<string, string>>;
-  /** `embedded`, `path`, a file, or the URL of a running one; null: the best available. A compose project has its own. */
+  /** The Toxiproxy to use: `embedded`, `path`, a file, or the URL of a running one; null: the best available. A compose project has its own. */
   readonly toxiproxy?: string | null;
+  /** Nodes also serve clients of Kafka. */
+  readonly hasKafka?: boolean;
   /** Keeps the nodes' data and output in their temporary folder. */
   readonly keep?: boolean;
 }

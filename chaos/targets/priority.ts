@@ -32,7 +32,7 @@ function threadsOf(pid: number): number[] {
   }
 }
 
-/** Returns false if it is not allowed, or the process has ended. */
+/** Returns false if the change is not allowed, or the process has ended. */
 function set(pid: number, priority: number): boolean {
   try {
     os.setPriority(pid, priority);

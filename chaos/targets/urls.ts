@@ -106,6 +106,7 @@ class UrlsTarget implements Target {
   clock = () => this.#missing('clock');
   join = () => this.#missing('membership');
   leave = () => this.#missing('membership');
+  zones = () => this.#missing('zones');
 
   #missing(ability: Ability): Promise<never> {
     return missing('a list of AMQP URLs', ability);

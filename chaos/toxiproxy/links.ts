@@ -19,7 +19,7 @@ const retryMilliseconds = 200;
 
 interface Link {
   readonly name: string;
-  /** It existed before, and is not deleted. */
+  /** The link existed before, and is not deleted. */
   readonly isAdopted: boolean;
   readonly faults: Record<Direction, LinkFault | null>;
   turn: Promise<void>;

@@ -22,7 +22,7 @@ export interface ToxiproxyOptions {
 }
 
 export interface ToxiproxyHandle {
-  /** `server`: it was running already; `path`: a program that was started; `embedded`: the server of this package. */
+  /** How the Toxiproxy runs. `server`: it was running already; `path`: a program that was started; `embedded`: the server of this package. */
   readonly kind: 'server' | 'path' | 'embedded';
   readonly url: string;
   readonly version: string;
@@ -53,7 +53,7 @@ async function openServer(address: string): Promise<ToxiproxyHandle> {
   return { kind: 'server', url, ...(await connectTo(url)), close: async () => {} };
 }
 
-/** Null: the embedded server. */
+/** Starts a process with a Toxiproxy. `program` null: the embedded server. */
 async function openProcess(program: string | null): Promise<ToxiproxyHandle> {
   const child = fork(mainPath(), program === null ? [] : [program], {
     // Do not pass on this process's own flags, such as a debugger's port or a test's loader.

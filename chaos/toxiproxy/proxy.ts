@@ -42,7 +42,7 @@ export class ToxicProxy {
     return this.#server !== null;
   }
 
-  /** Returns the error if it cannot listen. */
+  /** Returns the error if the proxy cannot listen. */
   async start(): Promise<string | null> {
     if (this.#server) return null;
     const address = loopbackAddress(this.listen);
@@ -83,7 +83,7 @@ export class ToxicProxy {
     for (const connection of this.#connections) connection.streamOf(toxic)?.add(toxic);
   }
 
-  /** Call this after a change of its attributes or its toxicity. */
+  /** Call this after a change of the toxic's attributes or toxicity. */
   refreshToxic(toxic: Toxic): void {
     for (const connection of this.#connections) connection.streamOf(toxic)?.refresh(toxic, this.toxics);
   }
@@ -188,7 +188,7 @@ class Stream implements StageHost {
     this.#connectStages();
   }
 
-  /** Also draws again whether the toxic affects this connection. */
+  /** Applies a toxic's changed attributes, and draws again whether it affects this connection. */
   refresh(toxic: Toxic, all: readonly Toxic[]): void {
     const isAffected = Math.random() < toxic.toxicity;
     const present = this.#stages.find((entry) => entry.toxic === toxic);

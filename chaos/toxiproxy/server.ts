@@ -37,7 +37,7 @@ export class ToxiproxyServer {
   readonly #server: Server;
   #turn: Promise<unknown> = Promise.resolve();
 
-  /** Resolves when it listens; port 0: a free one. */
+  /** Resolves when the server listens. Port 0: a free one. */
   static async listen(port = 0): Promise<ToxiproxyServer> {
     const server = new ToxiproxyServer();
     await new Promise<void>((resolve, reject) => {
@@ -270,7 +270,7 @@ function isObject(value: unknown): value is Json {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Returns a text with the error if it is invalid. */
+/** Returns a text with the error if the description of the proxy is invalid. */
 function readProxy(value: unknown, defaults: ProxyInput): ProxyInput | string {
   if (!isObject(value)) return 'an object is expected';
   const { name, listen, upstream, enabled } = { ...defaults, ...value };

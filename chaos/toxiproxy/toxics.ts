@@ -4,7 +4,7 @@
 // State owned: the held bytes of a stage, and its timer. A stage keeps the order of bytes, and loses none unless dropping is its purpose. After the
 // end was passed in or out, it accepts no more bytes. It does not use sockets: it writes to `next`, and calls its host.
 //
-// They behave like those of Shopify's Toxiproxy 2.x, with two exceptions: reset_peer also resets connections older than itself, and removing a
+// The toxics behave like those of Shopify's Toxiproxy 2.x, with two exceptions: reset_peer also resets connections older than itself, and removing a
 // timeout closes only the connections that it affected.
 
 export const directions = ['upstream', 'downstream'] as const;
@@ -29,9 +29,9 @@ export interface Toxic {
   readonly attributes: Record<string, number>;
   readonly name: string;
   readonly type: ToxicType;
-  /** As given; case does not matter. */
+  /** The direction as it was given; case does not matter. */
   readonly stream: string;
-  /** The share of connections that it affects, from 0 to 1. */
+  /** The share of connections that the toxic affects, from 0 to 1. */
   toxicity: number;
 }
 
@@ -43,9 +43,9 @@ export interface Sink {
 
 export interface Stage extends Sink {
   next: Sink;
-  /** The source should pause. */
+  /** True if the source should pause. */
   readonly isFull: boolean;
-  /** Its toxic's attributes have changed. */
+  /** The toxic's attributes have changed. */
   refresh(): void;
   /** The toxic was removed: passes the held bytes on. */
   release(): void;
@@ -104,8 +104,9 @@ function later(milliseconds: number | undefined, act: () => void): Timer {
 
 /** Decides which piece of a chunk goes next, and when. */
 interface Pace {
-  /** Results of `plan`: the size of the next piece, and its time. */
+  /** Set by `plan`: the size of the next piece. */
   bytes: number;
+  /** Set by `plan`: when the next piece is due. */
   dueAt: number;
   /** Plans the next piece of a chunk that arrived at `since` and has `bytesLeft`. */
   plan(bytesLeft: number, since: number): void;
@@ -133,7 +134,7 @@ class LatencyPace implements Pace {
 class BandwidthPace implements Pace {
   readonly #attributes: Attributes;
   bytes = 0;
-  /** Time at which the link is free again. */
+  /** Time at which the link can take the next chunk. */
   dueAt = 0;
 
   constructor(attributes: Attributes) {

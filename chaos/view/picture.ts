@@ -40,7 +40,7 @@ const columnMillisecondsMin = 250;
 interface Bars {
   /** The highest row first. */
   readonly rows: readonly string[];
-  /** Per second, over the last second. */
+  /** Messages per second, over the last second. */
   readonly rate: number;
 }
 
@@ -133,7 +133,7 @@ export interface DrawnSpan {
   readonly name: string;
   readonly nodes: readonly number[];
   readonly from: number;
-  /** Null: the fault continues. */
+  /** End of the fault. Null: the fault continues. */
   readonly to: number | null;
 }
 

@@ -24,7 +24,7 @@ export function resultOf(report: ScenarioReport): string {
   return `${name}: ${outcomeWords[outcome]}: ${parts.join(', ')}`;
 }
 
-/** Returns why it is not a pass, and the first violations. */
+/** Returns why the scenario did not pass, and the first violations. */
 export function detailsOf({ outcome, reason, counts, faults, violations }: ScenarioReport): string[] {
   if (outcome === 'pass' || counts === null) return [];
   const shown = faults.slice(0, violationsShownMax);

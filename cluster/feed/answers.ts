@@ -10,7 +10,7 @@ import type { MessageViews } from './messages.ts';
 
 export interface AnswersContext {
   readonly limits: FeedOptions;
-  /** Null if this node cannot know. */
+  /** Reads messages of an entry; null if this node cannot know them. */
   read(
     group: number,
     entry: number,
@@ -19,8 +19,8 @@ export interface AnswersContext {
     done: (views: MessageViews | null) => void,
   ): void;
   /**
-   * Null if this node cannot know; `undefined` if there is no such queue. `term`: the term in which this node leads the group, or null. `done` may be
-   * called before this returns.
+   * Reads a queue's state. Null if this node cannot know it; `undefined` if there is no such queue. `term`: the term in which this node leads the
+   * group, or null. `done` may be called before this returns.
    */
   status(
     asker: number,
@@ -60,12 +60,12 @@ export class Answers {
     return true;
   }
 
-  /** Lanes may have room again. */
+  /** Sends waiting answers, because lanes may have room again. */
   tick(): void {
     for (const [node, asking] of this.#askings) this.#pump(node, asking);
   }
 
-  /** The node will ask another node. */
+  /** The asking node will ask another node, so its questions are dropped. */
   peerDown(node: number): void {
     this.#askings.delete(node);
   }

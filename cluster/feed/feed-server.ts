@@ -9,9 +9,11 @@
 // Invariants: the frames of a feed are numbered without gaps; after a frame that could not be sent, the feed sends no more; the machine has a sink
 // for another node's pipe exactly while its feed is open here.
 
+import { commandCountOf } from '../machine/batch.ts';
 import type { Machine, PipeId, PipeSink } from '../machine/machine.ts';
 import type { FeedOptions } from '../options.ts';
 import { type FeedHead, type FeedOpen, FeedWriter } from './feed-wire.ts';
+import { EntryShare, encodeEntry } from './whole-entries.ts';
 
 /** A replica on this node that may be read. */
 export interface ReadableGroup {
@@ -21,11 +23,15 @@ export interface ReadableGroup {
 export interface FeedServerContext {
   readonly limits: FeedOptions;
   now(): number;
-  /** Undefined if there is no readable replica here. */
+  /** Returns the group if there is a readable replica here. */
   readable(group: number): ReadableGroup | undefined;
   /** False if the frame could not be sent. */
   sendEvents(node: number, frame: Buffer): boolean;
   sendClosed(node: number, feed: number, group: number): void;
+  /** The payload of an entry that was applied, if it is in memory. */
+  payload(group: number, entry: number): Buffer | null;
+  /** Sends an entry, if that node takes entries. Not repeated if it is lost. */
+  sendEntry(node: number, pieces: readonly Buffer[]): void;
   /** Calls `turnEnded` at the end of this turn. */
   schedule(): void;
 }
@@ -35,6 +41,7 @@ interface Served {
   readonly open: FeedOpen;
   readonly writer: FeedWriter;
   readonly group: ReadableGroup;
+  readonly share: EntryShare;
   /** The machine has reached the state that the origin had seen, and reports its events. */
   begun: boolean;
   /** The feed is closed if the machine has not reached that state by this time. */
@@ -50,8 +57,9 @@ interface Served {
 export class FeedServer {
   readonly #context: FeedServerContext;
   readonly #byNode = new Map<number, Map<number, Served>>();
-  /** Feeds with events of this turn; then feeds whose replica has not reached the origin's state yet. */
+  /** Feeds with events of this turn. */
   #dirty: Served[] = [];
+  /** Feeds whose replica has not reached the origin's state yet. */
   readonly #waiting = new Set<Served>();
 
   constructor(context: FeedServerContext) {
@@ -72,6 +80,7 @@ export class FeedServer {
       open,
       group,
       writer: new FeedWriter(),
+      share: new EntryShare(),
       begun: false,
       waitUntil: now + limits.waitMilliseconds,
       lastNumber: 0,
@@ -165,9 +174,11 @@ export class FeedServer {
         writer.result(sequence, ordinal, code, value, extra);
         this.#markDirty(served);
       },
-      lease: (consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount, acquiredCount) => {
+      lease: (lease) => {
         if (served.ended) return;
-        writer.lease(consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount, acquiredCount);
+        if (served.share.isNew(lease.entryIndex)) this.#beginEntry(served, lease.entryIndex);
+        served.share.leased();
+        writer.lease(lease);
         this.#markDirty(served);
       },
       consumerCancelled: (consumer) => {
@@ -181,6 +192,14 @@ export class FeedServer {
         this.#markDirty(served);
       },
     };
+  }
+
+  /** Events are sent at the end of the turn, so the entry arrives before them. */
+  #beginEntry({ node, open, share }: Served, entry: number): void {
+    const payload = this.#context.payload(open.group, entry);
+    const isSmall = payload !== null && payload.length <= 2 * this.#context.limits.frameBytes;
+    if (share.begin(entry, isSmall ? commandCountOf(payload) : null))
+      this.#context.sendEntry(node, encodeEntry(open.group, entry, payload!));
   }
 
   #markDirty(served: Served): void {

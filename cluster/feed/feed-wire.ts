@@ -12,7 +12,7 @@
 // Only the writer keeps state: it gathers the events of one turn.
 
 import type { ResultCode } from '../machine/commands.ts';
-import type { PipeId, PipeSink, QueueStatus } from '../machine/machine.ts';
+import { blankLease, type NewLease, type PipeId, type PipeSink, type QueueStatus } from '../machine/machine.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import { readU64, viewOf, writeU64 } from '../peers/wire.ts';
 
@@ -171,15 +171,8 @@ export class FeedWriter implements PipeSink {
     writeU64(view, extra, at + 22);
   }
 
-  lease(
-    consumer: number,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    deliveryCount: number,
-    acquiredCount: number,
-  ): void {
+  lease(lease: NewLease): void {
+    const { consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount, acquiredCount } = lease;
     const at = this.#begin(acquiredCount > 0 ? EventKind.acquired : EventKind.lease, 0);
     const view = this.#view;
     view.setUint8(at + 1, redelivered ? 1 : 0);
@@ -250,6 +243,7 @@ export function decodeFeedHead(frame: Buffer): FeedHead | null {
 /** Passes the events of a frame to the visitor, in order. False if one was malformed; the events before it were passed on. */
 export function readFeedEvents(frame: Buffer, visitor: FeedVisitor): boolean {
   const view = viewOf(frame);
+  const lease = blankLease();
   let at = eventsHeadBytes;
   while (at < frame.length) {
     const kind = view.getUint8(at);
@@ -270,15 +264,14 @@ export function readFeedEvents(frame: Buffer, visitor: FeedVisitor): boolean {
         break;
       case EventKind.lease:
       case EventKind.acquired:
-        visitor.lease(
-          view.getUint32(at + 2, true),
-          readU64(view, at + 6),
-          readU64(view, at + 14),
-          view.getUint32(at + 22, true),
-          view.getUint8(at + 1) === 1,
-          view.getUint32(at + 26, true),
-          kind === EventKind.acquired ? view.getUint32(at + 30, true) : 0,
-        );
+        lease.consumer = view.getUint32(at + 2, true);
+        lease.leaseOrdinal = readU64(view, at + 6);
+        lease.entryIndex = readU64(view, at + 14);
+        lease.ordinal = view.getUint32(at + 22, true);
+        lease.redelivered = view.getUint8(at + 1) === 1;
+        lease.deliveryCount = view.getUint32(at + 26, true);
+        lease.acquiredCount = kind === EventKind.acquired ? view.getUint32(at + 30, true) : 0;
+        visitor.lease(lease);
         break;
       case EventKind.cancelled:
         visitor.consumerCancelled(view.getUint32(at + 1, true));

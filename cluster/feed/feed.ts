@@ -1,19 +1,12 @@
 // The events that a node passes to its sessions. Types only.
 
+import type { NewLease } from '../machine/machine.ts';
 import type { FeedConsumer } from './feed-wire.ts';
 
 /** Receives the events for a node's sessions. Lost events can be read again from the machines (`resume`). */
 export interface Feed {
-  lease(
-    shard: number,
-    consumer: number,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    deliveryCount: number,
-    acquiredCount: number,
-  ): void;
+  /** The caller reuses `lease` for the next message: copy what you keep. */
+  lease(shard: number, lease: NewLease): void;
   consumerCancelled(shard: number, consumer: number): void;
   /** The lowest lease of a consumer that was not delivered yet. */
   nextLease(shard: number, consumer: number): number;

@@ -23,6 +23,7 @@ import type { Messages, MessageViews } from './messages.ts';
 import { RemoteFeeds } from './remote-feed.ts';
 import { RemoteMessages } from './remote-messages.ts';
 import { Standing } from './standing.ts';
+import { ReceivedEntries } from './whole-entries.ts';
 
 export type LatestStatus = (status: QueueStatus | undefined, isKnown: boolean) => void;
 
@@ -33,7 +34,8 @@ export interface FeedsContext {
   /** Reads messages of groups with a replica here. */
   readonly messages: Messages;
   readonly groups: ReadonlyMap<number, Group>;
-  readonly shards: ReadonlyMap<number, ShardMachine>;
+  /** The machines of groups with queues or streams. */
+  readonly shards: ReadonlyMap<number, Pick<ShardMachine, 'queueStatus'>>;
   replicas(group: number): readonly number[];
   leaderOf(group: number): number;
   reaches(node: number): boolean;
@@ -43,6 +45,8 @@ export interface FeedsContext {
   pipe(group: number): Pipe;
   sessions(): Feed | null;
   fenced(): void;
+  /** Every node takes entries that are sent ahead of leases. */
+  sendsEntries(): boolean;
   /** Calls `turnEnded` at the end of this turn. */
   schedule(): void;
   /** This group's core has work. */
@@ -56,12 +60,14 @@ export class Feeds {
   readonly #context: FeedsContext;
   readonly #server: FeedServer;
   readonly #answers: Answers;
+  readonly #received: ReceivedEntries;
 
   constructor(context: FeedsContext) {
     this.#context = context;
     this.standing = new Standing(context);
     const { clock, messages, post } = context;
     const limits = context.limits.feed;
+    this.#received = new ReceivedEntries(limits.entriesBytesMax);
     const now = () => clock.now();
     const readable = (group: number) => this.#readable(group);
     const sources = (group: number) => this.#sources(group);
@@ -92,11 +98,17 @@ export class Feeds {
       sendEvents: (node, frame) => post(node, 'bulk', FrameKind.feedEvents, [frame]),
       sendClosed: (node, feed, group) =>
         post(node, 'control', FrameKind.feedClose, [encodeFeedClose({ feed, group, byServer: true })]),
+      payload: (group, entry) => messages.cached(group, entry),
+      sendEntry: (node, pieces) => {
+        // Events use the same lane, and a full one would end their feed.
+        if (context.sendsEntries() && context.bufferedBytes(node, 'bulk') <= limits.answerBytesMax)
+          post(node, 'bulk', FrameKind.feedEntry, pieces);
+      },
       schedule: context.schedule,
     });
     this.#answers = new Answers({
       limits,
-      // No pauses (`givesWay`): the asking node has a deadline.
+      // The messages are read without pauses (`givesWay`), because the asking node has a deadline.
       read: (group, entry, ordinals, bytesMax, done) => messages.read(group, entry, ordinals, bytesMax, false, done),
       status: (asker, group, uid, done) =>
         this.standing.ask(group, asker, (term) =>
@@ -118,6 +130,8 @@ export class Feeds {
       }
       case FrameKind.feedEvents:
         return this.remote.events(from, body);
+      case FrameKind.feedEntry:
+        return this.#received.add(body);
       case FrameKind.feedClose: {
         const close = decodeFeedClose(body);
         if (close === null) return false;
@@ -134,9 +148,9 @@ export class Feeds {
     }
   }
 
-  /** The payload of an entry if it is in memory here. */
+  /** The payload of an entry if it is in memory here, by a replica or because another node has sent it. */
   cached(group: number, entry: number): Buffer | null {
-    return this.#context.messages.cached(group, entry);
+    return this.#context.messages.cached(group, entry) ?? this.#received.get(group, entry);
   }
 
   /**
@@ -165,8 +179,8 @@ export class Feeds {
   }
 
   /**
-   * The same, but up to date: it includes everything that was answered on any node before, and all earlier requests of `source` here. Mostly this
-   * asks the leader; otherwise it writes an entry that changes nothing, and reads the state after it.
+   * The state of a queue, up to date: it includes everything that was answered on any node before, and all earlier requests of `source` here. Mostly
+   * this asks the leader; otherwise it writes an entry that changes nothing, and reads the state after it.
    */
   latestStatus(source: Source, group: number, uid: number, done: LatestStatus): void {
     const { node, shards, leaderOf, pipe: pipeTo } = this.#context;

@@ -30,7 +30,7 @@ export interface MessagesContext {
   damaged(group: number, error: Error): void;
 }
 
-/** In the order asked for; a deleted message is null. At least one, perhaps fewer than asked for. */
+/** The wanted messages, in the order asked for; a deleted one is null. At least one, perhaps fewer than asked for. */
 export type MessageViews = readonly (MessageView | null)[];
 
 export class Messages {

@@ -48,8 +48,9 @@ interface RemoteFeed {
   isOpen: boolean;
   nextNumber: number;
   heardAt: number;
-  /** The source's applied index as last reported, and when it last changed. */
+  /** The source's applied index as last reported. */
   sourceApplied: number;
+  /** When `sourceApplied` last changed. */
   movedAt: number;
   /** The highest applied index whose events arrived here, from any source. */
   seen: number;
@@ -248,9 +249,9 @@ export class RemoteFeeds {
       result: (sequence, ordinal, code, value, extra) => {
         if (counts()) pipe.result(sequence, ordinal, code, value, extra);
       },
-      lease: (consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount, acquiredCount) => {
-        if (!counts() || sessions === null || leaseOrdinal < sessions.nextLease(group, consumer)) return;
-        sessions.lease(group, consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount, acquiredCount);
+      lease: (lease) => {
+        if (!counts() || sessions === null || lease.leaseOrdinal < sessions.nextLease(group, lease.consumer)) return;
+        sessions.lease(group, lease);
       },
       consumerCancelled: (consumer) => {
         if (counts()) sessions?.consumerCancelled(group, consumer);

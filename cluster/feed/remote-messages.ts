@@ -34,10 +34,10 @@ interface WantedMessages {
   readonly done: (views: MessageViews) => void;
 }
 
-/** What is asked, and whom it concerns. */
+/** A question, and what to do with its answer. */
 interface Terms {
   readonly group: number;
-  /** Null: it is about a queue's state. */
+  /** The wanted messages; null: the question is about a queue's state. */
   readonly messages: WantedMessages | null;
   /** Encodes the question under a request number. */
   readonly encode: (request: number) => Buffer;
@@ -61,7 +61,7 @@ interface Question {
 
 export class RemoteMessages {
   readonly #context: RemoteMessagesContext;
-  /** By the request number of the last attempt: answers to earlier attempts are ignored. */
+  /** Questions by the request number of their last attempt: answers to earlier attempts are ignored. */
   readonly #questions = new Map<number, Question>();
   #lastRequest = 0;
 
@@ -142,7 +142,7 @@ export class RemoteMessages {
     }
   }
 
-  /** Asks another node the questions that this node was asked. */
+  /** Another node must answer the questions that the lost node was asked. */
   peerDown(node: number): void {
     for (const question of this.#questions.values()) if (question.source === node) question.askAgainAt = 0;
   }

@@ -41,10 +41,11 @@ type Told = (term: number | null) => void;
 interface Read {
   readonly group: number;
   readonly done: Told;
-  /** Taken from both clocks, because one may have stopped meanwhile. */
+  /** When the read was asked for, by the monotonic clock. */
   readonly askedAt: number;
+  /** When the read was asked for, by the wall clock: the other clock may have stopped meanwhile. */
   readonly askedWall: number;
-  /** Null until its ReadIndex round has ended. */
+  /** The index up to which the replica must have applied; null until the read's ReadIndex round has ended. */
   index: number | null;
 }
 

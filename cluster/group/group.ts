@@ -20,6 +20,7 @@ import {
   checkBatch,
   commandCountOf,
   hasMessages,
+  hasSmallMessage,
   OriginKind,
   readBatchHeader,
 } from '../machine/batch.ts';
@@ -43,7 +44,7 @@ const workCost = 256;
 
 /** What all groups together may apply before the host pauses for sockets and timers. */
 export interface Turn {
-  /** Bytes. */
+  /** Bytes of entries that the groups may still apply in this turn, counted with the costs above. */
   budget: number;
   /** The group that has used part of the budget and has more to apply; it comes last in the next turn. */
   usedUpBy: Group | null;
@@ -55,7 +56,10 @@ export interface GroupHost {
   readonly traffic: Pick<Traffic, 'applied'>;
   readonly log: Log;
   readonly limits: ClusterLimits;
-  /** Makes the clock of one log. It says when an entry is made that follows one with the stamp `last`: in milliseconds since 1970, never less. */
+  /**
+   * Makes the clock of one log. The clock returns the stamp for an entry that follows one with the stamp `last`: milliseconds since 1970, never less
+   * than `last`.
+   */
   logClock(): (last: number) => number;
   random(bound: number): number;
   /** The machine version in force, by the metadata. */
@@ -102,7 +106,7 @@ export async function forgetReplica(
   acknowledgedTo: number,
   { configuration }: SnapshotMeta,
 ): Promise<void> {
-  // Not awaited: the log keeps the order of its writes.
+  // The write is not awaited: the log keeps the order of its writes.
   log.append([{ group, truncateFrom: null, entries: [], hardState: { term, vote, commit: 0 } }], ignore);
   if (acknowledgedTo > 0) await log.resetGroup(group, acknowledgedTo, configuration);
 }
@@ -141,8 +145,9 @@ export class Group {
   #reading: Promise<void> | null = null;
   /** This replica lost entries that it may have acknowledged, up to this index, and does not vote until it has them again. 0: it lost none. */
   #repairTo: number;
-  /** While leading: for each node, the last entry that it waits for, and the last commit index that was sent to it. */
+  /** While leading: the last entry that each node waits for. */
   readonly #awaited = new Map<number, number>();
+  /** While leading: the last commit index that was sent to each node. */
   readonly #sentCommits = new Map<number, number>();
   #role = '';
   #leader = -1;
@@ -201,7 +206,7 @@ export class Group {
   get isReadable(): boolean {
     return this.#halted === null && !this.#closed && this.#applied >= this.#readableFrom;
   }
-  /** True if it has a leader and has applied all entries that it knows to be committed. */
+  /** True if the replica has a leader and has applied all entries that it knows to be committed. */
   get hasCaughtUp(): boolean {
     return this.raft.leader !== 0 && this.#applied >= this.raft.commit && !this.#snapshots.isInstalling;
   }
@@ -252,7 +257,7 @@ export class Group {
     else this.#refuse(header, from, 'full');
   }
 
-  /** True if that node must be told of a commit at once, because it has publishers or consumers that wait for it. */
+  /** True if a node must be told of a commit at once, because it has publishers or consumers that wait for it. */
   isAwaited(node: number): boolean {
     if ((this.#awaited.get(node) ?? 0) > (this.#sentCommits.get(node) ?? 0)) return true;
     return this.machine.concerns(node);
@@ -413,7 +418,7 @@ export class Group {
     if (this.raft.status().repairing) return;
     this.#repairTo = 0;
     this.#host.repaired(this);
-    // Only now is the index known that it has to reach.
+    // Only a repaired replica knows up to which index sessions may have seen the state.
     if (this.#readableFrom !== unknownIndex) return;
     this.#readableFrom = this.raft.commit;
     if (this.isReadable) this.#host.installed(this);
@@ -427,7 +432,7 @@ export class Group {
     const { log, turn, traffic } = this.#host;
     const commit = this.raft.commit;
     const before = this.#applied;
-    while (this.#applied < commit) {
+    while (this.#applied < commit && this.machine.keptLog?.isFull() !== true) {
       if (turn.budget <= 0) {
         if (this.#applied > before) turn.usedUpBy = this;
         this.#host.dirty(this);
@@ -441,7 +446,7 @@ export class Group {
       turn.budget -= costOf(entry);
       if (!this.#applyEntry(entry)) return;
       turn.budget -= workCost * this.machine.work;
-      traffic.applied(entry.bytes);
+      traffic.applied(entry.bytes, entry.kind === 'data' && hasSmallMessage(entry.data.payload));
     }
     if (this.#applied > before) this.#afterApplying(before);
     this.#snapshots.takeIfDue();
@@ -497,8 +502,10 @@ export class Group {
       if (error !== null) return this.halt(error);
       const before = this.#applied;
       for (const entry of entries) {
+        if (this.machine.keptLog?.isFull() === true) break;
         if (!this.#applyEntry(entry)) return;
       }
+      if (this.#applied === before) return;
       this.#afterApplying(before);
     });
   }
@@ -518,12 +525,18 @@ export class Group {
 
   // ---- snapshots ----
 
+  /** What the machine wanted to be copied (`KeptLog`) is durable. */
+  copied(): void {
+    this.#snapshots.take();
+    this.#host.dirty(this);
+  }
+
   takeSnapshot(): void {
     this.#snapshots.take();
   }
 
   compact(): void {
-    // The log's compaction point of a damaged group may differ from the core's, and its remaining bytes are kept.
+    // Leaves a damaged group as it is: its compaction point in the log may differ from the core's, and its remaining bytes are kept.
     if (!this.#closed && !this.isDamaged) this.#snapshots.compact();
   }
 

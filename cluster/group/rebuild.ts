@@ -23,7 +23,7 @@ import { emptyReplica, forgetReplica, Group, type GroupHost } from './group.ts';
 export interface RebuildsContext {
   readonly node: number;
   readonly log: Log;
-  /** The new replica is entered here in place of the old one. */
+  /** Replicas by group. The rebuilt replica is entered here in place of the old one. */
   readonly groups: Map<number, Group>;
   readonly groupHost: GroupHost;
   readonly report: ReportEvent;
@@ -57,7 +57,7 @@ export class Rebuilds {
   tick(): void {
     for (const { id, isDamaged } of this.#context.groups.values()) {
       if (!isDamaged || this.#running.has(id)) continue;
-      // It never rejects.
+      // `rebuild` never rejects.
       void this.rebuild(id).then((problem) => this.#reportProblem(id, problem));
     }
   }
@@ -156,10 +156,10 @@ export class Rebuilds {
   }
 
   /**
-   * A term that this replica cannot have seen, for when its own terms are lost. It heard of each term from another replica, which had made the term
-   * durable before: so a term above all of theirs is new to it. In that term this replica has not voted, and it ignores leaders of the terms that it
-   * forgot. Any leader elected in that term or later has all that this replica may have acknowledged, so it is whole again once it has an entry of
-   * such a term.
+   * Returns a term that this replica cannot have seen, for a replica that lost its terms. It heard of each term from another replica, which had made
+   * the term durable before: so a term above all of theirs is new to it. In that term this replica has not voted, and it ignores leaders of the terms
+   * that it forgot. Any leader elected in that term or later has all that this replica may have acknowledged, so it is whole again once it has an
+   * entry of such a term.
    */
   #unseenTerm(id: number, known: number, others: readonly number[]): number {
     return 1 + Math.max(known, ...others.map((other) => this.#termOf(other, id) ?? 0));

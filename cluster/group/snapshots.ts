@@ -97,7 +97,9 @@ export class Snapshots {
       this.#wanted = false;
       return;
     }
+    const { keptLog } = this.#host.machine;
     if (raft.persistedIndex < index) return;
+    if (keptLog?.canSave() === false) return;
     this.#wanted = false;
     const pieces = this.#pieces();
     if (pieces === null) return;
@@ -108,6 +110,7 @@ export class Snapshots {
         this.#taking = null;
         this.#index = Math.max(this.#index, index);
         if (this.#closed) return;
+        keptLog?.saved();
         raft.snapshotTaken(meta);
         this.compact();
         this.#host.dirty();
@@ -115,7 +118,7 @@ export class Snapshots {
       },
       (error: Error) => {
         this.#taking = null;
-        // Without disk room it is retried later, and a machine that failed has halted the group. Any other error comes from the disk.
+        // Without disk room the snapshot is retried later, and a machine that failed has halted the group. Any other error comes from the disk.
         if (isWithoutRoom(error)) this.#host.failed(error);
         else if (!this.#host.isHalted()) log.onFatal(error);
       },
@@ -155,7 +158,8 @@ export class Snapshots {
     if (this.#taking !== null || this.isInstalling || this.#closed) return;
     // Entries that a follower needs after its snapshot must not be dropped before the stream begins.
     for (const { isBegun } of this.#sendings.values()) if (!isBegun) return;
-    this.#host.raft.compacted(this.#host.log.compactionPoint(this.#host.group).index);
+    const { group, raft, log, machine } = this.#host;
+    raft.compacted(log.compactionPoint(group, machine.keptLog?.from()).index);
   }
 
   /** Cancels running tasks. Resolves once nothing touches the group's log any more. */

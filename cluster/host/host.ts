@@ -11,17 +11,22 @@ import type { Ready } from '#raft-ts';
 import type { Feeds } from '../feed/feeds.ts';
 import type { Group, Turn } from '../group/group.ts';
 import { livenessOf } from '../group/liveness.ts';
+import { restoreMachine } from '../group/restore.ts';
+import type { DeadLetterCounts } from '../leading/outbox-driver.ts';
 import type { MetadataLease } from '../lease/metadata-lease.ts';
 import { LogError } from '../log/index.ts';
-import type { EntryData, GroupWrite, Log, RecoveredGroup } from '../log/types.ts';
+import type { EntryData, GroupWrite, RecoveredGroup } from '../log/types.ts';
 import { isVolatileGroup } from '../machine/groups.ts';
 import type { MetadataMachine } from '../machine/metadata.ts';
+import type { MetadataCommand } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
+import type { NodeLog } from '../node-log.ts';
 import type { ClusterOptions, HostEvents } from '../options.ts';
 import type { LocalOrigin } from '../origin/origin.ts';
 import type { Room } from '../peers/room.ts';
 import { isWithoutRoom, type Ports, type Timer } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
+import type { StreamService } from '../streams/stream-service.ts';
 import type { Traffic } from '../traffic.ts';
 import type { HostContext, Parts } from './parts.ts';
 import { createParts } from './wiring.ts';
@@ -39,8 +44,9 @@ interface GatheredWrite {
 
 export class Host {
   readonly metadata: MetadataMachine;
-  /** The shards, and all groups, that have a replica here. */
+  /** The shards that have a replica here. */
   readonly shards: ReadonlyMap<number, ShardMachine>;
+  /** All groups that have a replica here. */
   readonly groups: ReadonlyMap<number, Group>;
   readonly origin: LocalOrigin;
   /** Groups that sessions read, from a replica here or on another node. */
@@ -49,17 +55,20 @@ export class Host {
   readonly lease: MetadataLease;
   readonly room: Room;
   readonly traffic: Traffic;
+  readonly streams: StreamService;
+  /** The machines of groups with queues or streams. */
+  readonly holders: Parts['replicas']['holders'];
   readonly #options: ClusterOptions;
   readonly #ports: Ports;
-  readonly #log: Log;
+  readonly #log: NodeLog;
   readonly #events: HostEvents;
   readonly #parts: Parts;
   readonly #damaged: readonly RecoveredGroup[];
   readonly #dirtyGroups = new Set<Group>();
-  /** When each write in flight began, oldest first. */
+  /** The start time of each write in flight, oldest first. */
   readonly #writesInFlight: { readonly since: number }[] = [];
   #scheduled = false;
-  /** Refilled only after a pause: however many flushes one turn of the event loop has, this budget bounds what it applies. */
+  /** What one turn of the event loop may apply. Refilled only after a pause, however many flushes the turn has. */
   readonly #turn: Turn;
   #timer: Timer | null = null;
   #ticks = 0;
@@ -68,13 +77,13 @@ export class Host {
   #stopped = false;
 
   constructor(context: HostContext) {
-    const { options, ports, log, events, recovered } = context;
+    const { options, ports, log, events, recovered, recoveredStreams } = context;
     this.#options = options;
     this.#ports = ports;
     this.#log = log;
     this.#events = events;
     this.#turn = { budget: options.limits.applyBytesPerTurn, usedUpBy: null };
-    this.#damaged = recovered.filter(({ damage }) => damage.length > 0);
+    this.#damaged = [...recovered, ...recoveredStreams].filter(({ damage }) => damage.length > 0);
     this.#parts = createParts(context, {
       turn: this.#turn,
       dirty: (group) => this.#dirty(group),
@@ -82,7 +91,7 @@ export class Host {
       schedule: () => this.#schedule(),
       collect: () => this.#collect(),
     });
-    const { replicas, origin, feeds, questions, lease, room, traffic } = this.#parts;
+    const { replicas, origin, feeds, questions, lease, room, traffic, streams } = this.#parts;
     this.metadata = replicas.metadata;
     this.shards = replicas.shards;
     this.groups = replicas.groups;
@@ -92,6 +101,17 @@ export class Host {
     this.lease = lease;
     this.room = room;
     this.traffic = traffic;
+    this.streams = streams;
+    this.holders = replicas.holders;
+  }
+
+  /** Calls `done` once the metadata can place what this command declares, or refuses it. */
+  whenPlaceable(command: MetadataCommand, done: () => void): void {
+    this.#parts.firstStreamGroup.whenPlaceable(command, done);
+  }
+
+  get deadLetters(): DeadLetterCounts {
+    return this.#parts.outbox.deadLetters;
   }
 
   /** Elections this node started, and elections it won, since its process began. */
@@ -103,6 +123,10 @@ export class Host {
   isUp(node: number): boolean {
     return this.#parts.mail.isUp(node);
   }
+  /** Why this node refuses the certificate of another one; null: it does not. */
+  certificateProblem(node: number): string | null {
+    return this.#parts.mail.certificateProblem(node);
+  }
   /** Frames reach this node, over its connection or through a relay. */
   reaches(node: number): boolean {
     return this.#parts.mail.reaches(node);
@@ -112,6 +136,8 @@ export class Host {
     return !this.#parts.mail.reaches(node) || this.#parts.peers.get(node)?.leaving === true;
   }
   isolate(on: boolean): void {
+    // What a rescued node decides alone must reach no other node.
+    if (!on && this.#options.isRescue === true) return;
     this.#parts.mail.isolate(on);
     this.#events.log('warn', on ? 'cut off from all other nodes, as asked' : 'not cut off any more', {});
   }
@@ -132,8 +158,10 @@ export class Host {
     for (const group of this.groups.values()) {
       if (group.appliedIndex > 0 && !isVolatileGroup(group.id)) await this.#restore(group);
     }
+    this.#parts.replicas.sync();
     this.origin.watch();
     this.#parts.neighbours.sync();
+    if (this.#options.isRescue === true) this.isolate(true);
     await this.#parts.mail.start();
     this.#armTimer();
     for (const group of this.groups.values()) {
@@ -173,15 +201,8 @@ export class Host {
 
   /** Halts the group if its state is missing, damaged or not understood. The other groups continue, and this one can be rebuilt. */
   async #restore(group: Group): Promise<void> {
-    try {
-      const restoring = group.machine.restoring();
-      const meta = await this.#log.loadSnapshot(group.id, restoring);
-      if (meta?.index !== group.appliedIndex)
-        throw new LogError('corrupt', `the snapshot at ${group.appliedIndex} is missing`);
-      restoring.finish();
-    } catch (error) {
-      group.halt(error instanceof Error ? error : new Error(String(error)));
-    }
+    const problem = await restoreMachine(this.#log, group.id, group.machine, group.appliedIndex);
+    if (problem !== null) group.halt(problem);
   }
 
   /** Why a damaged replica is not being rebuilt yet; null if nothing holds it up. */
@@ -215,7 +236,7 @@ export class Host {
     const { leadership, mail } = this.#parts;
     if (leadership.isDrained === on) return;
     leadership.isDrained = on;
-    // First the others hear that they should give nothing back.
+    // Tell the other nodes first, so that they hand no leadership back to this one.
     mail.statusChanged();
     leadership.balance();
   }
@@ -223,6 +244,7 @@ export class Host {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
+    this.streams.stop();
     await this.#parts.mail.close();
     await this.#log.close();
   }
@@ -278,6 +300,7 @@ export class Host {
     const readies: { readonly group: Group; readonly ready: Ready<EntryData> }[] = [];
     const durable: GatheredWrite[] = [];
     const volatile: GatheredWrite[] = [];
+    const streams: GatheredWrite[] = [];
     for (const group of groups) {
       if (!group.hasReady()) {
         group.apply();
@@ -286,12 +309,14 @@ export class Host {
       const { ready, write } = group.takeReady();
       readies.push({ group, ready });
       if (write === null) continue;
-      const gathered = isVolatileGroup(group.id) ? volatile : durable;
+      const isApart = this.#log.isApart(group.id);
+      const gathered = isVolatileGroup(group.id) ? volatile : isApart ? streams : durable;
       gathered.push({ group, write, sequence: ready.write!.sequence });
     }
     // Separate writes: a volatile one is done at once, and must not wait for the disk.
     this.#append(volatile);
     this.#append(durable);
+    this.#append(streams);
     for (const { ready } of readies) for (const message of ready.messages) this.#parts.mail.send(message);
     for (const { group, ready } of readies) group.finishReady(ready);
   }
@@ -336,6 +361,7 @@ export class Host {
     this.origin.tick();
     this.feeds.tick();
     this.questions.tick();
+    this.streams.tick();
     this.#parts.mail.tick();
     this.lease.tick();
     this.room.tick();
@@ -349,7 +375,9 @@ export class Host {
       this.#parts.policySweep.drive();
       this.#parts.replicas.sync();
       this.#parts.members.drive();
+      this.#parts.selfDescription.drive();
       this.#parts.neighbours.tick();
+      this.#parts.streams.drive();
     }
     if (every(collectMilliseconds)) this.#collect();
     if (every(1_000)) this.#scrub();

@@ -30,5 +30,6 @@ export const createOwnStatus = (options: ClusterOptions, clock: Clock, parts: Pa
     starting: leadership.isReluctant,
     led,
     answersQuestions: options.answersQuestions ?? true,
+    refusesStreams: room.refusesStreams,
   };
 };

@@ -1,4 +1,4 @@
-// The parts of one node that its host drives, and what they may ask of the host. Types only; `wiring.ts` makes them.
+// Types for the parts of one node that its host drives, and for the functions of the host that parts may call. `wiring.ts` creates the parts.
 
 import type { Feeds } from '../feed/feeds.ts';
 import type { Group, Turn } from '../group/group.ts';
@@ -10,34 +10,44 @@ import type { Members } from '../leading/members.ts';
 import type { OutboxDriver } from '../leading/outbox-driver.ts';
 import type { PolicySweep } from '../leading/policy-sweep.ts';
 import type { MetadataLease } from '../lease/metadata-lease.ts';
-import type { Log, RecoveredGroup } from '../log/types.ts';
+import type { RecoveredGroup } from '../log/types.ts';
+import type { NodeLog } from '../node-log.ts';
 import type { ClusterOptions, HostEvents } from '../options.ts';
 import type { LocalOrigin } from '../origin/origin.ts';
 import type { Leaders } from '../peers/leaders.ts';
 import type { Mail } from '../peers/mail.ts';
 import type { Neighbours } from '../peers/neighbours.ts';
+import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { Room } from '../peers/room.ts';
 import type { ClusterTime } from '../peers/time.ts';
 import type { Ports } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
 import type { Replicas } from '../replicas.ts';
+import type { FirstGroup } from '../streams/first-group.ts';
+import type { Segments } from '../streams/segments.ts';
+import type { StreamService } from '../streams/stream-service.ts';
 import type { Traffic } from '../traffic.ts';
 import type { Transport, TransportEvents } from '../transport-types.ts';
+import type { SelfDescription } from './self-description.ts';
 
 /** What the parts of a node are made from. */
 export interface HostContext {
   readonly options: ClusterOptions;
   readonly ports: Ports;
-  readonly log: Log;
+  readonly log: NodeLog;
+  /** The segments of streams. */
+  readonly segments: Segments;
   /** The groups found in the log at start. */
   readonly recovered: readonly RecoveredGroup[];
+  /** The groups found in the log of streams. */
+  readonly recoveredStreams: readonly RecoveredGroup[];
   readonly incarnation: number;
   readonly events: HostEvents;
   createTransport(events: TransportEvents): Transport;
 }
 
-/** What parts ask of the host. */
+/** The functions of the host that parts may call. */
 export interface PartsHost {
   readonly turn: Turn;
   /** The group has work for the end of this turn. */
@@ -53,8 +63,11 @@ export interface PartsHost {
 export interface Parts {
   /** The groups that have a replica here, and their machines. */
   readonly replicas: Replicas;
-  /** What is known of the other nodes, and which of them to connect to. */
+  /** The state of the other nodes. */
   readonly peers: Peers;
+  /** The node that each process belongs to. */
+  readonly nodes: NodeMap;
+  /** Decides which other nodes to connect to. */
   readonly neighbours: Neighbours;
   /** Frames to and from other nodes. */
   readonly mail: Mail;
@@ -64,22 +77,27 @@ export interface Parts {
   readonly feeds: Feeds;
   /** Questions that nodes ask one another by name. */
   readonly questions: Questions;
-  /** Which node leads each group, and which node should. */
+  /** Knows which node leads each group. */
   readonly leaders: Leaders;
+  /** Decides which groups this node should lead. */
   readonly leadership: Leadership;
   /** The cluster's time, by which entries are stamped. */
   readonly time: ClusterTime;
   /** This node's batches and sessions. */
   readonly origin: LocalOrigin;
-  /** What this node does as a leader: its own batches, and its duties to its groups and to others. */
+  /** Writes the batches that this node appends as a leader. */
   readonly batches: LeaderBatches;
+  /** The duties of this node as a leader, to its groups and to other nodes. */
   readonly duties: Duties;
   readonly outbox: OutboxDriver;
   /** Applies changed policies to the queues that they match. */
   readonly policySweep: PolicySweep;
   readonly members: Members;
+  readonly selfDescription: SelfDescription;
   readonly rebuilds: Rebuilds;
   /** Room left on the disks, here and on other nodes. */
   readonly room: Room;
   readonly traffic: Traffic;
+  readonly streams: StreamService;
+  readonly firstStreamGroup: FirstGroup;
 }

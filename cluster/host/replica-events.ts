@@ -4,6 +4,8 @@
 
 import type { Group, GroupHost } from '../group/group.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
+import { StreamMachine } from '../machine/streams/stream-machine.ts';
+import { isInForce } from '../machine/versions.ts';
 import { LogTime } from '../peers/time.ts';
 import type { HostContext, Parts, PartsHost } from './parts.ts';
 
@@ -15,7 +17,7 @@ export interface ReplicaEvents {
   incarnationBegins(incarnation: number, ended: number): void;
 }
 
-/** Only `parts.traffic` must exist when this is called. */
+/** Creates the reactions to a replica's events. Of the parts, only `traffic` must exist when this is called. */
 export function createReplicaEvents(
   { options, ports, log, events }: HostContext,
   host: PartsHost,
@@ -29,6 +31,7 @@ export function createReplicaEvents(
   const replicaChanged = (group: Group) => {
     parts.feeds.groupChanged(group.id);
     parts.origin.replicaChanged(group);
+    parts.streams.groupChanged(group.id);
   };
 
   const applyMembers = () => {
@@ -37,17 +40,25 @@ export function createReplicaEvents(
     // Metadata that is being rebuilt may not know the newest nodes yet.
     if (!group.isReadable || metadata.membersVersion === membersVersion) return;
     membersVersion = metadata.membersVersion;
-    // Saved soon: after a full restart, nodes find each other by the addresses that each has on its disk.
+    // A snapshot is taken soon: after a full restart, nodes find each other by the addresses that each has on its disk.
     if (parts.neighbours.sync()) group.takeSnapshot();
     parts.replicas.sync();
     parts.mail.rerouted();
+  };
+
+  /** The voters hear it at once: the leader among them announces what is visible everywhere. The other nodes learn it from the next status. */
+  const tellApplied = (version: number) => {
+    const { metadata } = parts.replicas;
+    if (isInForce('groups', metadata.machineVersion))
+      for (const voter of metadata.replicas(metadataGroup)) parts.mail.tellApplied(voter, version);
+    else for (const peer of parts.peers.all()) parts.mail.tellApplied(peer.node, version);
   };
 
   const metadataApplied = (version: number) => {
     parts.duties.metadataApplied();
     parts.policySweep.drive();
     parts.origin.metadataApplied();
-    for (const peer of parts.peers.all()) parts.mail.tellApplied(peer.node, version);
+    tellApplied(version);
     parts.lease.metadataMoved();
     applyMembers();
   };
@@ -65,7 +76,11 @@ export function createReplicaEvents(
     random: (bound) => random.integer(bound),
     machineVersion: () => parts.replicas.metadata.machineVersion,
     dirty: host.dirty,
-    hasRoom: ({ id }) => !parts.room.isFull(isVolatileGroup(id) ? [node] : parts.replicas.metadata.replicas(id)),
+    hasRoom: ({ id, machine }) => {
+      const replicas = isVolatileGroup(id) ? [node] : parts.replicas.metadata.replicas(id);
+      const isRefused = machine instanceof StreamMachine && parts.room.withoutStreams(replicas).length > 0;
+      return !isRefused && !parts.room.isFull(replicas);
+    },
     prepare: (group, header) => parts.duties.prepare(group, header),
     answer: (to, group, { incarnation }, answer, sequence, leader) =>
       parts.mail.answer(to, { group, answer, incarnation, sequence, leader }),
@@ -75,6 +90,7 @@ export function createReplicaEvents(
       parts.batches.applied(group);
       parts.duties.applied(group);
       parts.outbox.applied(group);
+      parts.streams.applied(group);
     },
     roleChanged: (group) => {
       const { role, term, leader } = group.raft;
@@ -117,6 +133,9 @@ export function createReplicaEvents(
       if (parts.replicas.groups.get(group.id) !== group) {
         host.dropped(group);
         replicaChanged(group);
+      } else {
+        // Groups that were made later are opened once the metadata is known, when the elections of a start are over.
+        parts.leadership.campaignWithoutLeader();
       }
       parts.mail.rerouted();
     },

@@ -1,7 +1,7 @@
 // Makes the dead letter that a shard's leader routes and sends, from the message, the queue's policy and the reason. PURE.
 
 import { commandOffset } from '../machine/batch.ts';
-import type { TransferRow } from '../machine/batch-builder.ts';
+import type { NewMessage } from '../machine/batch-builder.ts';
 import { CommandKind, PublishFlag, publishLayout, publishOffset } from '../machine/commands.ts';
 import { noExtras, readExtras } from '../machine/extras.ts';
 import type { MessageView } from '../machine/message-view.ts';
@@ -14,7 +14,7 @@ export interface PropertyFormat {
   readHeaders(properties: Buffer): Arguments;
   /** The properties of the dead letter made from this message. */
   withDeath(properties: Buffer, death: Death): Buffer;
-  /** The same properties without the headers that tell of deaths. `noted`: the one of brokers. */
+  /** Returns the properties without the headers about earlier deaths. `noted`: name of the header that brokers write. */
   withoutDeaths(properties: Buffer, noted: string): Buffer;
 }
 
@@ -29,12 +29,12 @@ export interface DeadMessage {
 export interface DeadLetter {
   readonly exchange: string;
   readonly routingKeys: readonly string[];
-  /** Headers to route it by. */
+  /** Headers to route the dead letter by. */
   readonly headers: Arguments;
-  /** Names of queues that must not receive it. */
+  /** Names of queues that must not receive the dead letter. */
   readonly forbidden: ReadonlySet<string>;
   /** The message as its target queues store it. */
-  readonly message: Pick<TransferRow, 'flags' | 'priority' | 'expiration' | 'key' | 'properties' | 'body' | 'extras'>;
+  readonly message: Omit<NewMessage, 'bodyBytes'>;
 }
 
 /** The publisher's expiration does not apply to the dead letter. */
@@ -67,7 +67,7 @@ export function deadLetterOf(
   const later = format.readHeaders(become);
   const hasHiddenKeys = !isRekeyed && (view.flags & PublishFlag.hiddenKeys) !== 0;
   const key = routingKey ?? routingKeyOf(view);
-  // Its delay is over, and it is no repeat of itself.
+  // A dead letter keeps its group. The delay is over, and a dead letter is no repeat of the message that it was.
   const { group } = readExtras(payload, bodyEnd, payload[publishOffset(payload, at) + publishLayout.extras]!);
   return {
     exchange,

@@ -50,7 +50,7 @@ export function earlierDeaths({ flags }: MessageView, isLetter: boolean, headers
   return names;
 }
 
-/** The same list after a death in `queue`. The dead letter must not enter any of these. */
+/** Adds a death in `queue` to the queues that a message died in since it was last rejected. The dead letter must not enter any of these. */
 export const deathsWith = (earlier: readonly string[], queue: string, reason: string): readonly string[] =>
   reason === 'rejected' ? [] : [...new Set([...earlier, queue])];
 

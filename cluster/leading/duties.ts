@@ -8,8 +8,8 @@
 // incarnation. A leader counts silence from its election on, because before that it may have had no connection. If the leader is cut off meanwhile,
 // the fence may come late: then it ends sessions without need, and does no other harm.
 //
-// A dead process is fenced without that wait, if its machine refuses connections (ECONNREFUSED) from two nodes, or if a later process of that node
-// has appeared. Everything else also happens to living nodes that are cut off, and is left to the timeout: connections that are reset or end (proxies
+// A dead process is fenced without that wait, if its machine refuses connections (ECONNREFUSED) from two nodes, or if a later process with the same data
+// has appeared. The processes of a node that fell silent are fenced by one entry. Everything else also happens to living nodes that are cut off, and is left to the timeout: connections that are reset or end (proxies
 // do that), dials without an answer, hosts without a route, and names that do not resolve, as of a stopped or unready container. Only the time of the
 // fence depends on this: fencing a living node ends its sessions.
 //
@@ -20,16 +20,20 @@
 
 import type { Group } from '../group/group.ts';
 import type { BatchHeader } from '../machine/batch.ts';
-import { metadataGroup } from '../machine/groups.ts';
+import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
 import type { MetadataMachine } from '../machine/metadata.ts';
 import type { MetadataCommand } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
 import type { ClusterLimits, ReportEvent } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
+import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { LeaderBatches } from './leader-batches.ts';
 
 export interface DutiesContext {
+  /** This process. */
+  readonly node: number;
+  readonly nodes: NodeMap;
   readonly limits: ClusterLimits;
   readonly metadata: MetadataMachine;
   /** The shards that have a replica here. */
@@ -72,8 +76,18 @@ export class Duties {
   /** If the batch names a metadata version, all metadata rows up to that version must precede it in the shard's log. */
   prepare(group: Group, header: BatchHeader): 'ready' | 'wait' {
     if (group.id === metadataGroup) return 'ready';
-    if (header.metadataVersion > this.#context.metadata.appliedIndex) return 'wait';
+    if (header.metadataVersion > this.#context.metadata.appliedIndex || this.#isClosed(group)) return 'wait';
     return this.appendRows(group) ? 'ready' : 'wait';
+  }
+
+  /**
+   * True if the group takes no batches any more, because it is being dropped. Metadata that is older than what an earlier leader acted by may not know
+   * that yet. The first shards stay for ever.
+   */
+  #isClosed({ id, machine }: Group): boolean {
+    const { metadata } = this.#context;
+    if (id <= metadata.firstShards || isVolatileGroup(id)) return false;
+    return metadata.appliedIndex < machine.metadataVersion || metadata.placement(id)?.state === 'leaving';
   }
 
   /** The metadata has advanced: appends the new rows to shards led here, and retries the batches that waited for them. */
@@ -82,7 +96,7 @@ export class Duties {
       if (this.#isAwaited(group)) this.appendRows(group);
       group.retryWaiting();
     }
-    // At once when the last node has opened, because features of a later version are refused until then.
+    // The version is raised at once when the last node has opened, because features of a later version are refused until then.
     if (this.#groups.get(metadataGroup)!.leads) this.#raiseVersion();
   }
 
@@ -101,7 +115,7 @@ export class Duties {
     return this.#appendRows(group, false);
   }
 
-  /** The same, and tells the shard the metadata's version even if there are no rows for it. */
+  /** Appends the metadata's rows to a shard. Records the metadata's version there even if there are no rows. */
   recordVersion(group: Group): void {
     this.#appendRows(group, true);
   }
@@ -111,8 +125,7 @@ export class Duties {
     const { metadata } = this.#context;
     const led = this.#ledAs(group);
     const upTo = metadata.appliedIndex;
-    const shard = this.#context.shards.get(group.id);
-    const isKnown = !isRecorded || upTo <= (shard?.metadataVersion ?? 0);
+    const isKnown = !isRecorded || upTo <= group.machine.metadataVersion;
     if (upTo <= led.version && isKnown) return true;
     const changes = metadata.changes(group.id, led.version, upTo);
     const json = JSON.stringify({ changes });
@@ -138,10 +151,10 @@ export class Duties {
     }
     // If the metadata does not answer, nothing is requested: the requests would pile up.
     if (this.#context.pipe.isStalled) return;
-    for (const { id } of this.#ledShards()) {
-      const shard = this.#context.shards.get(id)!;
-      this.#driveRemovals(shard);
-      this.#reportApplied(shard);
+    for (const group of this.#ledShards()) {
+      const shard = this.#context.shards.get(group.id);
+      if (shard !== undefined) this.#driveRemovals(shard);
+      this.#reportApplied(group);
     }
     if (this.#groups.get(metadataGroup)!.leads) this.#raiseVersion();
   }
@@ -166,7 +179,7 @@ export class Duties {
     const known = this.#led.get(group.id);
     if (known !== undefined && known.term === term) return known;
     // This leader's first entry is applied, and so are all rows that earlier leaders appended.
-    const version = this.#context.shards.get(group.id)?.metadataVersion ?? 0;
+    const { metadataVersion: version } = group.machine;
     const led = { term, ticks: 0, version, reported: new Map() };
     this.#led.set(group.id, led);
     return led;
@@ -175,7 +188,9 @@ export class Duties {
   /** Tells a shard which nodes get no messages for now, and which get them again: once per change. */
   #tellSuspicion(group: Group): void {
     const { metadata, limits, peers, commands } = this.#context;
-    const shard = this.#context.shards.get(group.id)!;
+    const shard = this.#context.shards.get(group.id);
+    // Only queues give messages to nodes.
+    if (shard === undefined) return;
     const led = this.#ledAs(group);
     const changes: { readonly node: number; readonly incarnation: number; readonly isSuspected: boolean }[] = [];
     for (const { node, incarnation, fencedTo } of metadata.nodes()) {
@@ -207,25 +222,34 @@ export class Duties {
     }
   }
 
-  /** Lets the metadata drop the rows that a shard has applied. */
-  #reportApplied(shard: ShardMachine): void {
+  /** Lets the metadata drop the rows that a group has applied. */
+  #reportApplied({ id, machine }: Group): void {
     const { metadata } = this.#context;
-    const version = shard.metadataVersion;
-    const known = this.#reported.get(shard.shard) ?? 0;
-    if (version <= known || metadata.changes(shard.shard, 0, version).length === 0) return;
-    this.#reported.set(shard.shard, version);
-    this.#ask({ kind: 'shardApplied', shard: shard.shard, version }, (isKnown) => {
-      if (!isKnown) this.#reported.delete(shard.shard);
+    const { metadataVersion: version } = machine;
+    const known = this.#reported.get(id) ?? 0;
+    if (version <= known || metadata.changes(id, 0, version).length === 0) return;
+    this.#reported.set(id, version);
+    this.#ask({ kind: 'shardApplied', shard: id, version }, (isKnown) => {
+      if (!isKnown) this.#reported.delete(id);
     });
   }
 
   /** Fences nodes that have died, or have been silent for too long: their leases return, their later batches are refused. */
   #endDeadNodes(led: Led): void {
-    const { metadata, peers, limits, report } = this.#context;
-    for (const { node, incarnation, fencedTo } of metadata.nodes()) {
-      if (peers.get(node) === undefined || fencedTo >= incarnation || this.#fencing.has(node)) continue;
+    const { metadata, nodes, peers, report } = this.#context;
+    const { nodeDeadMilliseconds } = this.#context.limits;
+    const open = [...metadata.nodes()].filter(
+      ({ node, incarnation, fencedTo }) => peers.get(node) !== undefined && fencedTo < incarnation,
+    );
+    const isSilent = (node: number, milliseconds: number) => this.#silence(node, led) >= milliseconds;
+    const silentNodes = new Set(
+      open.filter(({ node }) => isSilent(node, nodeDeadMilliseconds)).map(({ node }) => nodes.of(node)),
+    );
+    for (const { node, incarnation } of open) {
+      if (this.#fencing.has(node)) continue;
       const hasDied = this.#hasDied(node, incarnation);
-      if (!hasDied && this.#silence(node, led) < limits.nodeDeadMilliseconds) continue;
+      // The processes of a node fall silent together, but the last frame of each came at another time. One entry fences them all.
+      if (!hasDied && !(silentNodes.has(nodes.of(node)) && isSilent(node, nodeDeadMilliseconds / 2))) continue;
       this.#fencing.add(node);
       const event = hasDied ? 'the process of a node has died, its sessions end' : 'node is gone, its sessions end';
       report('warn', event, { peer: node, incarnation });
@@ -234,13 +258,14 @@ export class Duties {
   }
 
   #hasDied(node: number, incarnation: number): boolean {
-    const { peers, limits } = this.#context;
+    const { node: self, nodes, peers, limits } = this.#context;
     // A data folder is used by one process at a time: a later process means that this one has ended.
     if (peers.get(node)!.incarnation > incarnation) return true;
     const { nodeRefusedMilliseconds } = limits;
     return (
       peers.silentMilliseconds(node) >= nodeRefusedMilliseconds &&
-      peers.agreeThatDied(node, incarnation, nodeRefusedMilliseconds)
+      // A single node may be behind a firewall that refuses in the name of others, and so are all its processes.
+      nodes.count(peers.witnessesOf(node, incarnation, nodeRefusedMilliseconds, self)) >= 2
     );
   }
 

@@ -27,7 +27,7 @@ export class LeaderBatches {
   /** Groups with a timer for work that is due soon. */
   readonly #expecting = new Set<Group>();
   readonly #next = new Map<number, { readonly term: number; sequence: number }>();
-  /** Empty between calls. */
+  /** The builder of the next batch; empty between calls. */
   readonly #builder = new BatchBuilder(bytesUsual);
 
   /** `tickMilliseconds`: between calls of `tick`. */
@@ -75,7 +75,7 @@ export class LeaderBatches {
     const wait = group.machine.due - group.stamp();
     if (!group.leads || wait <= 0 || wait >= this.#tickMilliseconds || this.#expecting.has(group)) return;
     this.#expecting.add(group);
-    // One more, because timers and stamps are rounded.
+    // One millisecond more, because timers and stamps are rounded.
     this.#clock.after(wait + 1, () => {
       this.#expecting.delete(group);
       this.#tickIfDue(group);

@@ -1,8 +1,8 @@
 // Carries out changes of membership: which nodes vote on the metadata, and where the shards' replicas are.
 //
-//   the metadata's leader   joining: learner → voter → `memberJoined`;  leaving: emptied by plan → learner → `memberGone`;  gone: nothing
-//                           every now and then: what to move next (`plan`), one shard at a time → `place`
-//   a shard's leader        target: learners → caught up → voters (joint) → committed → `placed`
+//   the metadata's leader   joining: learner → voter, if there are too few (`voters.ts`) → `memberJoined`;  leaving: emptied by plan → learner → `memberGone`
+//                           every now and then: which groups to make, move and end (`plan`)
+//   a group's leader        target: learners → caught up → voters (joint) → committed → `placed`;  new: `placed`;  leaving: owes nothing → `dropGroup`
 //
 // Duties are read from replicated state again until they are done: the next leader continues where the last one stopped, and repeats do no harm.
 // State owned: pending requests to the metadata, the version at which each joining node was first seen, and which groups teach learners. All of it
@@ -14,33 +14,39 @@
 //     returns to a target that was given up;
 //   - a node becomes a learner only when its metadata has reached the target's version: from then on it drops nothing;
 //   - `placed` is reported only for a committed configuration, and names the target's version.
+//
+// A group is dropped only when nothing can be lost with it: its leader has written the version of the closing into the log, after which no leader takes
+// batches (`duties.ts`); then all entries are applied, and the machine holds and owes nothing.
 
 import type { Configuration, RaftStatus } from '#raft-ts';
 import type { Group } from '../group/group.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
-import type { MemberRecord, MetadataCommand, MetadataView, Placement } from '../machine/metadata-types.ts';
-import type { ShardMachine } from '../machine/shard/shard.ts';
+import { nodesOf } from '../machine/metadata/processes.ts';
+import { nextVoters } from '../machine/metadata/voters.ts';
+import { zonesOf } from '../machine/metadata/zones.ts';
+import type { GroupRecord, MemberRecord, MetadataCommand, MetadataView } from '../machine/metadata-types.ts';
+import { isInForce } from '../machine/versions.ts';
 import type { ClusterLimits, ReportEvent } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Peers } from '../peers/peers.ts';
 
-/** The next shard to move; null if none. */
-export type Plan = (
-  view: MetadataView,
-  alive: ReadonlySet<number>,
-) => { readonly group: number; readonly target: readonly number[] } | null;
+/** What to ask of the metadata now: which groups to make, move and end, and who should lead them. */
+export type Plan = (view: MetadataView, alive: ReadonlySet<number>) => readonly MetadataCommand[];
 
 export interface MembersContext {
   readonly node: number;
-  readonly limits: Pick<ClusterLimits, 'nodeDeadMilliseconds'>;
+  readonly limits: Pick<ClusterLimits, 'nodeDeadMilliseconds' | 'metadataVotersMax'>;
   readonly metadata: MetadataView;
   readonly groups: ReadonlyMap<number, Group>;
-  readonly shards: ReadonlyMap<number, Pick<ShardMachine, 'metadataVersion'>>;
   readonly peers: Peers;
   /** This node's pipe to the metadata. */
   readonly pipe: Pipe;
   readonly plan: Plan;
   readonly report: ReportEvent;
+  /** True if the machine of a group here holds nothing and owes nothing to others. */
+  isSpent(group: Group): boolean;
+  /** True if the group may have these voters: all that the log alone does not bring them stays in as many copies. */
+  mayChange(group: Group, voters: readonly number[]): boolean;
   /** Writes the present version of the metadata into the log of a shard led here, after all metadata rows up to there. */
   recordVersion(group: Group): void;
   /** These nodes are learners of a group that this node leads. */
@@ -71,56 +77,67 @@ export class Members {
       // The core first finishes a hand-over or a configuration change that has begun.
       if (status === null || status.transferee !== 0 || status.configuration.outgoing.length > 0) continue;
       if (group.id === metadataGroup) this.#driveMetadata(group, status);
-      else this.#driveShard(group, status);
+      else this.#driveGroup(group, status);
     }
   }
 
   // ---- the metadata
 
   #driveMetadata(group: Group, status: RaftStatus): void {
-    const { metadata } = this.#context;
     const { configuration } = status;
     const settled = settledConfiguration(group, configuration);
-    const voters: number[] = [];
-    const learners: number[] = [];
-    for (const member of metadata.members()) {
-      const { node, state } = member;
-      if (state === 'gone') continue;
-      if (this.#shouldVote(member, configuration)) voters.push(node);
-      else learners.push(node);
-      if (settled === null) continue;
-      if (state === 'joining' && settled.voters.includes(node)) this.#ask({ kind: 'memberJoined', node });
-      if (state === 'leaving' && !settled.voters.includes(node) && !this.#holdsReplicas(node))
+    const present: number[] = [];
+    const others: number[] = [];
+    for (const member of this.#context.metadata.members()) {
+      if (member.state === 'gone') continue;
+      if (this.#mayGoOnToVote(member, configuration)) present.push(member.node);
+      else others.push(member.node);
+    }
+    const ready = others.filter((node) => this.#mayBeginToVote(node, configuration));
+    const voters = this.#nextVoters(present, ready);
+    if (settled !== null) this.#report(settled, voters, ready);
+    // A new voter begins as soon as the core finds that it has caught up; the core needs its answer for that.
+    const learnersOf = (voting: readonly number[]) =>
+      [...present, ...others].filter((node) => !voting.includes(node)).sort((a, b) => a - b);
+    if (voters.length > 0 && this.#change(group, status, voters, learnersOf(voters))) return;
+    if (present.length > 0 && this.#change(group, status, present, learnersOf(present))) return;
+    if (settled !== null) this.#planGroups();
+  }
+
+  #nextVoters(present: readonly number[], ready: readonly number[]): readonly number[] {
+    const { metadata, limits, node } = this.#context;
+    const votersMax = isInForce('groups', metadata.machineVersion)
+      ? limits.metadataVotersMax
+      : Number.POSITIVE_INFINITY;
+    const zones = zonesOf(metadata);
+    const isZoned = [...present, ...ready].every((member) => zones.has(member));
+    return nextVoters({ present, ready, leader: node, votersMax, nodes: nodesOf(metadata), zones, isZoned });
+  }
+
+  /** Tells the metadata what its own configuration has achieved. `voters`: the next ones. */
+  #report(settled: Configuration, voters: readonly number[], ready: readonly number[]): void {
+    const { metadata } = this.#context;
+    const isKnown =
+      !isInForce('groups', metadata.machineVersion) || isSame(metadata.replicas(metadataGroup), settled.voters);
+    if (!isKnown) this.#ask({ kind: 'metadataPlaced', voters: [...settled.voters].sort((a, b) => a - b) });
+    for (const { node, state } of metadata.members()) {
+      const isThere = settled.voters.includes(node) || (ready.includes(node) && !voters.includes(node));
+      if (state === 'joining' && isThere) this.#ask({ kind: 'memberJoined', node });
+      if (state === 'leaving' && isKnown && !settled.voters.includes(node) && !this.#holdsReplicas(node))
         this.#ask({ kind: 'memberGone', node });
     }
-    // The joining node votes as soon as the core finds that it has caught up; the core needs its answer for that.
-    const newcomer = learners.find((node) => this.#mayBeginToVote(node, configuration));
-    if (newcomer !== undefined) {
-      const others = learners.filter((node) => node !== newcomer);
-      if (this.#change(group, status, [...voters, newcomer], others)) return;
-    }
-    if (voters.length > 0 && this.#change(group, status, voters, learners)) return;
-    if (settled !== null) this.#placeNext();
   }
 
-  #shouldVote({ node, state }: MemberRecord, { voters }: Configuration): boolean {
-    switch (state) {
-      case 'member':
-        return true;
-      case 'joining':
-        return voters.includes(node);
-      case 'leaving':
-        // The leader first hands over its leadership, and a node that still holds replicas of shards must keep voting.
-        return voters.includes(node) && (node === this.#context.node || this.#holdsReplicas(node));
-      default:
-        return false;
-    }
+  #mayGoOnToVote({ node, state }: MemberRecord, { voters }: Configuration): boolean {
+    if (!voters.includes(node)) return false;
+    // The leader first hands over its leadership, and a node that still holds replicas of shards must keep voting.
+    return state !== 'leaving' || node === this.#context.node || this.#holdsReplicas(node);
   }
 
-  /** True for a joining node that is a learner, and that all voters know as a node of the cluster. */
+  /** True for a learner that knows itself as a node of the cluster, as all voters do. */
   #mayBeginToVote(node: number, { voters, learners }: Configuration): boolean {
     const { metadata, peers } = this.#context;
-    if (metadata.member(node)?.state !== 'joining' || !learners.includes(node)) return false;
+    if (metadata.member(node)?.state === 'leaving' || !learners.includes(node)) return false;
     const version = this.#noticed.get(node) ?? metadata.appliedIndex;
     this.#noticed.set(node, version);
     const knows = (other: number) => peers.answers(other) && peers.get(other)!.metadataApplied >= version;
@@ -133,16 +150,17 @@ export class Members {
     return false;
   }
 
-  #placeNext(): void {
-    const next = this.#context.plan(this.#context.metadata, this.#alive());
-    if (next === null) return;
-    const { group, target } = next;
-    if (this.#ask({ kind: 'place', group, target }))
-      this.#context.report('info', 'a shard moves', { group, target: target.join(' ') });
+  #planGroups(): void {
+    const { plan, metadata, report } = this.#context;
+    for (const command of plan(metadata, this.alive())) {
+      if (!this.#ask(command)) continue;
+      const { kind, ...details } = command;
+      report('info', reports.get(kind) ?? kind, shownAsText(details));
+    }
   }
 
   /** This node, and the nodes heard lately. */
-  #alive(): Set<number> {
+  alive(): Set<number> {
     const { node, peers, limits } = this.#context;
     const alive = new Set([node]);
     for (const peer of peers.all())
@@ -151,38 +169,46 @@ export class Members {
     return alive;
   }
 
-  // ---- shards
+  // ---- other groups
 
-  #driveShard(group: Group, status: RaftStatus): void {
-    const { metadata, shards } = this.#context;
+  #driveGroup(group: Group, status: RaftStatus): void {
+    const { metadata } = this.#context;
     const { configuration } = status;
-    const placement = metadata.placement(group.id);
-    const shard = shards.get(group.id);
-    if (placement === undefined || shard === undefined) return;
-    // An earlier leader acted by later metadata, so the placement known here may be outdated.
-    if (metadata.appliedIndex < shard.metadataVersion) return;
-    const wanted = placement.target ?? placement.voters;
+    const record = metadata.placement(group.id);
+    const { metadataVersion } = group.machine;
+    // An earlier leader acted by later metadata, so the record known here may be outdated.
+    if (record === undefined || metadata.appliedIndex < metadataVersion) return;
+    const wanted = record.target ?? record.voters;
     const isThere = isSame(configuration.voters, wanted) && configuration.learners.length === 0;
-    if (isThere && placement.target === null) return;
+    const isAtRest = record.target === null && (record.state === 'open' || record.state === 'sealed');
+    if (isThere && isAtRest) return;
     // Recorded even if an earlier move has put the replicas in place: the next leader may know an earlier target, since given up, and must not follow
     // it.
-    if (shard.metadataVersion < placement.version) return this.#context.recordVersion(group);
+    if (metadataVersion < record.version) return this.#context.recordVersion(group);
     if (isThere) {
-      const isSettled = settledConfiguration(group, configuration) !== null;
-      if (isSettled) this.#ask({ kind: 'placed', group: group.id, voters: wanted, version: placement.version });
+      if (settledConfiguration(group, configuration) === null) return;
+      if (record.target === null && record.state === 'leaving') this.#drop(group, record);
+      else this.#ask({ kind: 'placed', group: group.id, voters: wanted, version: record.version });
       return;
     }
     const newcomers = wanted.filter((node) => !configuration.voters.includes(node));
     const learners = newcomers.filter(
-      (node) => configuration.learners.includes(node) || this.#hasHeardOf(node, placement),
+      (node) => configuration.learners.includes(node) || this.#hasHeardOf(node, record),
     );
     const areLearning = newcomers.every((node) => configuration.learners.includes(node));
-    if (areLearning && this.#change(group, status, wanted, [])) return;
+    const isSafe = areLearning && this.#context.mayChange(group, wanted);
+    if (isSafe && this.#change(group, status, wanted, [])) return;
     this.#change(group, status, configuration.voters, learners);
   }
 
+  /** This leader takes no more batches, so what its machine holds and owes can only get less. */
+  #drop(group: Group, { version }: GroupRecord): void {
+    if (group.appliedIndex < group.raft.lastIndex || !this.#context.isSpent(group)) return;
+    this.#ask({ kind: 'dropGroup', group: group.id, version });
+  }
+
   /** True if the node knows that it is to hold this replica, and so keeps what it is sent. */
-  #hasHeardOf(node: number, { version }: Placement): boolean {
+  #hasHeardOf(node: number, { version }: GroupRecord): boolean {
     const { peers, metadata } = this.#context;
     if (node === this.#context.node) return metadata.appliedIndex >= version;
     return (peers.get(node)?.metadataApplied ?? 0) >= version;
@@ -210,7 +236,10 @@ export class Members {
     return true;
   }
 
-  #teach({ id }: Group, learners: readonly number[]): void {
+  #teach({ id }: Group, all: readonly number[]): void {
+    // Most members only learn the metadata. Once they have caught up, they are sent it as fast as the voters are.
+    const isNew = (node: number) => this.#context.metadata.member(node)?.state === 'joining';
+    const learners = id === metadataGroup ? all.filter(isNew) : all;
     if (learners.length === 0 && !this.#teaching.delete(id)) return;
     if (learners.length > 0) this.#teaching.add(id);
     this.#context.teach(id, learners);
@@ -226,6 +255,22 @@ export class Members {
     return true;
   }
 }
+
+/** What the log says about the commands of a plan. */
+const reports: ReadonlyMap<string, string> = new Map([
+  ['place', 'a shard moves'],
+  ['makeGroups', 'shards are made'],
+  ['sealGroup', 'a shard takes no more queues, because there are enough others'],
+  ['unsealGroup', 'a shard takes new queues again'],
+  ['closeGroup', 'an empty shard is removed'],
+  ['dropGroup', 'a new shard could not form, and is removed'],
+  ['leadGroups', 'leaderships are spread'],
+]);
+
+const shownAsText = (details: object): Record<string, unknown> =>
+  Object.fromEntries(
+    Object.entries(details).map(([name, value]) => [name, typeof value === 'object' ? JSON.stringify(value) : value]),
+  );
 
 /** The configuration in force, if it is committed and no change has begun. */
 function settledConfiguration(group: Group, configuration: Configuration): Configuration | null {

@@ -16,7 +16,7 @@ import type { Group } from '../group/group.ts';
 import { bytesOf } from '../machine/batch-builder.ts';
 import { ResultCode } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
-import { isKept, type Letter } from '../machine/messages/letters.ts';
+import { isKept, type Letter, type LetterReason } from '../machine/messages/letters.ts';
 import { type Destination, type OutboxRow, rowsAheadMax } from '../machine/messages/outbox.ts';
 import type { LetterRoutes } from '../machine/messages/store.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
@@ -26,7 +26,7 @@ import type { OutboxOptions } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import { type DeadLetter, type DeadMessage, deadLetterOf, type PropertyFormat } from './dead-letter.ts';
 import type { LeaderBatches } from './leader-batches.ts';
-import { redrivenMessage, relayedMessage } from './relayed.ts';
+import { movedMessage, postponedMessage, redrivenMessage, relayedMessage } from './relayed.ts';
 
 export interface OutboxContext {
   readonly limits: OutboxOptions;
@@ -56,16 +56,20 @@ export interface OutboxContext {
 interface Flow {
   /** Changes when all rows are sent again: replies to earlier attempts are ignored. */
   attempt: number;
-  /** The last row sent; then the number and bytes of rows in flight. */
+  /** The last row sent. */
   sentTo: number;
+  /** Number of rows in flight. */
   rows: number;
+  /** Bytes of the rows in flight. */
   bytes: number;
   isReading: boolean;
   /** A transfer failed: nothing is sent before the next tick. */
   hasFailed: boolean;
-  /** The last row applied by the target; the last row whose `done` is in the shard's log, and the entry that holds it. */
+  /** The last row applied by the target. */
   appliedTo: number;
+  /** The last row whose `done` is in the shard's log. */
   reportedTo: number;
+  /** Index of the entry whose `done` covers the rows up to `reportedTo`. */
   reportedWith: number;
   /** Refused rows of kept dead letters, above `reportedTo`. */
   refused: number[];
@@ -79,7 +83,11 @@ interface Driven {
   readonly flows: Map<number, Flow>;
 }
 
+/** Dead letters that this node has routed as a leader since its process began, by their reason. `confirmed`: how many of them a queue has taken. */
+export type DeadLetterCounts = { [Reason in LetterReason | 'confirmed']: number };
+
 export class OutboxDriver {
+  readonly deadLetters: DeadLetterCounts = { rejected: 0, expired: 0, maxlen: 0, delivery_limit: 0, confirmed: 0 };
   readonly #context: OutboxContext;
   readonly #driven = new Map<number, Driven>();
   readonly #dirty = new Set<Group>();
@@ -119,6 +127,7 @@ export class OutboxDriver {
     this.#route(group, shard, driven);
     for (const target of shard.outbox.targets()) {
       const flow = this.#flowTo(shard, driven, target);
+      if (this.#context.metadata.isDropped(target)) this.#letGo(shard, target, flow);
       this.#tellDone(group, target, flow);
       this.#send(group, shard, driven, target, flow);
     }
@@ -174,8 +183,9 @@ export class OutboxDriver {
       driven.isRouting = false;
       const { appliedIndex: version } = this.#context.metadata;
       const json = JSON.stringify({ first, version, letters: routes } satisfies LetterRoutes);
-      if (this.#context.batches.append(group, (batch) => void batch.addRoute(json)))
-        driven.routedWith = group.raft.lastIndex;
+      if (!this.#context.batches.append(group, (batch) => void batch.addRoute(json))) return;
+      driven.routedWith = group.raft.lastIndex;
+      for (const { kind, reason } of letters.slice(0, routes.length)) if (kind === 'dead') this.deadLetters[reason]++;
     };
     const isOwed = () => true;
     inOrder(letters, propose, (letter, next) =>
@@ -208,6 +218,8 @@ export class OutboxDriver {
   #letterOf(message: DeadMessage): DeadLetter {
     const { metadata, format } = this.#context;
     if (message.policy.kind === 'relayed') return relayedMessage(message, format);
+    if (message.policy.kind === 'moved') return movedMessage(message, format);
+    if (message.policy.kind === 'postponed') return postponedMessage(message, format);
     if (message.policy.kind === 'redriven') return redrivenMessage(message, format);
     const takesNotes = isInForce('hiddenHeaders', metadata.machineVersion);
     return deadLetterOf(message, Math.floor(this.#context.wall() / 1000), takesNotes, format);
@@ -238,6 +250,15 @@ export class OutboxDriver {
     flow.refused = flow.refused.filter((row) => row > appliedTo);
     flow.reportedTo = appliedTo;
     flow.reportedWith = group.raft.lastIndex;
+  }
+
+  /** The target was dropped, and its queues were deleted before: its rows end as if it had answered that. */
+  #letGo(shard: ShardMachine, target: number, flow: Flow): void {
+    for (const { row, mark } of shard.outbox.rows(target, this.#context.limits.rowsInFlightMax, flow.appliedTo)) {
+      if (isKept(mark)) flow.refused.push(row);
+      flow.appliedTo = row;
+    }
+    flow.hasFailed = true;
   }
 
   #send(group: Group, shard: ShardMachine, driven: Driven, target: number, flow: Flow): void {
@@ -287,6 +308,7 @@ export class OutboxDriver {
       flow.bytes -= bytes;
       // `refused` means that the target misses an earlier row. Any other result is final, also that the queue is full or deleted.
       if (result !== null && result.code !== ResultCode.refused) {
+        if (result.code === ResultCode.ok && policy.kind === 'dead') this.deadLetters.confirmed++;
         if (isKept(mark) && result.code !== ResultCode.ok) flow.refused.push(row.row);
         flow.appliedTo = Math.max(flow.appliedTo, row.row);
       } else this.#resendAll(shard, target, flow);

@@ -1,15 +1,17 @@
-// After a change of policies the metadata's leader looks at everything in their virtual host, and says what applies to it now.
+// After a change of policies, the metadata's leader matches all queues and exchanges of the virtual host again, and assigns the policies that apply
+// now.
 //
-//   unswept virtual host → names are matched, a bounded number in a turn → `applyPolicies` with what changes → … → the last step: swept
+//   unswept virtual host → match names, a bounded number per turn → `applyPolicies` with the changes → … → the last step: swept
 //
-// A step has queues of one shard as far as possible: each shard that it concerns writes an entry on every replica.
+// A step has queues of a single shard if possible, because each shard with a changed queue writes an entry on every replica.
 //
-// All of it is read from replicated state: a leader that comes later begins at the start, and finds less that changes. So no cursor is kept
-// in the state. A queue declared meanwhile names its policies itself.
+// The sweep reads everything from replicated state. A new leader begins from the start, and finds fewer changes, so the state needs no cursor. A
+// queue that is declared meanwhile gets its policies with the declaration.
 //
-// State owned: how far this node has come as the leader of one term. It may be forgotten at any time.
+// State owned: the progress of this node's sweep as the leader of one term. It may be lost at any time.
 //
-// Invariant: a virtual host is said to be swept only if this node, in one term and by one version of its policies, saw all it holds.
+// Invariant: a virtual host is reported as swept only if this node has matched all its queues and exchanges in one term, with one version of the
+// policies.
 
 import type { AppliedPolicies, MetadataCommand, MetadataView, PolicyRecord } from '../machine/metadata-types.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
@@ -19,7 +21,7 @@ import type { Clock } from '../ports.ts';
 export interface PolicySweepContext {
   readonly metadata: MetadataView;
   readonly clock: Pick<Clock, 'now' | 'after' | 'nextTurn'>;
-  /** Between two steps, at least. */
+  /** Shortest pause between two steps. */
   readonly pauseMilliseconds: number;
   /** The term in which this node leads the metadata; null: it does not. */
   term(): number | null;
@@ -30,7 +32,7 @@ export interface PolicySweepContext {
 const matchesPerTurn = 1_024;
 /** Queues, and exchanges, that one step changes: about a millisecond of work for each replica. At most half of `sweptMax`. */
 export const stepMax = 128;
-/** Every node applies a step at the same time: others' requests get six times as long before the next one. */
+/** After a step, the sweep pauses this many times as long as the step took. All nodes apply a step at the same time, and clients need them meanwhile. */
 const restsPerStep = 6;
 const restMillisecondsMax = 100;
 /** Queues of other virtual hosts that are passed over in the time of one match. */
@@ -46,12 +48,13 @@ interface Sweep {
   readonly vhost: string;
   readonly uid: number;
   readonly finder: PolicyFinder;
-  /** What was not looked at yet; goes on while queues come and go. */
+  /** Queues and exchanges that are not matched yet. Continues while queues are created and deleted. */
   readonly left: Iterator<() => void>;
-  /** What has to change and was not sent yet: queues by their group, and exchanges. */
+  /** Changes of queues that are not sent yet, by the queue's group. */
   readonly queues: Map<number, QueueChange[]>;
+  /** Changes of exchanges that are not sent yet. */
   exchanges: ExchangeChange[];
-  /** The group with `stepMax` queues. */
+  /** The group that has `stepMax` changed queues; null: none. */
   full: number | null;
 }
 
@@ -65,7 +68,7 @@ export class PolicySweep {
     this.#context = context;
   }
 
-  /** Whenever the metadata have come further, and now and then. */
+  /** Call this whenever the metadata has changed, and now and then. */
   drive(): void {
     if (this.#isWaiting) return;
     const [vhost] = this.#context.metadata.policies.unswept();
@@ -76,7 +79,7 @@ export class PolicySweep {
     this.#wait((done) => this.#context.clock.nextTurn(done));
   }
 
-  /** One thing at a time; then the next turn. */
+  /** Begins one piece of work, and continues the sweep when it is done. */
   #wait(begin: (done: () => void) => void): void {
     this.#isWaiting = true;
     begin(() => {
@@ -113,7 +116,7 @@ export class PolicySweep {
     );
   }
 
-  /** The sweep that goes on, or the next one that is due. */
+  /** Returns the running sweep, or starts the next one. */
   #current(): Sweep | null {
     const { metadata } = this.#context;
     const { policies } = metadata;
@@ -142,7 +145,7 @@ export class PolicySweep {
     return sweep;
   }
 
-  /** Each looks at one thing, and notes it if something else applies to it now. */
+  /** Yields a function for each queue and exchange. It matches the name, and notes a change if other policies apply now. */
   *#everything(vhost: string): Generator<() => void> {
     const { metadata } = this.#context;
     for (const { vhost: other, name } of metadata.exchanges())
@@ -175,7 +178,7 @@ function noteQueue(sweep: Sweep, group: number, change: QueueChange): void {
   else if (changes.push(change) >= stepMax) sweep.full = group;
 }
 
-/** Removes the next step from what was found: exchanges, a full group, or small groups together. */
+/** Removes the changes for the next step, and returns them: exchanges, a full group, or several small groups. */
 function takeStep(sweep: Sweep): [queues: QueueChange[], exchanges: ExchangeChange[]] {
   const { exchanges, full } = sweep;
   sweep.exchanges = [];

@@ -1,5 +1,6 @@
-// The messages that a shard's leader routes and sends besides dead letters: relayed ones of transactions (`machine/shard/commits.ts`) as they were
-// published, redriven ones (`machine/queue/redrive.ts`) without the traces of their deaths. PURE.
+// The messages that a shard's leader routes and sends besides dead letters: relayed and moved ones of transactions (`machine/shard/commits.ts`) as they
+// were published, postponed ones (`machine/messages/postponed.ts`) without their delay, redriven ones (`machine/queue/redrive.ts`) without the traces of
+// their deaths. PURE.
 
 import { commandOffset } from '../machine/batch.ts';
 import { PublishFlag, publishLayout, publishOffset } from '../machine/commands.ts';
@@ -41,7 +42,21 @@ export function relayedMessage({ view, ordinal }: DeadMessage, format: PropertyF
   };
 }
 
-/** It begins anew in its queue: with no delay, no time to live but the queue's, and never as a repeat. */
+/** Returns the message for the queue that it was moved to. Other queues that its headers name do not get it. */
+export function movedMessage(dead: DeadMessage, format: PropertyFormat): DeadLetter {
+  const relayed = relayedMessage(dead, format);
+  return { ...relayed, routingKeys: relayed.routingKeys.slice(0, 1) };
+}
+
+/** Returns the message to send when its delay is over. */
+export function postponedMessage(dead: DeadMessage, format: PropertyFormat): DeadLetter {
+  const relayed = relayedMessage(dead, format);
+  const { extras } = relayed.message;
+  const left = extras === null ? null : { ...extras, delay: 0, tellsPlace: false, keptIn: 0 };
+  return { ...relayed, message: { ...relayed.message, extras: left } };
+}
+
+/** Returns a redriven message. It counts as new in its queue: without a delay, with only the queue's time to live, and never dropped as a repeat. */
 export function redrivenMessage({ view, ordinal, policy }: DeadMessage, format: PropertyFormat): DeadLetter {
   const { message } = relayedMessage({ view, ordinal, policy, reason: 'rejected' }, format);
   const to = policy.routingKey ?? lastDeathOf(format.readHeaders(message.properties));

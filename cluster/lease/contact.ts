@@ -1,7 +1,9 @@
 // Whether another node still hears this one. Without that contact, a node's lease on the metadata does not count. So a node that has died or was cut
 // off delays declarations on other nodes only for a moment after it was fenced, not for the rest of its lease.
 //
-//   a status is sent → another node, which holds a lease and knows this incarnation as open, confirms the status → contact, counted from the sending
+//   a status is sent → a process of another node, which holds a lease and knows this incarnation as open, confirms it → contact, counted from the sending
+//
+// The other processes of this node do not count: they die with it, or are cut off with it.
 //
 // State owned: when the latest statuses were sent, and the latest one that another node has confirmed.
 //
@@ -26,7 +28,7 @@ export class Contact {
     this.#milliseconds = milliseconds;
   }
 
-  /** Reads two clocks. */
+  /** True while another node hears this one. Not cheap: it reads two clocks. */
   get isHeld(): boolean {
     return this.#answered !== null && this.#isRecent(this.#answered);
   }
@@ -37,7 +39,7 @@ export class Contact {
     this.#sent.push({ sequence, at: this.#clock.now(), wall: this.#clock.wall() });
   }
 
-  /** Another node has received this status. */
+  /** Another node has received the status with this sequence. */
   answered(sequence: number): void {
     const sent = this.#sent.find((one) => one.sequence === sequence);
     if (sent !== undefined && sequence > (this.#answered?.sequence ?? 0)) this.#answered = sent;

@@ -47,7 +47,7 @@ export interface LeaseHolderHost {
   ask(request: LeaseRequest): boolean;
   gained(): void;
   lost(): void;
-  /** Repeated with every tick until there is a lease again. */
+  /** This node has had no lease for too long. Called with every tick until it has one again. */
   overdue(): void;
 }
 
@@ -91,7 +91,7 @@ export class LeaseHolder {
     return this.#lease !== null && this.#isValid(this.#lease);
   }
 
-  /** Contact may have returned. */
+  /** Call this when another node is heard again: the lease may count again. */
   contacted(): void {
     if (this.#lostAt === null || !this.isFresh) return;
     this.#lostAt = null;
@@ -160,7 +160,7 @@ export class LeaseHolder {
     if (left >= options.renewMilliseconds) return;
     this.#asked = this.#asked.filter((request) => this.#isValid(request));
     const number = this.#nextNumber++;
-    // Recorded before sending, because the lease counts from then.
+    // The request is recorded before it is sent, because the lease counts from then.
     this.#asked.push({ number, sentAt: now, sentWall: clock.wall(), readIndex: null });
     if (this.#host.ask({ number, incarnation, applied: this.#host.applied()! }))
       this.#askAgainAt = now + options.requestMilliseconds;

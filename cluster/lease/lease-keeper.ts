@@ -16,10 +16,10 @@
 //          leader, and the lease ends within its duration from then. Until then every node is assumed to hold one.
 // ReadIndex gives G's leader an index at or above all that was committed when the round began; a deposed leader gets no quorum.
 //
-// A lease may end sooner, when its node is fenced (`fencedTo`). Let version F of the metadata record that. The node may route only while another node
-// with a lease confirms that it hears it (`contact.ts`), and a node that has applied F no longer does. So once all other possible holders of a lease
-// have applied F, the fenced node loses contact after the time for which contact counts, and never regains it: a process that opens the node again
-// has given up its earlier leases. From then on those leases are dropped here. This holds whether the node has died or not.
+// A lease may end sooner, when its process is fenced (`fencedTo`). Let version F of the metadata record that. The process may route only while one of
+// another node with a lease confirms that it hears it (`contact.ts`), and a process that has applied F no longer does. So once all possible holders of a
+// lease on other nodes have applied F, the fenced process loses contact after the time for which contact counts, and never regains it: a later one with
+// its data has given up its earlier leases. From then on those leases are dropped here. This holds whether the node has died or not.
 //
 // A node that lags must not delay the declarations of all others: it is granted no lease until it has applied the read index of its request.
 
@@ -36,6 +36,8 @@ export interface LeaseKeeperHost {
   now(): number;
   /** Fenced nodes, each with a version of the metadata that contains the fence; only nodes that are required to have contact. */
   fenced(): ReadonlyMap<number, number>;
+  /** The node of a process. Processes of one node do not confirm each other. */
+  nodeOf(member: number): number;
   /** The other nodes of the cluster, connected or not. */
   peers(): Iterable<Pick<Peer, 'node' | 'incarnation' | 'metadataApplied'>>;
   /** The term in which this node leads the metadata; 0: it does not. */
@@ -54,7 +56,7 @@ export interface LeaseKeeperHost {
 interface Request extends LeaseRequest {
   readonly node: number;
   readonly arrivedAt: number;
-  /** Null until its ReadIndex round has ended. */
+  /** The commit index that the request's ReadIndex round found; null until the round has ended. */
   readIndex: number | null;
 }
 
@@ -94,7 +96,7 @@ export class LeaseKeeper {
     this.#host.readIndex(context);
   }
 
-  /** A ReadIndex round has ended; null if this node no longer leads. */
+  /** A ReadIndex round has ended. `readIndex`: null if this node no longer leads. */
   read(context: number, readIndex: number | null): void {
     const request = this.#requests.get(context);
     if (request === undefined) return;
@@ -190,7 +192,7 @@ export class LeaseKeeper {
       for (const { node: holder, applied } of this.#holders(now)) {
         if (applied >= version) continue;
         if (holder === node) mayHold = true;
-        else isHeard = true;
+        else if (this.#host.nodeOf(holder) !== this.#host.nodeOf(node)) isHeard = true;
       }
       if (isHeard || !mayHold) {
         this.#unheard.delete(node);

@@ -7,7 +7,7 @@
 // Decoders return null for malformed frames.
 
 export interface LeaseRequest {
-  /** Ascends within a process. */
+  /** The request's number, which ascends within a process. */
   readonly number: number;
   /** The incarnation of the asking process. It must not take an answer to an earlier process. */
   readonly incarnation: number;

@@ -7,6 +7,7 @@
 import type { Group } from '../group/group.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
 import { isInForce } from '../machine/versions.ts';
+import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
 import { FrameKind } from '../peers/wire.ts';
 import type { Clock } from '../ports.ts';
@@ -29,10 +30,13 @@ export interface MetadataLeaseContext {
   /** The incarnation of this process. */
   readonly incarnation: number;
   readonly options: LeaseOptions;
+  /** True if this node runs without the others (`ClusterOptions.isRescue`). */
+  readonly isRescue: boolean;
   /** After this time a waiting caller is answered: the fate of its request is unknown. */
   readonly deadlineMilliseconds: number;
   readonly clock: Clock;
   readonly peers: Peers;
+  readonly nodes: NodeMap;
   readonly metadata: Pick<
     MetadataView,
     'topologyVersion' | 'appliedIndex' | 'machineVersion' | 'nodes' | 'membersVersion' | 'members'
@@ -92,6 +96,7 @@ export class MetadataLease {
       leaseMilliseconds: options.milliseconds,
       contactMilliseconds: options.contactMilliseconds,
       fenced: () => this.#fenced,
+      nodeOf: (member) => context.nodes.of(member),
       now: () => clock.now(),
       peers: () => peers.all(),
       leadingTerm: () => (context.group().raft.role === 'leader' ? context.group().raft.term : 0),
@@ -129,17 +134,19 @@ export class MetadataLease {
   }
 
   /**
-   * Whether the metadata requires contact. A single member needs none: no other node could hear it or fence it, and a node that is joining may never
-   * start.
+   * Whether the metadata requires contact. A single node needs none, because its processes do not speak for each other, and a node that is joining may
+   * never start.
    */
   #needsContact(): boolean {
+    if (this.#context.isRescue) return false;
     const { machineVersion, membersVersion } = this.#context.metadata;
     const need = this.#contactNeed;
     if (need.machineVersion === machineVersion && need.membersVersion === membersVersion) return need.isNeeded;
     const members = [...this.#context.metadata.members()].filter(
       ({ state }) => state === 'member' || state === 'leaving',
     );
-    const isNeeded = isInForce('contact', machineVersion) && members.length > 1;
+    const isNeeded =
+      isInForce('contact', machineVersion) && this.#context.nodes.count(members.map(({ node }) => node)) > 1;
     this.#contactNeed = { machineVersion, membersVersion, isNeeded };
     return isNeeded;
   }
@@ -159,9 +166,9 @@ export class MetadataLease {
     return heard;
   }
 
-  /** Another node has received this status of this process; 0: it does not listen. */
-  listenedTo(sequence: number): void {
-    if (sequence === 0) return;
+  /** A peer has received this process' status of this sequence; 0: the peer does not listen. */
+  listenedTo(peer: number, sequence: number): void {
+    if (sequence === 0 || !this.#context.nodes.areApart(peer, this.#context.node)) return;
     this.contact.answered(sequence);
     this.#holder.contacted();
   }

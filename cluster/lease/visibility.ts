@@ -20,7 +20,7 @@ export class Visibility {
   readonly #peers: Pick<Peers, 'all'>;
   readonly #waitMilliseconds: number;
   readonly #appliedHere: () => number;
-  /** In the order of arrival, and so of their deadlines. Their versions rarely fall. */
+  /** Waiters in the order of arrival, and so of their deadlines. The versions that they wait for rarely fall. */
   #waiters: Waiter[] = [];
   #said = 0;
 

@@ -58,7 +58,7 @@ export class CachedEntries {
     this.last--;
   }
 
-  /** Only while empty: the next entry to add is `first`. */
+  /** Continues with entry `first`. Call this only while there are no entries. */
   restart(first: number): void {
     assert(this.last < this.first, 'entries in memory are not skipped');
     this.first = first;

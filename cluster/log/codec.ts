@@ -4,7 +4,7 @@
 //
 // File header (length in it, a multiple of 8)          Trailer (32 bytes, the last of a sealed file)
 //   0  u32  magic 'WRLG'                                  0  u32  magic 'WRTR'
-//   4  u16  version (1)                                   4  u32  bytes of the footer
+//   4  u16  version: 1 plain, 2 encrypted                 4  u32  bytes of the footer
 //   6  u16  bytes of this header                          8  u64  offset of the footer
 //   8  u32  salt: the file's id                          16  u32  checksum of the footer, salted
 //  12  u32  checksum of the header, this field as 0      20  u32  version (1)
@@ -14,7 +14,7 @@
 //  34  u16  bytes of the node's UUID
 //  36  u32  kind: 0 log, 1 kept, 2 volatile (never synced, without a footer, removed at the next start)
 //  40  u64  generation of the manifest when the file was made
-//  48  cluster id, node UUID, zeros
+//  48  cluster id, node UUID, zeros; in version 2 the label from which the file's key follows (32)
 //
 // Record header (80 bytes), followed by the payload
 //   0  u32  checksum of bytes 4..80, salted with the file's id
@@ -37,15 +37,21 @@
 //  72  u32  synced before: everything in this file below this offset was durable when the record was gathered
 //  76  u32  0
 //
+// In an encrypted file, headers, footer and zeros are plain. A payload is followed by its encrypted checksum and a tag (`payloads.ts`), and 68 is 0.
+//
 // Why "synced before": a damaged record above every such offset is a torn write that was never reported as durable; below one, it is damage.
 
 import { crc32 } from 'node:zlib';
+import { labelBytes } from '../encryption/file-cipher.ts';
 import { assert } from './errors.ts';
 
 export const logVersion = 1;
+const encryptedVersion = 2;
 export const recordHeaderBytes = 80;
 export const trailerBytes = 32;
 const fileHeaderFixedBytes = 48;
+/** A file header is shorter. */
+export const headerBytesMax = 4096;
 /** Offsets within a file are stored as u32. */
 export const fileBytesLimit = 0xf000_0000;
 export const payloadBytesMax = 0x4000_0000;
@@ -78,6 +84,8 @@ export interface FileHeader {
   readonly generation: number;
   readonly clusterId: string;
   readonly nodeUuid: string;
+  /** The file is encrypted with the key that follows from this label; null: it is plain. */
+  readonly label: Buffer | null;
   readonly bytes: number;
 }
 
@@ -129,7 +137,7 @@ export function shortChecksum(bytes: Uint8Array, from: number, to: number, salt:
 
 // ---- file header and trailer ----
 
-/** The header bytes for a new file of this node. */
+/** The header bytes for a new plain file of this node. An encrypted one has `labelBytes` more. */
 export function fileHeaderBytes({
   clusterId,
   nodeUuid,
@@ -143,12 +151,13 @@ export function fileHeaderBytes({
 export function encodeFileHeader(header: Omit<FileHeader, 'bytes'>): Buffer {
   const cluster = Buffer.from(header.clusterId, 'utf8');
   const node = Buffer.from(header.nodeUuid, 'utf8');
-  const length = fileHeaderBytes(header);
+  const { label } = header;
+  const length = fileHeaderBytes(header) + (label?.length ?? 0);
   assert(length < 0x1_0000, 'identity fits a file header');
   const bytes = Buffer.alloc(length);
   const view = viewOf(bytes);
   view.setUint32(0, fileMagic, true);
-  view.setUint16(4, logVersion, true);
+  view.setUint16(4, label === null ? logVersion : encryptedVersion, true);
   view.setUint16(6, length, true);
   view.setUint32(8, header.salt, true);
   writeU64(view, 16, header.sequence);
@@ -159,6 +168,7 @@ export function encodeFileHeader(header: Omit<FileHeader, 'bytes'>): Buffer {
   writeU64(view, 40, header.generation);
   cluster.copy(bytes, fileHeaderFixedBytes);
   node.copy(bytes, fileHeaderFixedBytes + cluster.length);
+  label?.copy(bytes, length - labelBytes);
   view.setUint32(12, crc32(bytes), true);
   return bytes;
 }
@@ -172,7 +182,8 @@ export function decodeFileHeader(bytes: Buffer): FileHeader | 'version' | null {
   const copy = Buffer.from(bytes.subarray(0, length));
   copy.fill(0, 12, 16);
   if (crc32(copy) !== view.getUint32(12, true)) return null;
-  if (view.getUint16(4, true) !== logVersion) return 'version';
+  const version = view.getUint16(4, true);
+  if (version !== logVersion && version !== encryptedVersion) return 'version';
   const clusterBytes = view.getUint16(32, true);
   const nodeBytes = view.getUint16(34, true);
   const kind = view.getUint32(36, true);
@@ -186,6 +197,7 @@ export function decodeFileHeader(bytes: Buffer): FileHeader | 'version' | null {
     generation: readU64(view, 40),
     clusterId: bytes.toString('utf8', fileHeaderFixedBytes, namesEnd),
     nodeUuid: bytes.toString('utf8', namesEnd, namesEnd + nodeBytes),
+    label: version === logVersion ? null : Buffer.from(bytes.subarray(length - labelBytes, length)),
     bytes: length,
   };
 }
@@ -280,6 +292,16 @@ export function writeKeptHeader(bytes: Uint8Array, salt: number, replica: number
 export function looksLikeRecord(bytes: Uint8Array, at: number): boolean {
   const kind = bytes[at + 5]!;
   return bytes[at + 4] === logVersion && kind >= 1 && kind <= 7 && bytes[at + 6] === 0 && bytes[at + 7]! <= 4;
+}
+
+/**
+ * The first place in [from, to) where a record header may start; -1 if there is none. Behind the records of an unsealed file may lie 32 MiB of an older
+ * one, so this looks at two bytes first.
+ */
+export function findRecordStart(bytes: Uint8Array, from: number, to: number): number {
+  for (let at = from; at < to; at++)
+    if (bytes[at + 4] === logVersion && bytes[at + 6] === 0 && looksLikeRecord(bytes, at)) return at;
+  return -1;
 }
 
 /** The record header at `at`; null if it is damaged or cut off. */

@@ -21,13 +21,15 @@ import { assert, isDamage, LogError } from './errors.ts';
 import type { GroupLog } from './group.ts';
 import type { KeptKind, KeptWriter } from './kept-writer.ts';
 import { type LogFile, recordBytes } from './log-file.ts';
-import type { Location, RawEntry, Reads } from './reads.ts';
+import type { RawEntry } from './payloads.ts';
+import type { Location, Reads } from './reads.ts';
 import { type Appraisal, appraise, Examination, type KeptEntry, type Steps } from './survey.ts';
 import type { LiveEntries, Liveness, LogOptions } from './types.ts';
 import { nextTurn } from './whole-files.ts';
 
-/** Maximum of references examined in one round, beyond those of the first file; then the maximum of files. */
+/** A round takes no further file once the others have this many references. */
 const referencesMax = 262_144;
+/** Maximum of files in one round. */
 const filesMax = 256;
 /** Kept files smaller than this fraction (1/8) of a full file are merged once there are `smallFilesMax` of them. */
 const smallPart = 8;
@@ -40,7 +42,7 @@ const tolerance = 1.5;
 const stepBytes = 64 * 1024;
 /** Bytes of records read at a time, beyond the first entry. */
 const readBytesMax = 512 * 1024;
-/** Examining takes at most 1/50 of the processor's time; 1/10 while the bound is exceeded. */
+/** Examining takes at most 1/50 of the processor's time; 1/10 while the bound is exceeded, or while plain files wait for encryption. */
 const workShare = 50;
 const urgentWorkShare = 10;
 const urgentRate = 4;
@@ -70,19 +72,22 @@ export class Compactor {
   #stopped = false;
   /** No round begins before this time. */
   #pausedUntil = 0;
-  /** Time spent examining in this round, and when its present step began. */
+  /** Milliseconds spent examining in this round. */
   #worked = 0;
+  /** When the present step began. */
   #stepBegan = 0;
   /** Bytes read and written that the rate limit has not accounted for yet. */
   #owed = 0;
   #isUrgent = false;
+  /** Some files are from before encryption was turned on, or off. */
+  #hasOutdated = false;
   #wake: (() => void) | null = null;
   readonly #steps: Steps = { pause: () => this.#step(), isSound: () => this.#isSound() };
   /** Groups with entries in the files of this round, with their epochs when the round began. */
   readonly #concerned = new Map<GroupLog, number>();
   /** Files that could not be read. */
   readonly #unfit = new WeakSet<LogFile>();
-  /** Known live bytes in files behind the compaction points. */
+  /** Live bytes in files behind the compaction points, as far as they are known. */
   liveBytes = 0;
   rewrittenBytes = 0;
 
@@ -92,10 +97,11 @@ export class Compactor {
     this.#options = options;
   }
 
-  /** Maximum of bytes on the disk: twice the live bytes, the log that is kept whole, the slack, and a few files being written or removed. */
+  /** Maximum of bytes on the disk: twice the live bytes, the log that is kept whole, the slack, and a few files being written, removed or reused. */
   get boundBytes(): number {
-    const { pressureBytes, compactionSlackBytes, fileBytesMax } = this.#options;
-    return 2 * this.liveBytes + pressureBytes + compactionSlackBytes + filesOnTheirWay * fileBytesMax;
+    const { pressureBytes, compactionSlackBytes, fileBytesMax, reusedFilesMax } = this.#options;
+    const filesMax = filesOnTheirWay + reusedFilesMax;
+    return 2 * this.liveBytes + pressureBytes + compactionSlackBytes + filesMax * fileBytesMax;
   }
 
   /** Ends the present round soon. */
@@ -124,7 +130,7 @@ export class Compactor {
       this.#isRunning = false;
       this.#concerned.clear();
       this.#endStep();
-      const share = this.#isUrgent ? urgentWorkShare : workShare;
+      const share = this.#isUrgent || this.#hasOutdated ? urgentWorkShare : workShare;
       this.#pausedUntil = this.#clock.now() + Math.max(rest, this.#worked * share);
     }
   }
@@ -158,11 +164,14 @@ export class Compactor {
     this.liveBytes = liveBytes;
     const { compactionSlackBytes } = this.#options;
     this.#isUrgent = bytes > 2 * possibleBytes + compactionSlackBytes;
-    if (bytes <= tolerance * liveBytes + compactionSlackBytes) return [];
+    this.#hasOutdated = appraisals.some(({ file }) => this.#isOutdated(file));
+    const isTolerable = bytes <= tolerance * liveBytes + compactionSlackBytes;
     const wanted = appraisals.filter(
       ({ file, liveBytes: live, references, unknownBytes }) =>
-        references + unknownBytes > 0 && (live === null || live <= shareMax * file.bytes),
+        references + unknownBytes > 0 &&
+        (this.#isOutdated(file) || (!isTolerable && (live === null || live <= shareMax * file.bytes))),
     );
+    if (isTolerable && wanted.length === 0) return [];
     assert(
       wanted.length > 0 || bytes <= 2 * liveBytes + compactionSlackBytes,
       'the disk holds at most twice what lives',
@@ -174,7 +183,7 @@ export class Compactor {
     for (const appraisal of [...this.#small(appraisals), ...wanted]) {
       const { file } = appraisal;
       const isOfRound = (file.kind === FileKind.volatile) === isVolatile && !files.includes(file);
-      // Checked again: a read or an installation may have begun since the appraisal.
+      // The file is checked again: a read or an installation may have begun since the appraisal.
       if (!isOfRound || !this.#isFit(file)) continue;
       if (files.length === filesMax || (files.length > 0 && references + appraisal.references > referencesMax)) break;
       references += appraisal.references;
@@ -186,6 +195,11 @@ export class Compactor {
   #isFit(file: LogFile): boolean {
     if (file.pins > 0 || this.#unfit.has(file)) return false;
     return isBehind(file, this.#store.groups, this.#store.coveredTo());
+  }
+
+  /** Rewritten even if all of it lives. */
+  #isOutdated({ cipher }: LogFile): boolean {
+    return this.#options.encryption?.isOutdated(cipher !== null) === true;
   }
 
   /** Small kept files left by earlier rounds, if there are many: they are merged. */
@@ -234,7 +248,9 @@ export class Compactor {
   #sparsest(files: readonly LogFile[], { leaves }: Examination): Set<LogFile> {
     const share = (file: LogFile) => leaves.get(file)! / file.bytes;
     const isSmallOnes = files.filter((file) => this.#isSmall(file)).length >= smallFilesMax;
-    const sparse = files.filter((file) => share(file) <= shareMax || (isSmallOnes && this.#isSmall(file)));
+    const sparse = files.filter(
+      (file) => share(file) <= shareMax || (isSmallOnes && this.#isSmall(file)) || this.#isOutdated(file),
+    );
     sparse.sort((a, b) => share(a) - share(b));
     const chosen = new Set<LogFile>();
     let bytes = 0;

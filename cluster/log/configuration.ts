@@ -4,7 +4,7 @@ import { type Configuration, decodeConfiguration as decode, encodeConfiguration 
 import { readU64, viewOf, writeU64 } from './codec.ts';
 import { LogError } from './errors.ts';
 
-/** For a group without a known configuration. */
+/** The configuration of a group for which none is known. */
 export const noConfiguration: Configuration = {
   voters: [],
   outgoing: [],

@@ -5,13 +5,13 @@ export type LogErrorCode =
   | 'foreign'
   /** Durable bytes are damaged or missing. Nothing was deleted or changed. */
   | 'corrupt'
-  /** Written by a version that this one does not know. */
+  /** The file was written by a version that this one does not know. */
   | 'version'
   /** The requested entry or snapshot is not here. */
   | 'missing'
-  /** Older than what the group already has. */
+  /** The snapshot is older than what the group already has. */
   | 'stale'
-  /** Not what was announced: pieces out of order, or of another snapshot. */
+  /** The snapshot or a piece of it is not what was announced, or is damaged. */
   | 'invalid'
   | 'aborted'
   | 'closed'
@@ -22,8 +22,9 @@ export class LogError extends Error {
   readonly code: LogErrorCode;
   /** The message without file and offset. */
   readonly detail: string;
-  /** Path within the disk, and offset in bytes; '' and -1 if there is none. */
+  /** Path of the file within the disk; '' if there is none. */
   readonly file: string;
+  /** Offset in the file in bytes; -1 if there is none. */
   readonly offset: number;
 
   constructor(code: LogErrorCode, detail: string, file = '', offset = -1) {

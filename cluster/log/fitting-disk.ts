@@ -12,10 +12,12 @@ const parts = {
   pressureBytes: [8, 4],
   compactionSlackBytes: [16, 1],
 } as const;
+/** Files kept for reuse take at most this fraction (1/n) of the disk. */
+const reusedPart = 16;
 
 export async function fittingDisk(options: LogOptions, disk: Disk): Promise<LogOptions> {
   const space = await disk.space().catch(() => null);
-  return space === null ? options : fittingBytes(options, space.total);
+  return space === null ? options : fittingBytes(options, space.total / (options.diskParts ?? 1));
 }
 
 export function fittingBytes(options: LogOptions, diskBytes: number): LogOptions {
@@ -24,5 +26,6 @@ export function fittingBytes(options: LogOptions, diskBytes: number): LogOptions
     const [part, least] = parts[name];
     fitting[name] = Math.min(options[name], Math.max(Math.floor(diskBytes / part), least * mib));
   }
-  return fitting;
+  const reusedFilesMax = Math.floor(diskBytes / reusedPart / fitting.fileBytesMax);
+  return { ...fitting, reusedFilesMax: Math.min(options.reusedFilesMax, reusedFilesMax) };
 }

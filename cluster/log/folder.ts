@@ -18,6 +18,7 @@ import type { Life } from './life.ts';
 import type { LogFile } from './log-file.ts';
 import type { ManifestKeeper } from './manifest-keeper.ts';
 import { OpenFiles } from './open-files.ts';
+import { ReusableFiles } from './reusable-files.ts';
 import type { LiveEntries, LogOptions } from './types.ts';
 import { removeIfPresent } from './whole-files.ts';
 import { Writer } from './writer.ts';
@@ -45,6 +46,7 @@ export interface FolderContext {
 export class LogFolder {
   readonly #context: FolderContext;
   readonly openFiles: OpenFiles;
+  readonly #reusable: ReusableFiles;
   /** All files that count, in the order of their sequences. */
   #files: LogFile[];
   #nextSequence: number;
@@ -52,13 +54,14 @@ export class LogFolder {
   /** Files that are obsolete but still being read. */
   readonly #leaving = new Set<LogFile>();
   #collecting: Promise<void> = Promise.resolve();
-  /** The disk has little room: every file that can be deleted is. */
-  isTight = false;
+  #isTight = false;
   #setAside: string[] = [];
 
   constructor(context: FolderContext, found: { readonly files: readonly LogFile[]; readonly nextSequence: number }) {
     this.#context = context;
     this.openFiles = new OpenFiles(context.disk, openFilesMax);
+    const { reusedFilesMax, fileBytesMax, encryption } = context.options;
+    this.#reusable = new ReusableFiles(context.disk, reusedFilesMax, fileBytesMax / 2, encryption?.isOn === true);
     this.#files = [...found.files].sort(bySequence);
     this.#nextSequence = found.nextSequence;
   }
@@ -101,7 +104,8 @@ export class LogFolder {
   newWriter(kind: typeof FileKind.log | typeof FileKind.volatile, durable: () => void): Writer {
     const { patientDisk, clock, options, life, manifest } = this.#context;
     const isLog = kind === FileKind.log;
-    return new Writer(patientDisk, clock, manifest.owner, kind, options.fileBytesMax, this.takeSequence, {
+    const reusable = isLog ? this.#reusable : null;
+    return new Writer(patientDisk, clock, manifest.owner, kind, options.fileBytesMax, reusable, this.takeSequence, {
       rotating: (file) => (isLog ? manifest.capture(file.sequence) : null),
       sealed: (file, captured) => {
         if (isLog) this.#logSealed(file, captured as Captured);
@@ -133,10 +137,35 @@ export class LogFolder {
 
   // ---- removing files ----
 
+  /** True while the disk has little room: then every file that can be deleted is. */
+  get isTight(): boolean {
+    return this.#isTight;
+  }
+
+  roomChanged(isEnough: boolean): void {
+    this.#isTight = !isEnough;
+    // Now, and not in `collect`, which may be waiting for a write that waits for this room.
+    void this.#reusable.limit(isEnough ? this.#context.options.reusedFilesMax : 0);
+  }
+
   /** Log files before this sequence exceed the budget for old files; 0 if there are none. */
   get pressureHorizon(): number {
     if (this.isTight) return this.lastLogFile;
-    return pressureHorizon(this.#files, this.#context.options.pressureBytes);
+    const { pressureBytes, encryption } = this.#context.options;
+    const horizon = pressureHorizon(this.#files, pressureBytes);
+    if (encryption === undefined) return horizon;
+    // Files from before encryption was turned on go as if there were no room for them.
+    const outdated = this.#files.findLast((file) => file.kind === FileKind.log && this.#isOutdated(file));
+    return Math.max(horizon, (outdated?.sequence ?? -1) + 1);
+  }
+
+  /** The number of files on the disk from before encryption was turned on, or off. */
+  get outdatedFiles(): number {
+    return [...this.#files, ...this.#leaving].filter((file) => this.#isOutdated(file)).length;
+  }
+
+  #isOutdated({ cipher }: LogFile): boolean {
+    return this.#context.options.encryption?.isOutdated(cipher !== null) === true;
   }
 
   /** Deletes files that are no longer needed. Calls run one after the other. */
@@ -203,7 +232,7 @@ export class LogFolder {
     this.#leaving.delete(file);
     await this.openFiles.close(file);
     if (file.isDamaged) await this.moveAside(file.path);
-    else await removeIfPresent(this.#context.disk, file.path);
+    else if (!(await this.#reusable.keep(file))) await removeIfPresent(this.#context.disk, file.path);
   }
 
   /** Damaged files are not deleted, so that they can be examined. */
@@ -211,6 +240,12 @@ export class LogFolder {
     const { disk, manifest } = this.#context;
     this.#setAside.push(await setAside(disk, path, manifest.lastGeneration));
   };
+
+  /** No further file is added. */
+  async close(): Promise<void> {
+    await this.#reusable.limit(0);
+    await this.openFiles.closeAll();
+  }
 
   /** This volatile group has ended: nothing of it is needed. */
   forgetVolatile(group: number): void {

@@ -13,7 +13,7 @@ import { type LogFile, type Reset, type Run, recordBytes, truncateRuns } from '.
 import type { Truncation } from './manifest.ts';
 import type { LogEntry } from './types.ts';
 
-/** Added to the payload of each cached entry, so that empty entries are bounded too. */
+/** Bytes added to the payload of each cached entry, so that empty entries are bounded too. */
 export const entryOverheadBytes = 128;
 
 const noHardState: HardState = { term: 0, vote: 0, commit: 0 };
@@ -25,6 +25,8 @@ export class GroupLog {
   hardState: HardState = noHardState;
   snapshot: SnapshotMeta;
   snapshotStored = false;
+  /** The snapshot file is from before encryption was turned on, or off. */
+  isSnapshotOutdated = false;
   compacted: { readonly index: number; readonly term: number };
   /** Entries up to this index may have been acknowledged and are lost; 0 if none. */
   repairTo = 0;
@@ -99,7 +101,7 @@ export class GroupLog {
     return findRun(this.runs, index) ?? this.kept.find((run) => run.slot(index) >= 0) ?? null;
   }
 
-  /** Undefined for entries that are not in the log. The compaction point itself counts as in it. */
+  /** Returns an entry's term; undefined if the entry is not in the log. The compaction point itself counts as in it. */
   termAt(index: number): number | undefined {
     if (index === this.lastIndex) return this.lastTerm;
     if (index === this.compacted.index) return this.compacted.term;
@@ -190,8 +192,14 @@ export class GroupLog {
     if (this.kept.some((run) => isDoomed(run.file))) this.kept = this.kept.filter((run) => !isDoomed(run.file));
   }
 
-  /** The highest index such that the whole entries after it take at most `bytesMax` bytes, all in files from `oldest` on. */
-  compactionTarget(bytesMax: number, oldest: number): { readonly index: number; readonly term: number } {
+  /**
+   * The highest index such that the whole entries after it take at most `bytesMax` bytes, or are from `keptFrom` on, and all in files from `oldest` on.
+   */
+  compactionTarget(
+    bytesMax: number,
+    oldest: number,
+    keptFrom: number,
+  ): { readonly index: number; readonly term: number } {
     const { snapshot, compacted, runs } = this;
     let bytes = 0;
     for (let i = runs.length - 1; i >= 0; i--) {
@@ -201,7 +209,8 @@ export class GroupLog {
       for (let index = Math.min(run.last, snapshot.index); index >= run.first; index--) {
         if (index <= compacted.index) return compacted;
         bytes += recordBytes(run, index - run.first);
-        if (bytes > bytesMax || run.file.sequence < oldest) return { index, term: run.term };
+        const isFit = run.file.sequence >= oldest && (bytes <= bytesMax || index >= keptFrom);
+        if (!isFit) return { index, term: run.term };
       }
     }
     return compacted;

@@ -7,7 +7,7 @@ import { EntryKind, FileKind, recordHeaderBytes, writeKeptHeader } from './codec
 import { decodeConfiguration } from './configuration.ts';
 import { logFolder } from './file-names.ts';
 import { type LogFile, sealFile } from './log-file.ts';
-import type { RawEntry } from './reads.ts';
+import { type RawEntry, sealPayload, storedBytes } from './payloads.ts';
 import { removeIfPresent, writeAll, writeAllDurably } from './whole-files.ts';
 import { createLogFile, type FileOwner, newLogFile } from './writer.ts';
 
@@ -49,19 +49,24 @@ export class KeptWriter {
   /** Entries must come by group, ascending. */
   async add(group: number, replica: number, { header, payload }: RawEntry): Promise<void> {
     const current = this.files[this.files.length - 1];
-    const bytes = recordHeaderBytes + payload.length;
-    if (this.#handle !== null && current!.bytes + bytes > this.#fileBytesMax) await this.#seal();
+    const roomWanted = recordHeaderBytes + storedBytes(current?.cipher ?? null, payload.length);
+    if (this.#handle !== null && current!.bytes + roomWanted > this.#fileBytesMax) await this.#seal();
     if (this.#handle === null) await this.#open();
     const file = this.files[this.files.length - 1]!;
+    const { cipher } = file;
+    const bytes = recordHeaderBytes + storedBytes(cipher, payload.length);
     const { index, term } = header;
     const head = Buffer.allocUnsafe(recordHeaderBytes);
-    writeKeptHeader(head, file.salt, replica, header);
+    const sealed =
+      cipher === null || payload.length === 0 ? null : sealPayload(cipher, payload, header.payloadChecksum, file.bytes);
+    writeKeptHeader(head, file.salt, replica, sealed === null ? header : { ...header, payloadChecksum: 0 });
     file.index.add(group, replica, index, term, 0, file.bytes, payload.length, true);
     if (header.entryKind === EntryKind.configuration)
       file.index.group(group, replica).configurations.set(index, decodeConfiguration(payload));
     file.bytes += bytes;
     this.bytes += bytes;
-    this.#buffers.push(head, payload);
+    if (sealed === null) this.#buffers.push(head, payload);
+    else this.#buffers.push(head, sealed.payload, sealed.end);
     this.#gathered += bytes;
     if (this.#gathered >= gatherBytesMax) await this.#flush(file);
   }

@@ -20,11 +20,13 @@
 // (configuration: u32 bytes, bytes)
 
 import type { Configuration, HardState } from '#raft-ts';
+import type { FileCipher } from '../encryption/file-cipher.ts';
 import type { DiskFile } from '../ports.ts';
 import { encodeTrailer, type FileKind, recordHeaderBytes } from './codec.ts';
 import { decodeConfiguration, encodeConfiguration } from './configuration.ts';
 import { assert, LogError } from './errors.ts';
 import { logFilePath } from './file-names.ts';
+import { storedBytes } from './payloads.ts';
 import { syncFile, writeAll } from './whole-files.ts';
 
 const footerMagic = 0x46545257;
@@ -36,6 +38,8 @@ export class LogFile {
   readonly path: string;
   readonly salt: number;
   readonly headerBytes: number;
+  /** Null: the file is plain. */
+  readonly cipher: FileCipher | null;
   /** End of the records gathered for this file; end of the whole file once it is sealed. */
   bytes: number;
   index: FileIndex;
@@ -54,13 +58,16 @@ export class LogFile {
   /** Log files: bytes of the kept files that count because of its records. They stay at least until this file is sealed. */
   committedBytes = 0;
   handle: DiskFile | null = null;
+  /** Files that overwrite an older one: the bytes below are this file's own, up to the end of a block. */
+  ownBytes = Infinity;
 
-  constructor(sequence: number, kind: FileKind, salt: number, headerBytes: number) {
+  constructor(sequence: number, kind: FileKind, salt: number, headerBytes: number, cipher: FileCipher | null = null) {
     this.sequence = sequence;
     this.kind = kind;
     this.path = logFilePath(sequence, kind);
     this.salt = salt;
     this.headerBytes = headerBytes;
+    this.cipher = cipher;
     this.bytes = headerBytes;
     this.index = new FileIndex(this);
   }
@@ -181,7 +188,7 @@ export interface Install extends Position {
 /** The group's log and snapshot here were erased, and it restarts. */
 export interface Reset {
   readonly configuration: Configuration;
-  /** Identifies the reset, by a number from the sequence of files. Kept files of the group with a lower sequence are void. */
+  /** Kept files of the group with a lower sequence number are void. The number also identifies the reset. */
   readonly keptFrom: number;
 }
 
@@ -326,9 +333,9 @@ export function truncateRuns(runs: Run[], from: number): void {
   }
 }
 
-/** Bytes of a record with its payload. */
+/** Bytes of a record with its payload, in its file. */
 export function recordBytes(run: Run, slot: number): number {
-  return recordHeaderBytes + run.lengths[slot]!;
+  return recordHeaderBytes + storedBytes(run.file.cipher, run.lengths[slot]!);
 }
 
 // ---- footer ----

@@ -16,11 +16,12 @@ import type { GroupLog } from './group.ts';
 import type { Life } from './life.ts';
 import type { LogFile } from './log-file.ts';
 import { type Manifest, writeManifest } from './manifest.ts';
+import type { LogOptions } from './types.ts';
 import type { FileOwner, Identity } from './writer.ts';
 
 export interface ManifestContext {
   readonly disk: Disk;
-  readonly identity: Identity;
+  readonly identity: Identity & Pick<LogOptions, 'encryption'>;
   readonly life: Life;
   readonly groups: ReadonlyMap<number, GroupLog>;
   /** The files that count, in the order of their sequences. */
@@ -42,9 +43,10 @@ export class ManifestKeeper {
   #waiting: Promise<void> | null = null;
 
   constructor(context: ManifestContext, found: { readonly generation: number; readonly coveredTo: number }) {
-    const { clusterId, nodeUuid } = context.identity;
+    const { clusterId, nodeUuid, encryption } = context.identity;
     this.#context = context;
-    this.owner = { clusterId, nodeUuid, generation: () => this.#generation };
+    const createCipher = () => encryption?.create() ?? null;
+    this.owner = { clusterId, nodeUuid, generation: () => this.#generation, createCipher };
     this.#generation = found.generation;
     this.#lastGeneration = found.generation;
     this.#captured = this.capture(found.coveredTo);

@@ -25,7 +25,7 @@ export interface ManifestFile {
   readonly sequence: number;
   readonly salt: number;
   readonly bytes: number;
-  /** Groups with entries in it. */
+  /** Groups with entries in the file. */
   readonly groups: readonly number[];
 }
 
@@ -55,7 +55,7 @@ export interface ManifestGroup {
 export interface Manifest {
   readonly clusterId: string;
   readonly nodeUuid: string;
-  /** Ascends with every manifest written. */
+  /** The manifest's number, which ascends with every manifest written. */
   readonly generation: number;
   readonly coveredTo: number;
   /** Log files up to `coveredTo`, ascending. */
@@ -63,7 +63,7 @@ export interface Manifest {
   readonly keptFiles: readonly ManifestFile[];
   /** The end of the durable part of the file that was being written. */
   readonly durable: { readonly sequence: number; readonly bytes: number };
-  /** All sequences below this one are used. */
+  /** Sequence of the next new file: all lower ones are used. */
   readonly nextSequence: number;
   readonly groups: readonly ManifestGroup[];
 }
@@ -97,7 +97,7 @@ export async function readManifest(disk: Disk): Promise<FoundManifest | null> {
     if (bytes === null) continue;
     const found = bytes instanceof LogError ? bytes : parse(bytes, path);
     if (found instanceof LogError) {
-      // A single copy of another version has a damaged digit, or comes from an unfinished upgrade: the other copy is enough.
+      // If only one copy has another version, its version number is damaged, or an upgrade was interrupted. The other copy is enough.
       if (failure === null || found.code === 'version') failure = found;
       damaged.push(path);
     } else if (newest === null || found.generation > newest.generation) newest = found;

@@ -10,7 +10,7 @@ import type { LogFile } from './log-file.ts';
 export class OpenFiles {
   readonly #disk: Disk;
   readonly #openMax: number;
-  /** In the order of use, the latest last. */
+  /** Open files in the order of their use, the latest last. */
   readonly #open = new Map<LogFile, DiskFile>();
   readonly #opening = new Map<LogFile, ((error: Error | null, handle: DiskFile | null) => void)[]>();
 

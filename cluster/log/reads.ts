@@ -4,13 +4,13 @@
 // State owned: the waiting reads and the reads in flight.
 // Invariants: a file is pinned from the planning of a read to its end; entries truncated in the meantime are not returned.
 
-import { crc32 } from 'node:zlib';
-import { EntryKind, type RecordHeader, readRecordHeader, recordHeaderBytes, viewOf } from './codec.ts';
+import { EntryKind, readRecordHeader, recordHeaderBytes, viewOf } from './codec.ts';
 import { decodeConfiguration } from './configuration.ts';
 import { isDamage, LogError } from './errors.ts';
 import type { GroupLog } from './group.ts';
 import { type LogFile, type Run, recordBytes } from './log-file.ts';
 import type { OpenFiles } from './open-files.ts';
+import { openPayload, type RawEntry } from './payloads.ts';
 import type { LogEntry } from './types.ts';
 
 /** Maximum of reads in flight: the thread pool has four threads, and two belong to writing. */
@@ -26,12 +26,6 @@ export interface Location {
   readonly index: number;
   readonly run: Run;
   readonly slot: number;
-}
-
-/** A record that was read and checked. */
-export interface RawEntry {
-  readonly header: RecordHeader;
-  readonly payload: Buffer;
 }
 
 interface Segment {
@@ -203,10 +197,11 @@ function takeAll(
       header.payloadBytes === length;
     if (!fits)
       return new LogError('corrupt', `record of entry ${index} of group ${group} is damaged`, run.file.path, offset);
-    const payload = bytes.subarray(at + recordHeaderBytes, at + recordHeaderBytes + length);
-    if (payload.length !== length || crc32(payload) !== header.payloadChecksum)
+    const stored = bytes.subarray(at + recordHeaderBytes, at + recordBytes(run, slot));
+    const entry = openPayload(run.file.cipher, header, stored, offset);
+    if (entry === null)
       return new LogError('corrupt', `payload of entry ${index} of group ${group} is damaged`, run.file.path, offset);
-    take(place, { header, payload });
+    take(place, entry);
   }
   return null;
 }

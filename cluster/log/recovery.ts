@@ -10,8 +10,20 @@
 // The payloads in sealed files are not read here, so the time depends on the number of entries, not on their size.
 
 import { crc32 } from 'node:zlib';
+import { encryptedDisk, isEncrypted } from '../encryption/encrypted-file.ts';
+import type { Encryption } from '../encryption/encryption.ts';
+import { EncryptionError, lostKeyText } from '../encryption/errors.ts';
+import { type FileCipher, labelBytes } from '../encryption/file-cipher.ts';
 import type { Disk, DiskFile } from '../ports.ts';
-import { decodeFileHeader, decodeTrailer, type FileHeader, FileKind, fileHeaderBytes, trailerBytes } from './codec.ts';
+import {
+  decodeFileHeader,
+  decodeTrailer,
+  type FileHeader,
+  FileKind,
+  fileHeaderBytes,
+  headerBytesMax,
+  trailerBytes,
+} from './codec.ts';
 import { noConfiguration } from './configuration.ts';
 import { Damage, findingsMax, isSetAside } from './damage.ts';
 import { type LogEnd, laterEnd, readEndMark } from './end-mark.ts';
@@ -34,8 +46,6 @@ import { parseSnapshotName, readSnapshotInfo, snapshotPath } from './snapshot-fi
 import { type LogOptions, type RecoveredGroup, unknownIndex } from './types.ts';
 import { readBytes } from './whole-files.ts';
 import type { Identity } from './writer.ts';
-
-const headerBytesMax = 4096;
 
 export interface Recovered {
   /** Log and kept files, all sealed. */
@@ -77,11 +87,14 @@ interface WantedKept {
 type Opened =
   | { readonly kind: 'sound'; readonly file: LogFile; readonly previous: number; readonly syncedTo: number }
   | { readonly kind: 'empty' }
-  /** It names a later generation than the manifest has: the manifest is an old copy. */
+  /** The file names a later generation than the manifest has: the manifest is an old copy. */
   | { readonly kind: 'newer' }
   | { readonly kind: 'damaged'; readonly what: string };
 
-export async function recover(disk: Disk, identity: Identity & Pick<LogOptions, 'mayHold'>): Promise<Recovered> {
+/** Whose log it is, and what decrypts it. */
+type Owner = Identity & Pick<LogOptions, 'encryption'>;
+
+export async function recover(disk: Disk, identity: Owner & Pick<LogOptions, 'mayHold'>): Promise<Recovered> {
   const { manifest, damaged } = await openManifest(disk, identity);
   const wanted = (listed: ManifestFile): WantedKept => ({ committedIn: 0, listed, groups: listed.groups });
   const folder: Folder = {
@@ -109,7 +122,7 @@ export async function recover(disk: Disk, identity: Identity & Pick<LogOptions, 
     finishGroup(group, damage);
     folder.nextSequence = Math.max(folder.nextSequence, group.keptFrom + 1);
   }
-  await checkSnapshots(disk, folder);
+  await checkSnapshots(disk, folder, identity.encryption);
   // The record that created a group may be among the losses. Such a group must not restart empty, as if it had never voted.
   if (damage.everywhere.length > 0 && mayHold !== undefined)
     for (const id of mayHold.groups) if (!groups.has(id)) groups.set(id, unknownGroup(id, mayHold.replica));
@@ -186,7 +199,7 @@ function checkIdentity(found: Identity, expected: Identity, path: string): void 
 
 // ---- 2. log files ----
 
-async function readLogFiles(disk: Disk, folder: Folder, identity: Identity): Promise<void> {
+async function readLogFiles(disk: Disk, folder: Folder, identity: Owner): Promise<void> {
   const { manifest, garbage, damage, keptPaths } = folder;
   const listed = new Map(manifest.files.map((file) => [file.sequence, file]));
   const sequences: number[] = [];
@@ -213,7 +226,7 @@ async function readLogFiles(disk: Disk, folder: Folder, identity: Identity): Pro
   for (const { sequence, groups } of manifest.files)
     if (!sequences.includes(sequence))
       damage.lost(groups, `log file is missing (${logFilePath(sequence, FileKind.log)})`);
-  const last = await lastWithRecords(disk, sequences, fileHeaderBytes(identity));
+  const last = await lastWithRecords(disk, sequences, identity);
   for (const sequence of sequences)
     await takeLogFile(disk, folder, identity, sequence, listed.get(sequence) ?? null, sequence === last);
   const { durable } = folder;
@@ -222,21 +235,28 @@ async function readLogFiles(disk: Disk, folder: Folder, identity: Identity): Pro
     damage.lost(null, `log file is missing (${logFilePath(durable.sequence, FileKind.log)})`);
 }
 
-/** The newest file that is longer than its header: later files were prepared but never written. */
-async function lastWithRecords(disk: Disk, sequences: readonly number[], headerBytes: number): Promise<number> {
+/** The newest file with anything behind its header, be it half a record: later files were prepared but never written. */
+async function lastWithRecords(disk: Disk, sequences: readonly number[], identity: Identity): Promise<number> {
   for (let i = sequences.length - 1; i >= 0; i--) {
     const handle = await disk.open(logFilePath(sequences[i]!, FileKind.log), 'read');
-    const { size } = handle;
-    await handle.close();
-    if (size > headerBytes) return sequences[i]!;
+    try {
+      const header = decodeFileHeader(await readBytes(handle, 0, headerBytesMax));
+      const headerEnd = header === null || header === 'version' ? longestHeader(identity) : header.bytes;
+      if (handle.size > headerEnd) return sequences[i]!;
+    } finally {
+      await handle.close();
+    }
   }
   return 0;
 }
 
+/** The header of an encrypted file is the longest one. A record is longer than the difference. */
+const longestHeader = (identity: Identity): number => fileHeaderBytes(identity) + labelBytes;
+
 async function takeLogFile(
   disk: Disk,
   folder: Folder,
-  identity: Identity,
+  identity: Owner,
   sequence: number,
   listed: ManifestFile | null,
   isLast: boolean,
@@ -271,7 +291,7 @@ async function takeLogFile(
 async function openLogFile(
   disk: Disk,
   { manifest, damage, durable }: Folder,
-  identity: Identity,
+  identity: Owner,
   sequence: number,
   kind: FileKind,
   listed: ManifestFile | null,
@@ -288,7 +308,7 @@ async function openLogFile(
     if (header.sequence !== sequence || header.kind !== kind) return damaged('file header belongs to another file');
     if (listed !== null && listed.salt !== header.salt) return damaged('file is not the one that the manifest lists');
     if (kind === FileKind.log && header.generation > manifest.generation) return { kind: 'newer' };
-    const file = new LogFile(sequence, kind, header.salt, header.bytes);
+    const file = new LogFile(sequence, kind, header.salt, header.bytes, cipherOf(header, identity, path));
     const { previous } = header;
     if (await readFooter(handle, file)) {
       file.sealed = true;
@@ -315,6 +335,13 @@ async function openLogFile(
   }
 }
 
+/** Null: the file is plain. */
+function cipherOf({ label }: FileHeader, { encryption }: Owner, path: string): FileCipher | null {
+  if (label === null) return null;
+  if (encryption === undefined) throw new EncryptionError('locked', lostKeyText(path));
+  return encryption.open(label, path);
+}
+
 const damaged = (what: string): Opened => ({ kind: 'damaged', what });
 
 async function readHeader(
@@ -327,7 +354,7 @@ async function readHeader(
   if (header !== null)
     return header.clusterId === identity.clusterId && header.nodeUuid === identity.nodeUuid ? header : 'foreign';
   // The header is durable before the first record is written: a longer file without a header lost it later.
-  return handle.size > fileHeaderBytes(identity) ? 'damaged' : null;
+  return handle.size > longestHeader(identity) ? 'damaged' : null;
 }
 
 async function readFooter(handle: DiskFile, file: LogFile): Promise<boolean> {
@@ -454,7 +481,7 @@ function addRuns(group: GroupLog, part: FileGroup, file: LogFile, covered: boole
   }
 }
 
-async function readKeptFiles(disk: Disk, folder: Folder, identity: Identity): Promise<void> {
+async function readKeptFiles(disk: Disk, folder: Folder, identity: Owner): Promise<void> {
   const { manifest, keptPaths, keptWanted, groups, garbage, files, damage, unsealed } = folder;
   for (const [sequence, path] of keptPaths) if (!keptWanted.has(sequence)) garbage.push(path);
   for (const [sequence, { committedIn, listed, groups: concerned }] of [...keptWanted].sort((a, b) => b[0] - a[0])) {
@@ -501,7 +528,12 @@ function finishGroup(group: GroupLog, damage: Damage): void {
     damage.found(group.group, `log ends at ${group.lastIndex}, but ${needed} was committed (${logFolder})`);
 }
 
-async function checkSnapshots(disk: Disk, { groups, garbage, damage }: Folder): Promise<void> {
+async function checkSnapshots(
+  disk: Disk,
+  { groups, garbage, damage }: Folder,
+  encryption: Encryption | undefined,
+): Promise<void> {
+  const files = encryptedDisk(disk, encryption);
   const names = await disk.list(snapshotFolder);
   const wanted = new Map<string, GroupLog>();
   for (const group of groups.values()) {
@@ -515,7 +547,7 @@ async function checkSnapshots(disk: Disk, { groups, garbage, damage }: Folder): 
     const group = wanted.get(path);
     if (group !== undefined) {
       wanted.delete(path);
-      const problem = await problemOfSnapshot(disk, path, group);
+      const problem = await problemOfSnapshot(files, path, group, encryption);
       if (problem === null) continue;
       damage.found(group.group, problem);
       damage.files.push(path);
@@ -526,9 +558,15 @@ async function checkSnapshots(disk: Disk, { groups, garbage, damage }: Folder): 
 }
 
 /** Checks only the beginning and the end of the file. The rest is checked when it is read. */
-async function problemOfSnapshot(disk: Disk, path: string, group: GroupLog): Promise<string | null> {
+async function problemOfSnapshot(
+  disk: Disk,
+  path: string,
+  group: GroupLog,
+  encryption: Encryption | undefined,
+): Promise<string | null> {
   const handle = await disk.open(path, 'read');
   try {
+    group.isSnapshotOutdated = encryption?.isOutdated(isEncrypted(handle)) === true;
     const info = await readSnapshotInfo(handle, 0, handle.size, path);
     const { index, term } = group.snapshot;
     const fits = info.group === group.group && info.meta.index === index && info.meta.term === term;

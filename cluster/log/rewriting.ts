@@ -21,8 +21,8 @@ export async function sealAgain(disk: Disk, file: LogFile, syncedTo: number): Pr
   const handle = await disk.open(file.path, 'write');
   try {
     // Bytes read earlier may have left the cache since, so that other bytes were written. The records are checked again.
-    const rest = new LogFile(file.sequence, file.kind, file.salt, syncedTo);
-    const { damaged } = await scanRecords(handle, rest, file.bytes);
+    const rest = new LogFile(file.sequence, file.kind, file.salt, syncedTo, file.cipher);
+    const { damaged } = await scanRecords(handle, rest, file.bytes, file.bytes);
     if (rest.bytes < file.bytes || (damaged.size > 0 && !file.isDamaged)) throw changed(file);
     // The blocks after the records may be damaged too, so the footer gets new ones.
     if (handle.size > file.bytes) await handle.truncate(file.bytes);
@@ -57,7 +57,8 @@ async function makeDurable(disk: Disk, { path, bytes }: LogFile, from: number): 
   try {
     await moveToNewBlocks(disk, path, bytes);
   } catch (error) {
-    // Only if the system cannot compare with the disk: a full disk must not keep the node from starting.
+    // Without room for new blocks, the file is written again in place, but only if the system cannot compare with the disk: a full disk must not keep
+    // the node from starting.
     if (isThere === false || !isWithoutRoom(error)) throw error;
     await writeAgain(disk, path, from, bytes);
   }

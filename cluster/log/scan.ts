@@ -6,11 +6,10 @@
 //
 // This file only reads. Memory: one window of the file, or one record if that is larger.
 
-import { crc32 } from 'node:zlib';
 import type { DiskFile } from '../ports.ts';
 import {
   EntryKind,
-  looksLikeRecord,
+  findRecordStart,
   type RecordHeader,
   RecordKind,
   readRecordHeader,
@@ -20,11 +19,12 @@ import {
 import { decodeCheckpoint, decodeConfiguration } from './configuration.ts';
 import { LogError } from './errors.ts';
 import type { LogFile } from './log-file.ts';
+import { openPayload, storedBytes } from './payloads.ts';
 import { readBytes } from './whole-files.ts';
 
 const windowBytes = 1024 * 1024;
 
-/** The result of a scan, besides the file's index. */
+/** What a scan finds out, in addition to the file's index that it fills. */
 export interface Scanned {
   /** Groups with a damaged payload that was durable, each with a description of the damage. */
   readonly damaged: ReadonlyMap<number, string>;
@@ -36,14 +36,18 @@ export interface Scanned {
 
 /**
  * Fills the file's index from its records, and sets its `bytes` to the end of the last one. `durableTo`: the bytes below this offset are known to
- * have been durable, whatever the file itself says.
+ * have been durable, whatever the file itself says. `searched`: the result of `findDurableTo` for the end of the records, if it is known.
  */
-export async function scanRecords(handle: DiskFile, file: LogFile, durableTo: number): Promise<Scanned> {
+export async function scanRecords(
+  handle: DiskFile,
+  file: LogFile,
+  durableTo: number,
+  searched: number | null = null,
+): Promise<Scanned> {
   const damaged = new Map<number, string>();
   let at = file.headerBytes;
   let window: Buffer = Buffer.alloc(0);
   let windowStart = at;
-  let searched: number | null = null;
   /** Bytes [at, at + length) of the file, fewer at its end. */
   const bytesAt = async (offset: number, length: number): Promise<Buffer> => {
     if (offset < windowStart || offset + length > windowStart + window.length) {
@@ -62,17 +66,18 @@ export async function scanRecords(handle: DiskFile, file: LogFile, durableTo: nu
   for (;;) {
     const head = await bytesAt(at, recordHeaderBytes);
     const header = head.length === 0 ? null : readRecordHeader(head, viewOf(head), 0, file.salt);
-    if (header === null || at + recordHeaderBytes + header.payloadBytes > handle.size) {
+    const bytes = recordHeaderBytes + storedBytes(file.cipher, header?.payloadBytes ?? 0);
+    if (header === null || at + bytes > handle.size) {
       if (await wasDurable(at)) hole = at;
       break;
     }
-    const payload = await bytesAt(at + recordHeaderBytes, header.payloadBytes);
-    const isSound = payload.length === header.payloadBytes && crc32(payload) === header.payloadChecksum;
-    if (!isSound && !(await wasDurable(at))) break;
-    const problem = indexRecord(file, header, isSound ? payload : null, at);
+    const stored = await bytesAt(at + recordHeaderBytes, bytes - recordHeaderBytes);
+    const payload = openPayload(file.cipher, header, stored, at)?.payload ?? null;
+    if (payload === null && !(await wasDurable(at))) break;
+    const problem = indexRecord(file, header, payload, at);
     if (problem !== null) damaged.set(header.group, `${problem} (${file.path} at ${at})`);
     syncedTo = Math.max(syncedTo, header.syncedBefore);
-    at += recordHeaderBytes + header.payloadBytes;
+    at += bytes;
   }
   file.bytes = at;
   return { damaged, hole, syncedTo };
@@ -84,8 +89,8 @@ async function findDurableTo(handle: DiskFile, file: LogFile, bad: number): Prom
   for (let start = bad; start < handle.size; start += windowBytes) {
     const bytes = await readBytes(handle, start, windowBytes + recordHeaderBytes);
     const view = viewOf(bytes);
-    for (let at = 0; at < windowBytes && at + recordHeaderBytes <= bytes.length; at++) {
-      if (!looksLikeRecord(bytes, at)) continue;
+    const end = Math.min(windowBytes, bytes.length - recordHeaderBytes + 1);
+    for (let at = findRecordStart(bytes, 0, end); at >= 0; at = findRecordStart(bytes, at + 1, end)) {
       const header = readRecordHeader(bytes, view, at, file.salt);
       if (header !== null && header.syncedBefore > durableTo) durableTo = header.syncedBefore;
     }

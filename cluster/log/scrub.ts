@@ -1,7 +1,8 @@
 // Reads data that no client reads: all entries in sealed files and all snapshots, again and again, slowly. So damage is found while the other
 // replicas are intact, and not when the data is needed.
 //
-// It reads the disk itself, past the system's cache, where the file system allows that (`DirectFiles`): the cache may be intact and the disk damaged.
+// The scrub reads the disk itself, past the system's cache, where the file system allows that (`DirectFiles`): the cache may be intact and the disk
+// damaged.
 //
 // State owned: the position of this pass, and the bytes that may be read until the next `step`. Volatile files are skipped, because they end with the
 // process. The scrub changes nothing, and reads one piece at a time.
@@ -14,6 +15,8 @@ import type { Location, Reads } from './reads.ts';
 
 /** Bytes read at once, unless one entry is larger. */
 const pieceBytes = 512 * 1024;
+/** Steps from the beginning of a pass to the next one, at least: an idle node would read its few megabytes every other second. */
+const passStepsMin = 10;
 
 export interface ScrubContext {
   readonly reads: Reads;
@@ -29,11 +32,13 @@ export interface ScrubContext {
 export class Scrub {
   readonly #context: ScrubContext;
   #budget = 0;
+  #steps = 0;
   #resume: (() => void) | null = null;
   #running = false;
   #stopped = false;
-  /** Complete passes, and bytes read, since the start. */
+  /** Complete passes since the start. */
   passes = 0;
+  /** Bytes read since the start. */
   bytes = 0;
 
   constructor(context: ScrubContext) {
@@ -43,6 +48,7 @@ export class Scrub {
   /** Allows about this many more bytes to be read. */
   step(bytes: number): void {
     if (bytes <= 0 || this.#stopped) return;
+    this.#steps++;
     this.#budget = Math.min(bytes, this.#budget + bytes);
     if (!this.#running) {
       this.#running = true;
@@ -62,11 +68,13 @@ export class Scrub {
 
   async #run(): Promise<void> {
     while (!this.#stopped) {
+      const nextPass = this.#steps + passStepsMin;
       await this.#pass();
       this.passes++;
-      // A pass begins at most once per step, even if there is little to read.
-      this.#budget = 0;
-      await this.#spend(0);
+      do {
+        this.#budget = 0;
+        await this.#spend(0);
+      } while (this.#steps < nextPass && !this.#stopped);
     }
   }
 
@@ -140,7 +148,7 @@ export class DirectFiles {
   readonly #disk: Disk;
   #file: LogFile | null = null;
   #opening: Promise<DiskFile> | null = null;
-  /** Null until a file was read. */
+  /** Whether files are read past the system's cache; null until a file was read. */
   isDirect: boolean | null = null;
 
   constructor(disk: Disk) {

@@ -33,7 +33,7 @@ const trailerBytes = 16;
 const pieceBytes = 64 * 1024;
 /** The state is checked, read and copied in pieces of this size, each in its own turn of the event loop. */
 export const snapshotChunkBytes = 512 * 1024;
-/** Synced after this many bytes: 100 MB written to the disk at once would delay the writes that publishers wait for. */
+/** The file is synced after this many bytes: 100 MB written to the disk at once would delay the writes that publishers wait for. */
 const unsyncedBytesMax = 1024 * 1024;
 
 export interface SnapshotInfo {

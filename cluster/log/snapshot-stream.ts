@@ -22,8 +22,9 @@ import {
   writeU64,
 } from './codec.ts';
 import { LogError } from './errors.ts';
-import { type LogFile, type Run, recordBytes } from './log-file.ts';
-import type { Location, RawEntry, Reads } from './reads.ts';
+import type { LogFile, Run } from './log-file.ts';
+import type { RawEntry } from './payloads.ts';
+import type { Location, Reads } from './reads.ts';
 import { snapshotChunkBytes } from './snapshot-file.ts';
 import type { SnapshotReader } from './types.ts';
 import { readBytes } from './whole-files.ts';
@@ -77,13 +78,17 @@ export async function readStreamHeader(handle: DiskFile, path: string): Promise<
   };
 }
 
+/** Bytes of a record in the stream, where it is plain. */
+const sentBytes = (run: Run, slot: number): number => recordHeaderBytes + run.lengths[slot]!;
+
 const entriesPerBlock = 4_096;
 
 interface Block {
   /** Offset of the block's first record in the stream. */
   readonly start: number;
-  /** For each entry: the number of its run, and its slot there. */
+  /** For each entry: the number of its run. */
   readonly runs: Uint32Array;
+  /** For each entry: its slot in its run. */
   readonly slots: Uint32Array;
   count: number;
 }
@@ -113,7 +118,7 @@ export class LiveTable {
     block.slots[block.count] = slot;
     block.count++;
     this.count++;
-    this.end += recordBytes(run, slot);
+    this.end += sentBytes(run, slot);
   }
 
   /** The records that overlap [from, to) of the stream; `starts`: the offset of each. */
@@ -126,7 +131,7 @@ export class LiveTable {
       for (let i = 0; i < count && offset < to; i++) {
         const run = this.#runs[runs[i]!]!;
         const slot = slots[i]!;
-        const end = offset + recordBytes(run, slot);
+        const end = offset + sentBytes(run, slot);
         if (end > from) {
           locations.push({ place: starts.length, index: run.indexAt(slot), run, slot });
           starts.push(offset);

@@ -18,7 +18,7 @@ import type { Life } from './life.ts';
 import type { ManifestKeeper } from './manifest-keeper.ts';
 import type { Reads } from './reads.ts';
 import type { Recorder } from './records.ts';
-import { checkSnapshot, snapshotPath, type TakeState, writeSnapshotFile } from './snapshot-file.ts';
+import { checkSnapshot, copySnapshotFile, snapshotPath, type TakeState, writeSnapshotFile } from './snapshot-file.ts';
 import { SnapshotPins } from './snapshot-pins.ts';
 import { LiveTable, type StreamHeader, StreamReader } from './snapshot-stream.ts';
 import { Staging } from './staging.ts';
@@ -27,6 +27,9 @@ import { nextTurn, removeIfPresent } from './whole-files.ts';
 
 /** Entries looked up for a stream in one turn: about a millisecond. */
 const liveEntriesPerTurn = 1_024;
+
+/** Small snapshots are rewritten together, until this many bytes. */
+const rewrittenBytesMin = 8 * 1024 * 1024;
 
 export interface SnapshotsContext {
   readonly disk: Disk;
@@ -94,6 +97,7 @@ export class Snapshots {
     const old = group.snapshotStored ? group.snapshot : null;
     group.snapshot = meta;
     group.snapshotStored = true;
+    group.isSnapshotOutdated = false;
     group.pressureToldAt = -1;
     group.settle();
     await manifest.save();
@@ -114,6 +118,46 @@ export class Snapshots {
 
   #removeSnapshot(group: number, { index, term }: SnapshotMeta): void {
     this.#pins.removeWhenUnread(snapshotPath(group, index, term));
+  }
+
+  /**
+   * Writes snapshots again that are from before encryption was turned on, or off: a large one, or several small ones. Rejects without disk room; then it may
+   * be retried.
+   */
+  async rewriteOutdated(groups: Iterable<GroupLog>): Promise<void> {
+    let bytes = 0;
+    const rewrite = async (group: GroupLog) => {
+      bytes += await this.#rewrite(group);
+    };
+    for (const group of groups) {
+      if (!group.isSnapshotOutdated || group.hasEnded || group.damage.length > 0) continue;
+      await this.#context.life.track(this.#inTurn(group.group, () => rewrite(group)));
+      if (bytes >= rewrittenBytesMin) return;
+    }
+  }
+
+  /** Returns the size of the file. */
+  async #rewrite(group: GroupLog): Promise<number> {
+    const { disk, life } = this.#context;
+    // A newer one may have been saved in the meantime.
+    if (!group.isSnapshotOutdated || group.hasEnded || !life.isOpen) return 0;
+    const { index, term } = group.snapshot;
+    let bytes = 0;
+    const path = snapshotPath(group.group, index, term);
+    await this.#pins.use(path, async () => {
+      const old = await disk.open(path, 'read');
+      bytes = old.size;
+      try {
+        await copySnapshotFile(disk, old, 0, old.size, path);
+      } catch (error) {
+        // The scrub reports damage, and the replica is rebuilt.
+        if (!isDamage(error)) throw error;
+      } finally {
+        await old.close();
+      }
+    });
+    group.isSnapshotOutdated = false;
+    return bytes;
   }
 
   // ---- read ----
@@ -242,6 +286,7 @@ export class Snapshots {
     const truncateFrom = group.termAt(meta.index) === meta.term ? 0 : liveAbove + 1;
     group.installing = true;
     records.install(group, meta, truncateFrom, kept.files);
+    group.isSnapshotOutdated = false;
     records.writer.mark(group);
     for (const file of kept.files) file.pins++;
     await life.flushed(records.writer);

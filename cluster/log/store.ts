@@ -13,6 +13,7 @@
 //   - volatile groups have their own files, writer and cache order: durable writes never wait for volatile ones, nor volatile ones for durable ones.
 
 import type { Configuration, SnapshotMeta } from '#raft-ts';
+import { encryptedDisk } from '../encryption/encrypted-file.ts';
 import { type Clock, type Disk, isWithoutRoom } from '../ports.ts';
 import { CacheOrder, evictDownTo } from './cache.ts';
 import { FileKind, fileBytesLimit } from './codec.ts';
@@ -98,7 +99,8 @@ export class Store implements Log {
     const reads = new Reads(folder.openFiles);
     this.#reads = reads;
     const group = (id: number) => this.#group(id);
-    this.#snapshots = new Snapshots({ disk, clock, life, folder, manifest, records, reads, group });
+    const snapshotDisk = encryptedDisk(disk, options.encryption);
+    this.#snapshots = new Snapshots({ disk: snapshotDisk, clock, life, folder, manifest, records, reads, group });
     this.#compactor = new Compactor(this.#compactorStore(), clock, options);
     this.#scrubbed = new DirectFiles(disk);
     this.#scrub = new Scrub({
@@ -270,15 +272,15 @@ export class Store implements Log {
   // ---- removing files ----
 
   roomChanged(isEnough: boolean): void {
-    this.#folder.isTight = !isEnough;
+    this.#folder.roomChanged(isEnough);
     if (isEnough && this.#life.isOpen) void this.#spare.grow();
   }
 
-  compactionPoint(id: number): { index: number; term: number } {
+  compactionPoint(id: number, keptFrom = Number.POSITIVE_INFINITY): { index: number; term: number } {
     const group = this.#group(id);
     if (group.isVolatile) return group.compacted;
     const { isTight, pressureHorizon } = this.#folder;
-    group.compacted = group.compactionTarget(isTight ? 0 : this.#options.keptBytesMax, pressureHorizon);
+    group.compacted = group.compactionTarget(isTight ? 0 : this.#options.keptBytesMax, pressureHorizon, keptFrom);
     group.settle();
     return group.compacted;
   }
@@ -288,7 +290,7 @@ export class Store implements Log {
     return this.#folder.collect(live);
   }
 
-  /** Records the commit index even if a later hard state is gathered already, because that one may not be durable yet. */
+  /** Records the commit index even if a later hard state is gathered already, because the later one may not be durable yet. */
   #commit(applied: ReadonlyMap<GroupLog, number>): Promise<void> {
     for (const [group, index] of applied) this.#records.committed(group, index);
     return this.#life.flushed(this.#writer);
@@ -303,6 +305,7 @@ export class Store implements Log {
     try {
       await this.#compactor.run(live);
       await this.#folder.removeLeaving();
+      await this.#snapshots.rewriteOutdated(this.#groups.values());
     } catch (error) {
       // Without disk room the round was given up, and left nothing behind.
       if (!isWithoutRoom(error)) this.#life.fail(error as Error);
@@ -341,11 +344,20 @@ export class Store implements Log {
       scrubsDisk: this.#scrubbed.isDirect,
       scrubbedBytes: this.#scrub.bytes,
       setAside,
+      outdatedFiles: this.#outdatedFiles(),
       syncs: writer.syncs,
       lastSyncMilliseconds: writer.lastSyncMilliseconds,
       writeTimes: writer.writeTimes,
       writeInFlight: writer.writeInFlight,
     };
+  }
+
+  #outdatedFiles(): number {
+    if (this.#options.encryption === undefined) return 0;
+    let files = this.#folder.outdatedFiles;
+    for (const { snapshotStored, isSnapshotOutdated } of this.#groups.values())
+      if (snapshotStored && isSnapshotOutdated) files++;
+    return files;
   }
 
   async close(): Promise<void> {
@@ -362,7 +374,7 @@ export class Store implements Log {
     if (!life.hasFailed) await this.#volatile.close();
     this.#scrubbed.close();
     await this.#endMark.close();
-    await this.#folder.openFiles.closeAll();
+    await this.#folder.close();
   }
 
   /** Throws if an invariant is broken. For tests. */

@@ -12,17 +12,16 @@ import type { GroupLog } from './group.ts';
 import { type FileGroup, type LogFile, type Run, recordBytes } from './log-file.ts';
 import type { Liveness } from './types.ts';
 
-/**
- * Bytes that a reduced entry takes besides the bodies of its messages: per entry its record, footer and header; per message its place, keys and
- * properties.
- */
+/** Bytes that a reduced entry takes besides its messages: record, footer and header. */
 const entryOverheadBytes = recordHeaderBytes + 24;
+/** Bytes that a message takes in a reduced entry besides its body: place, keys and properties. */
 const messageOverheadBytes = 128;
 const referenceBytes = 12;
 const unknownBytes = 0xffff_ffff;
 const growBy = 2;
-/** Entries examined in one step; then the references to their messages, beyond those of one entry. */
+/** Maximum of entries examined in one step. */
 const stepEntries = 1024;
+/** A step examines no further entry once the others have this many references to messages. */
 const stepReferences = 65_536;
 /** References are stored in chunks of 2^15, so that the garbage collector sees few arrays even if there are millions. */
 const chunkBits = 15;
@@ -84,7 +83,7 @@ export interface KeptEntry {
   readonly index: number;
   readonly run: Run;
   readonly slot: number;
-  /** Ordinals of its live messages, ascending; null: the entry is kept whole. */
+  /** Ordinals of the entry's live messages, ascending; null: the entry is kept whole. */
   readonly ordinals: Uint16Array | null;
 }
 

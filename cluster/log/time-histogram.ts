@@ -10,7 +10,7 @@ const bucketMilliseconds: readonly number[] = [
 export interface Durations {
   /** Upper bounds of the buckets, in milliseconds, each included in its bucket. One more bucket holds all longer durations. */
   readonly bounds: readonly number[];
-  /** For each bucket, not cumulative. */
+  /** Number of durations in each bucket, not cumulative. */
   readonly counts: ArrayLike<number>;
   readonly totalMilliseconds: number;
 }

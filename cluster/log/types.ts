@@ -1,6 +1,7 @@
 // The interface of the log. Types only; `index.ts` exports the implementation.
 
 import type { Configuration, Entry, HardState, SnapshotMeta } from '#raft-ts';
+import type { Encryption } from '../encryption/encryption.ts';
 import type { Durations } from './time-histogram.ts';
 
 /** What the host stores with every entry. `checksum` is zlib.crc32 of the payload: the origin makes it, and every read from disk checks it. */
@@ -22,7 +23,13 @@ export interface LogOptions {
   readonly nodeUuid: string;
   /** Durable groups that this node may have a replica of, under this id. Used if damage hides which groups it had. */
   readonly mayHold?: { readonly replica: number; readonly groups: readonly number[] };
+  /** Encrypts new files, and decrypts those that are encrypted. Undefined: nothing here is encrypted. */
+  readonly encryption?: Encryption | undefined;
+  /** Number of logs on the disk, as of a node's processes. Absent: 1. */
+  readonly diskParts?: number;
   readonly fileBytesMax: number;
+  /** Number of removed log files whose room is kept for new ones; 0: none. */
+  readonly reusedFilesMax: number;
   /** Bytes of payload of recent entries held in memory. */
   readonly cacheBytesMax: number;
   /** Bytes of whole entries kept per group behind its snapshot, so that a slow follower needs no snapshot. */
@@ -170,7 +177,7 @@ export interface Log {
    * resolves, ascending; read over many turns. `liveAbove`: the receiver has all entries up to this index.
    */
   openSnapshotStream(group: number, live: Iterable<number>, liveAbove: number): Promise<SnapshotReader>;
-  /** Receives such a stream. */
+  /** Receives a snapshot stream from another node. */
   createSnapshotStaging(group: number, meta: SnapshotMeta): Promise<SnapshotStaging>;
   /**
    * Deletes log files that are no longer needed: every entry in them is at or below its group's compaction point (for a volatile group: applied),
@@ -185,9 +192,10 @@ export interface Log {
   compact(live: Liveness): Promise<void>;
   /**
    * The index up to which the group drops whole entries: `keptBytesMax` behind its snapshot, or less if they are in files beyond `pressureBytes`.
-   * `collect` deletes up to the last answer. So call this before every `collect`, and first tell the core.
+   * `collect` deletes up to the last answer. So call this before every `collect`, and first tell the core. `keptFrom`: more bytes are kept if they are of entries
+   * from there on.
    */
-  compactionPoint(group: number): { index: number; term: number };
+  compactionPoint(group: number, keptFrom?: number): { index: number; term: number };
   /** Checks some more stored data in the background. Call it once a second. */
   scrub(): void;
   /**
@@ -213,8 +221,9 @@ export interface Log {
     liveBytes: number;
     /** The upper bound for `bytes`: twice `liveBytes`, plus a constant that follows from the options. */
     boundBytes: number;
-    /** Bytes appended since the start; then bytes rewritten by compaction. */
+    /** Bytes appended since the start. */
     appendedBytes: number;
+    /** Bytes rewritten by compaction since the start. */
     rewrittenBytes: number;
     /** Complete passes of `scrub` over all sealed files, and the bytes that it has read. */
     scrubPasses: number;
@@ -223,6 +232,8 @@ export interface Log {
     scrubbedBytes: number;
     /** Damaged files that were set aside. */
     setAside: readonly string[];
+    /** Files from before encryption was turned on, or off. They are rewritten in the background. */
+    outdatedFiles: number;
     syncs: number;
     lastSyncMilliseconds: number;
     /** Time of each durable write, until its sync was done. */

@@ -11,11 +11,13 @@
 // Invariants:
 //   - one batch is in flight at a time, and it is written only when everything before it is durable. So each record can name its batch's offset as
 //     "synced before";
-//   - a file is written to only when its name and header are durable and the file before it is sealed;
-//   - payloads are never copied; the headers of a batch are in slabs of its own, which are reused once the batch is durable;
+//   - a file is written to only when its name and header are durable and the file before it is sealed; one that overwrites an older file gets its name
+//     only then (`reusable-files.ts`);
+//   - plain payloads are never copied; the headers of a batch are in slabs of its own, which are reused once the batch is durable;
 //   - after the first error nothing more is written, and no callback is called.
 
 import { crc32 } from 'node:zlib';
+import type { FileCipher } from '../encryption/file-cipher.ts';
 import type { Clock, Disk, DiskFile } from '../ports.ts';
 import {
   type EntryKind,
@@ -30,8 +32,10 @@ import {
 import { logFolder } from './file-names.ts';
 import type { GroupLog } from './group.ts';
 import { LogFile, sealFile } from './log-file.ts';
+import { sealBytes, sealPayload, storedBytes } from './payloads.ts';
+import type { ReusableFiles } from './reusable-files.ts';
 import { TimeHistogram } from './time-histogram.ts';
-import { syncFile, writeAll } from './whole-files.ts';
+import { removeIfPresent, syncFile, writeAll } from './whole-files.ts';
 
 const slabBytes = 64 * 1024;
 const slabsKeptMax = 8;
@@ -43,6 +47,8 @@ const slabsKeptMax = 8;
 const room = Buffer.alloc(128 * 1024);
 /** Larger batches get no zeros: writing them takes longer than the journal. */
 const roomyBatchBytes = 64 * 1024;
+/** Memory pages, and blocks of most file systems: to overwrite a part of one, the system must read it first. */
+const blockBytes = 4096;
 
 export interface Identity {
   readonly clusterId: string;
@@ -53,6 +59,8 @@ export interface Identity {
 export interface FileOwner extends Identity {
   /** The last generation of the manifest whose copies are all durable. */
   generation(): number;
+  /** For a new file; null: it is plain. */
+  createCipher(): FileCipher | null;
 }
 
 export interface WriterEvents {
@@ -105,6 +113,8 @@ export class Writer {
   readonly #identity: FileOwner;
   readonly #kind: FileKind;
   readonly #fileBytesMax: number;
+  /** Null: always creates new files. */
+  readonly #reusable: ReusableFiles | null;
   readonly #nextSequence: () => number;
   readonly #events: WriterEvents;
   readonly #spareSlabs: Slab[] = [];
@@ -119,6 +129,9 @@ export class Writer {
   #whenIdle: (() => void)[] = [];
   /** Files are prepared one after the other, so that only the last one can be unfinished after a crash. */
   #preparing: Promise<void> = Promise.resolve();
+  /** Prepared files that overwrite older ones and have no name of their own yet. */
+  readonly #unnamed = new Map<LogFile, { readonly path: string; readonly handle: DiskFile }>();
+  #naming: Promise<void> = Promise.resolve();
   /** Bytes gathered and not written yet. */
   waitingBytes = 0;
   /** Bytes gathered since the start. */
@@ -136,6 +149,7 @@ export class Writer {
     identity: FileOwner,
     kind: FileKind,
     fileBytesMax: number,
+    reusable: ReusableFiles | null,
     nextSequence: () => number,
     events: WriterEvents,
   ) {
@@ -144,6 +158,7 @@ export class Writer {
     this.#identity = identity;
     this.#kind = kind;
     this.#fileBytesMax = fileBytesMax;
+    this.#reusable = reusable;
     this.#nextSequence = nextSequence;
     this.#events = events;
   }
@@ -178,8 +193,9 @@ export class Writer {
 
   /** Makes room for a record, by beginning the next file if this one is full. The record then belongs into `active`. */
   reserve(payloadBytes: number): void {
-    const { bytes, isEmpty } = this.#active;
-    if (!isEmpty && bytes + recordHeaderBytes + payloadBytes > this.#fileBytesMax) this.rotate();
+    const { bytes, isEmpty, cipher } = this.#active;
+    const end = bytes + recordHeaderBytes + storedBytes(cipher, payloadBytes);
+    if (!isEmpty && end > this.#fileBytesMax) this.rotate();
   }
 
   /** Adds one record to `active`, after a call of `reserve`. Returns its offset. */
@@ -198,11 +214,14 @@ export class Writer {
     checksum: number,
   ): number {
     const batch = this.#queue[this.#queue.length - 1]!;
-    if (batch.slab === null || batch.slabEnd + recordHeaderBytes > slabBytes) this.#newSlab(batch);
+    if (batch.slab === null || batch.slabEnd + recordHeaderBytes + sealBytes > slabBytes) this.#newSlab(batch);
     const { bytes, view } = batch.slab!;
     const file = this.#active;
     const offset = file.bytes;
     const length = payload === null ? 0 : payload.length;
+    const { cipher } = file;
+    const sealed = cipher === null || length === 0 ? null : sealPayload(cipher, payload!, checksum, offset);
+    const stored = recordHeaderBytes + storedBytes(cipher, length);
     writeRecordHeader(
       bytes,
       view,
@@ -219,18 +238,22 @@ export class Writer {
       stateHash,
       machineVersion,
       length,
-      checksum,
+      sealed === null ? checksum : 0,
       batch.offset,
     );
     batch.slabEnd += recordHeaderBytes;
     if (length > 0) {
       batch.closeSlice();
-      batch.buffers.push(payload!);
+      batch.buffers.push(sealed === null ? payload! : sealed.payload);
+      if (sealed !== null) {
+        bytes.set(sealed.end, batch.slabEnd);
+        batch.slabEnd += sealBytes;
+      }
     }
-    batch.bytes += recordHeaderBytes + length;
-    this.waitingBytes += recordHeaderBytes + length;
-    this.appendedBytes += recordHeaderBytes + length;
-    file.bytes = offset + recordHeaderBytes + length;
+    batch.bytes += stored;
+    this.waitingBytes += stored;
+    this.appendedBytes += stored;
+    file.bytes = offset + stored;
     return offset;
   }
 
@@ -272,6 +295,8 @@ export class Writer {
   kick(): void {
     if (this.#busy || this.#failed) return;
     const batch = this.#queue[0]!;
+    // All files before this one are sealed.
+    if (batch.file.handle === null) this.#name(batch.file);
     if (batch.bytes === 0 && batch.callbacks.length === 0 && !batch.isLast) {
       for (const waiter of this.#whenIdle.splice(0)) waiter();
       return;
@@ -298,7 +323,13 @@ export class Writer {
       this.#durable(batch);
     };
     if (this.#kind === FileKind.volatile) return handle.write(batch.buffers, batch.offset, written);
-    if (batch.bytes < roomyBatchBytes && batch.offset + batch.bytes > handle.size) batch.buffers.push(room);
+    const end = batch.offset + batch.bytes;
+    if (batch.bytes < roomyBatchBytes && end > handle.size) batch.buffers.push(room);
+    else if (end > batch.file.ownBytes) {
+      const blockEnd = Math.ceil(end / blockBytes) * blockBytes;
+      if (blockEnd > end) batch.buffers.push(room.subarray(0, blockEnd - end));
+      batch.file.ownBytes = blockEnd;
+    }
     handle.writeDurably(batch.buffers, batch.offset, written);
   }
 
@@ -377,9 +408,29 @@ export class Writer {
   }
 
   async #create(file: LogFile, previous: number): Promise<void> {
+    const path = this.#reusable?.take(file.salt) ?? null;
+    const reused = path === null ? null : await overwriteLogFile(this.#disk, this.#identity, file, previous, path);
+    if (reused !== null) return void this.#unnamed.set(file, { path: path!, handle: reused });
     const handle = await createLogFile(this.#disk, this.#identity, file, previous);
     if (this.#kind !== FileKind.volatile) await this.#disk.syncFolder(logFolder);
     file.handle = handle;
+  }
+
+  /** Gives a prepared file its name, if it has none. The file before it must be sealed. */
+  #name(file: LogFile): void {
+    const prepared = this.#unnamed.get(file);
+    if (prepared === undefined || this.#stopped) return;
+    this.#unnamed.delete(file);
+    this.#naming = this.#disk
+      .rename(prepared.path, file.path)
+      .then(() => this.#disk.syncFolder(logFolder))
+      .then(
+        () => {
+          file.handle = prepared.handle;
+          this.kick();
+        },
+        (error: Error) => this.#fail(error),
+      );
   }
 
   #newSlab(batch: Batch): void {
@@ -405,7 +456,12 @@ export class Writer {
     });
     this.#stopped = true;
     await this.#preparing;
+    await this.#naming;
     if (this.#failed) return;
+    for (const { path, handle } of this.#unnamed.values()) {
+      await handle.close();
+      await this.#disk.remove(path);
+    }
     for (const file of [this.#next, this.#active]) {
       if (file.handle === null) continue;
       await file.handle.close();
@@ -416,27 +472,44 @@ export class Writer {
 }
 
 /** Every file has a different salt, even if it is created again after a crash lost it. */
-export function newLogFile(identity: Identity, sequence: number, kind: FileKind, wall: number): LogFile {
-  const salt = crc32(`${identity.clusterId}/${identity.nodeUuid}/${sequence}/${wall}`);
-  return new LogFile(sequence, kind, salt, fileHeaderBytes(identity));
+export function newLogFile(owner: FileOwner, sequence: number, kind: FileKind, wall: number): LogFile {
+  const salt = crc32(`${owner.clusterId}/${owner.nodeUuid}/${sequence}/${wall}`);
+  const cipher = owner.createCipher();
+  return new LogFile(sequence, kind, salt, fileHeaderBytes(owner) + (cipher?.label.length ?? 0), cipher);
 }
 
 /** Creates the file on the disk and syncs its header, unless it is volatile. Its name is durable only once the folder is synced. */
 export async function createLogFile(disk: Disk, owner: FileOwner, file: LogFile, previous: number): Promise<DiskFile> {
+  return writeHeader(await disk.open(file.path, 'create'), file, [headerOf(owner, file, previous)]);
+}
+
+/** Makes an obsolete file at `path` into this one, except for its name. Null if it cannot be used: then it is removed. */
+async function overwriteLogFile(
+  disk: Disk,
+  owner: FileOwner,
+  file: LogFile,
+  previous: number,
+  path: string,
+): Promise<DiskFile | null> {
+  const handle = await disk.open(path, 'overwrite').catch(() => null);
+  if (handle === null) {
+    await removeIfPresent(disk, path);
+    return null;
+  }
+  const header = headerOf(owner, file, previous);
+  file.ownBytes = Math.ceil(header.length / blockBytes) * blockBytes;
+  return writeHeader(handle, file, [header, room.subarray(0, file.ownBytes - header.length)]);
+}
+
+function headerOf(owner: FileOwner, { kind, sequence, salt, cipher }: LogFile, previous: number): Buffer {
   const { clusterId, nodeUuid } = owner;
-  const { kind, sequence, salt } = file;
-  const header = encodeFileHeader({
-    clusterId,
-    nodeUuid,
-    kind,
-    sequence,
-    previous,
-    salt,
-    generation: owner.generation(),
-  });
-  const handle = await disk.open(file.path, 'create');
+  const [generation, label] = [owner.generation(), cipher?.label ?? null];
+  return encodeFileHeader({ clusterId, nodeUuid, kind, sequence, previous, salt, generation, label });
+}
+
+async function writeHeader(handle: DiskFile, file: LogFile, header: readonly Buffer[]): Promise<DiskFile> {
   try {
-    await writeAll(handle, [header], 0);
+    await writeAll(handle, header, 0);
     if (file.kind !== FileKind.volatile) await syncFile(handle);
     return handle;
   } catch (error) {

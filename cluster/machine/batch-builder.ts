@@ -6,6 +6,7 @@ import {
   CommandKind,
   type ConsumeCommand,
   commitBytes,
+  largeMessageBytes,
   publishLayout,
   type ReceivedCommand,
   type SettleOperation,
@@ -16,21 +17,30 @@ import {
 } from './commands.ts';
 import { type Extras, extraBytes, extraFlagsOf, writeExtras } from './extras.ts';
 
-/** Row `number` of group `source`, after row `after` for the same target. The other fields are as in a publish. */
-export interface TransferRow {
+/** A message that is about to be stored. */
+export interface NewMessage {
+  /** Bits of `PublishFlag`. */
+  readonly flags: number;
+  readonly priority: number;
+  /** The message's time to live, as in `publishLayout`. */
+  readonly expiration: number;
+  /** Exchange and routing key, as the AMQP short strings that were received. */
+  readonly key: Buffer;
+  readonly properties: Buffer;
+  /** The body's pieces, in order. */
+  readonly body: readonly Buffer[];
+  readonly bodyBytes: number;
+  readonly extras: Extras | null;
+}
+
+/** A row of another group's outbox. `source`: that group; `number`: the row's number; `after`: the row before it for the same target. */
+export interface TransferRow extends Omit<NewMessage, 'bodyBytes'> {
   readonly source: number;
   readonly after: number;
   readonly number: number;
   /** The source keeps the message if the target refuses it. */
   readonly isKept: boolean;
   readonly queues: readonly number[];
-  readonly flags: number;
-  readonly priority: number;
-  readonly expiration: number;
-  readonly key: Buffer;
-  readonly properties: Buffer;
-  readonly body: readonly Buffer[];
-  readonly extras: Extras | null;
 }
 
 /** Settles leases [first, first + count) of a consumer. */
@@ -42,8 +52,9 @@ export interface SettleRecord {
   readonly count: number;
 }
 
-/** See `readCommit`. */
+/** A transaction's commit, with the fields that `readCommit` returns. */
 export interface Commit {
+  readonly flags: number;
   readonly ticket: number;
   readonly vhost: number;
   readonly settles: readonly SettleRecord[];
@@ -55,18 +66,26 @@ export const bytesOf = (pieces: readonly Buffer[]): number => pieces.reduce((sum
 
 /** If a huge message made the buffer larger than this, it is not reused. */
 const keptBytesMax = 1024 * 1024;
+/** A buffer of which at most this fraction (1/n) is unused belongs to its batch, instead of being copied. */
+const unusedPart = 8;
 /** Batches up to this size share a slab. */
 const carvedBytesMax = 8 * 1024;
 const sealedSlabBytes = 64 * 1024;
+const startBytesUsual = 64 * 1024;
+const noBytes: Buffer = Buffer.alloc(0);
+const noView = dataViewOf(noBytes);
+
+/** A little more than a batch of this size needs, because the next one may have longer keys or more settlements. */
+const roomFor = (bytes: number): number => bytes + Math.ceil(bytes / (2 * unusedPart));
 
 /**
  * Gathers the open batch of one pipe in one growing buffer. After `seal` the builder is empty again, and the sealed bytes never change. Every `add`
  * method returns the ordinal of its command.
  */
 export class BatchBuilder {
-  #bytes: Buffer;
+  #bytes = noBytes;
   /** A view of `#bytes`: its writes take a tenth of the time of Buffer's methods (measured). */
-  #view: DataView;
+  #view = noView;
   #end = batchHeaderBytes;
   #offsets = new Uint32Array(256);
   #count = 0;
@@ -76,11 +95,22 @@ export class BatchBuilder {
   #sealed = Buffer.alloc(0);
   #sealedEnd = 0;
   readonly #startBytes: number;
+  /** Size of the next buffer, unless its first command needs more. */
+  #nextBytes: number;
 
-  constructor(startBytes = 64 * 1024) {
+  constructor(startBytes = startBytesUsual) {
     this.#startBytes = startBytes;
-    this.#bytes = Buffer.allocUnsafeSlow(startBytes);
-    this.#view = dataViewOf(this.#bytes);
+    this.#nextBytes = startBytes;
+  }
+
+  /** An empty builder with room for one more batch like this one. */
+  another(): BatchBuilder {
+    return new BatchBuilder(this.#isOfLarge ? roomFor(this.bytes) : startBytesUsual);
+  }
+
+  /** The batch holds large messages or a part of one, and hardly anything else. */
+  get #isOfLarge(): boolean {
+    return this.#count > 0 && this.bytes >= largeMessageBytes * this.#count;
   }
 
   get isEmpty(): boolean {
@@ -98,22 +128,12 @@ export class BatchBuilder {
     return this.#end + 4 * this.#count + this.#settleEnd;
   }
 
-  /** `key`: exchange and routing key, as the AMQP short strings that were received. `body`: its pieces, in order. */
-  addPublish(
-    queues: readonly number[],
-    flags: number,
-    priority: number,
-    expiration: number,
-    key: Buffer,
-    properties: Buffer,
-    body: readonly Buffer[],
-    bodyBytes: number,
-    extras: Extras | null = null,
-  ): number {
+  addPublish(queues: readonly number[], message: NewMessage): number {
+    const { key, properties, bodyBytes, extras } = message;
     const extraFlags = extras === null ? 0 : extraFlagsOf(extras);
     const variable = 4 * queues.length + key.length + properties.length + bodyBytes + extraBytes(extraFlags);
     const at = this.#begin(CommandKind.publish, publishLayout.queues + variable);
-    this.#putPublish(at, queues, flags, priority, expiration, key, properties, body, bodyBytes, extras);
+    this.#putPublish(at, queues, message, bodyBytes);
     return this.#count - 1;
   }
 
@@ -129,7 +149,7 @@ export class BatchBuilder {
 
   /** Adds a row of another group's outbox. */
   addTransfer(row: TransferRow): number {
-    const { source, after, number, isKept, queues, flags, priority, expiration, key, properties, body, extras } = row;
+    const { source, after, number, isKept, queues, key, properties, body, extras } = row;
     const bodyBytes = bytesOf(body);
     const extraFlags = extras === null ? 0 : extraFlagsOf(extras);
     const variable = 4 * queues.length + key.length + properties.length + bodyBytes + extraBytes(extraFlags);
@@ -140,7 +160,7 @@ export class BatchBuilder {
     writeU64(this.#bytes, number, at + 16);
     const publishAt = at + transferBytes;
     this.#view.setUint32(publishAt, CommandKind.publish, true);
-    this.#putPublish(publishAt, queues, flags, priority, expiration, key, properties, body, bodyBytes, extras);
+    this.#putPublish(publishAt, queues, row, bodyBytes);
     return this.#count - 1;
   }
 
@@ -148,14 +168,8 @@ export class BatchBuilder {
   #putPublish(
     at: number,
     queues: readonly number[],
-    flags: number,
-    priority: number,
-    expiration: number,
-    key: Buffer,
-    properties: Buffer,
-    body: readonly Buffer[],
+    { flags, priority, expiration, key, properties, body, extras }: Omit<NewMessage, 'bodyBytes'>,
     bodyBytes: number,
-    extras: Extras | null,
   ): void {
     const bytes = this.#bytes;
     const view = this.#view;
@@ -218,8 +232,10 @@ export class BatchBuilder {
   addRemove(queue: number, flags: number): number {
     return this.#small(CommandKind.remove, 8, flags, queue, 0);
   }
-  addCredit(consumer: number, unsettledMax: number, grantedTo: number): number {
+  /** `reserveMax`: at most 65,535. */
+  addCredit(consumer: number, unsettledMax: number, grantedTo: number, reserveMax = 0): number {
     const at = this.#begin(CommandKind.credit, 20);
+    this.#bytes.writeUInt16LE(reserveMax, at + 2);
     this.#bytes.writeUInt32LE(consumer, at + 4);
     this.#bytes.writeUInt32LE(unsettledMax, at + 8);
     writeU64(this.#bytes, grantedTo, at + 12);
@@ -243,6 +259,34 @@ export class BatchBuilder {
     this.#bytes.writeUInt32LE(target, at + 4);
     writeU64(this.#bytes, row, at + 8);
     return this.#count - 1;
+  }
+  /** `name`: at most 255 bytes. */
+  addPlace(stream: number, name: Buffer, next: number): number {
+    const at = this.#begin(CommandKind.place, 16 + name.length);
+    this.#bytes[at + 1] = name.length;
+    this.#bytes.writeUInt32LE(stream, at + 4);
+    writeU64(this.#bytes, next, at + 8);
+    name.copy(this.#bytes, at + 16);
+    return this.#count - 1;
+  }
+  addTrim(stream: number, offset: number): number {
+    const at = this.#begin(CommandKind.trim, 16);
+    this.#bytes.writeUInt32LE(stream, at + 4);
+    writeU64(this.#bytes, offset, at + 8);
+    return this.#count - 1;
+  }
+  addCloseRange(number: number): number {
+    return this.#small(CommandKind.closeRange, 8, 0, number, 0);
+  }
+  /** `json`: a `GroupCommand` for the groups that this stream keeps. */
+  addConsumerGroup(stream: number, json: string): number {
+    const ordinal = this.#json(CommandKind.consumerGroup, 12, json);
+    this.#bytes.writeUInt32LE(stream, this.#offsets[ordinal]! + 8);
+    return ordinal;
+  }
+  /** `json`: a `CompactionCommand`. */
+  addCompaction(json: string): number {
+    return this.#json(CommandKind.compaction, 8, json);
   }
   addRoute(json: string): number {
     return this.#json(CommandKind.route, 8, json);
@@ -270,9 +314,10 @@ export class BatchBuilder {
   }
 
   /** Begins a transaction: the next `following` commands must be its publishes, the first `relayed` of them for other groups. */
-  addCommit({ ticket, vhost, settles, following, relayed }: Commit): number {
+  addCommit({ flags, ticket, vhost, settles, following, relayed }: Commit): number {
     const at = this.#begin(CommandKind.commit, commitBytes + settleRecordBytes * settles.length);
     const bytes = this.#bytes;
+    bytes[at + 1] = flags;
     bytes.writeUInt32LE(ticket, at + 4);
     bytes.writeUInt32LE(settles.length, at + 8);
     bytes.writeUInt32LE(following, at + 12);
@@ -304,19 +349,39 @@ export class BatchBuilder {
     let at = tableOffset;
     for (let i = 0; i < this.#count; i++, at += 4) this.#view.setUint32(at, this.#offsets[i]!, true);
     this.#settle.copy(bytes, at, 0, this.#settleEnd);
-    // Copied to a buffer of the exact size. The gathering buffer is reused, at the size that batches need, and all memory that the garbage collector
-    // must track belongs to entries. (Handing over the buffer itself cost more in collections than this copy.)
-    const sealed = this.#carve(total);
-    bytes.copy(sealed, 0, 0, total);
-    if (bytes.length > keptBytesMax) {
-      this.#bytes = Buffer.allocUnsafeSlow(this.#startBytes);
-      this.#view = dataViewOf(this.#bytes);
-    }
+    const sealed = this.#isOfLarge ? this.#handOver(total) : this.#copy(total);
     this.#end = batchHeaderBytes;
     this.#count = 0;
     this.#settleEnd = 0;
     this.#settles = 0;
     return sealed;
+  }
+
+  /**
+   * Copies the batch to a buffer of the exact size. The gathering buffer is reused, at the size that batches need, and all memory that the garbage
+   * collector must track belongs to entries. (With small messages, handing over the buffer itself cost more in collections than this copy.)
+   */
+  #copy(total: number): Buffer {
+    const sealed = this.#carve(total);
+    this.#bytes.copy(sealed, 0, 0, total);
+    if (this.#bytes.length > keptBytesMax) this.#renew(this.#startBytes);
+    return sealed;
+  }
+
+  /** Large messages stay where they are, if they fill the buffer. The next buffer has the size for another batch like this one. */
+  #handOver(total: number): Buffer {
+    const bytes = this.#bytes;
+    const isFilled = (bytes.length - total) * unusedPart <= bytes.length;
+    const sealed = isFilled ? bytes.subarray(0, total) : Buffer.from(bytes.subarray(0, total));
+    this.#renew(Math.min(roomFor(total), keptBytesMax));
+    return sealed;
+  }
+
+  /** The next command gets a new buffer. */
+  #renew(bytes: number): void {
+    this.#bytes = noBytes;
+    this.#view = noView;
+    this.#nextBytes = bytes;
   }
 
   /** Small batches share a slab, which saves one object per entry in memory. */
@@ -362,7 +427,9 @@ export class BatchBuilder {
 
   #reserve(length: number): void {
     if (this.#end + length <= this.#bytes.length) return;
-    const larger = Buffer.allocUnsafeSlow(Math.max(this.#bytes.length * 2, this.#end + length));
+    // With room for what `seal` adds, so that it does not need a larger buffer.
+    const needed = this.#end + length + 4 * (this.#count + 1) + this.#settleEnd;
+    const larger = Buffer.allocUnsafeSlow(Math.max(this.#bytes.length * 2, this.#nextBytes, needed));
     this.#bytes.copy(larger, 0, 0, this.#end);
     this.#bytes = larger;
     this.#view = dataViewOf(larger);

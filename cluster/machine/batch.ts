@@ -11,7 +11,14 @@
 // PURE. A batch is untrusted until `checkBatch` has returned null for it: leaders check before they append, machines before they apply.
 
 import { dataViewOf, readU32, readU64 } from './bytes.ts';
-import { CommandKind, commandBytes, settleRecordBytes } from './commands.ts';
+import {
+  CommandKind,
+  commandBytes,
+  largeMessageBytes,
+  PublishFlag,
+  publishLayout,
+  settleRecordBytes,
+} from './commands.ts';
 import { encodeRemains, pieceOfBatch, pieceOfRemains, remainsCount, remainsOffset, remainsVersion } from './remains.ts';
 
 export const batchVersion = 1;
@@ -65,13 +72,27 @@ export function readBatchHeader(payload: Buffer): BatchHeader {
   };
 }
 
+/** Only the first commands of a batch are searched for a small message, because a batch of large messages has few commands. */
+const commandsLookedAt = 16;
+
+/** True if the batch publishes a message below `largeMessageBytes`. */
+export function hasSmallMessage(payload: Buffer): boolean {
+  const count = Math.min(commandCountOf(payload), commandsLookedAt);
+  for (let ordinal = 0; ordinal < count; ordinal++) {
+    const at = commandOffset(payload, ordinal);
+    if (payload[at] !== CommandKind.publish || (payload[at + publishLayout.flags]! & PublishFlag.parts) !== 0) continue;
+    if (readU32(payload, at + publishLayout.bodyBytes) < largeMessageBytes) return true;
+  }
+  return false;
+}
+
 /** Offset of a command in its payload; -1 if the payload was reduced and no longer has it. */
 export function commandOffset(payload: Buffer, ordinal: number): number {
   if (payload[0] === remainsVersion) return remainsOffset(payload, ordinal);
   return readU32(payload, readU32(payload, 48) + 4 * ordinal);
 }
 
-/** The same for any ordinal: -1 if there is no such command. */
+/** Offset of a command in its payload, for any ordinal: -1 if there is no such command. */
 export function findCommand(payload: Buffer, ordinal: number): number {
   if (payload[0] !== remainsVersion && ordinal >= readU32(payload, 44)) return -1;
   return commandOffset(payload, ordinal);
@@ -112,7 +133,7 @@ export function checkBatch(payload: Buffer): string | null {
   if (payload[0] !== batchVersion) return `batch version ${payload[0]} is not known`;
   if (payload[1] !== OriginKind.node && payload[1] !== OriginKind.group)
     return `origin kind ${payload[1]} is not known`;
-  // Read through a view, because its reads take a tenth of the time of Buffer's methods (measured).
+  // The payload is read through a view, because its reads take a tenth of the time of Buffer's methods (measured).
   const view = dataViewOf(payload);
   for (let at = 8; at <= 32; at += 8)
     if (view.getUint32(at + 4, true) >= 0x20_0000) return 'number over 2^53 in the batch header';

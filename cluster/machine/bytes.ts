@@ -3,7 +3,7 @@
 // Numbers are little-endian. A reader throws if the bytes end too early. Snapshots were checked before, so that means damage or another version, and
 // the caller must not continue with half a state.
 
-// Read by index, because that takes a quarter of the time of Buffer's methods (measured). The bytes must exist.
+// Reads a u16 by index, because that takes a quarter of the time of Buffer's methods (measured). The bytes must exist.
 export const readU16 = (source: Buffer, at: number): number => source[at]! | (source[at + 1]! << 8);
 export const readU32 = (source: Buffer, at: number): number =>
   (source[at]! | (source[at + 1]! << 8) | (source[at + 2]! << 16) | (source[at + 3]! << 24)) >>> 0;
@@ -17,7 +17,7 @@ export function writeU64(target: Buffer, value: number, offset: number): void {
   target.writeUInt32LE(Math.floor(value / 0x1_0000_0000), offset + 4);
 }
 
-/** For many reads or writes of one buffer: each takes a tenth of the time of Buffer's methods (measured). */
+/** Returns a view for many reads or writes of one buffer: each takes a tenth of the time of Buffer's methods (measured). */
 export const dataViewOf = (bytes: Buffer): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 /** Folds one number into a 32-bit hash. The number's low 32 bits and its multiples of 2^32 both count. */
@@ -138,8 +138,9 @@ export class ByteReader {
   #hasAll: boolean;
   /** Number of bytes that `until` waits for. */
   #wanted = 0;
-  /** Bytes read per step; then those left in the present step. */
+  /** Bytes read per step. */
   readonly #stepBytes: number;
+  /** Bytes left to read in the present step. */
   #stepLeft: number;
   /** The last message read by `reference`. */
   index = 0;
@@ -177,7 +178,7 @@ export class ByteReader {
     return this.#hasAll || this.#buffered >= this.#wanted + reserveBytes;
   }
 
-  /** Begins a step. */
+  /** Allows another step as many bytes as the first one. */
   rest(): void {
     this.#stepLeft = this.#stepBytes;
   }

@@ -7,6 +7,8 @@ import { extraBytes } from './extras.ts';
 
 /** Larger bodies are sent in `part` commands of at most this size. */
 export const partBytesMax = 256 * 1024;
+/** A body from this size on makes its message a large one: others wait noticeably while it is written. */
+export const largeMessageBytes = 32 * 1024;
 
 export const CommandKind = {
   publish: 1,
@@ -23,15 +25,15 @@ export const CommandKind = {
   changes: 9,
   /** A metadata command (`MetadataCommand` as JSON). Only in the metadata group. */
   metadata: 10,
-  /** From the group's own leader: stops new leases for a node's incarnation, or resumes them. */
+  /** The group's leader stops new leases for a node's incarnation, or resumes them. */
   suspect: 11,
-  /** From the group's own leader: a target has applied the outbox rows up to this one. */
+  /** The group's leader reports that a target has applied the outbox rows up to a given one. */
   done: 12,
-  /** From the group's own leader: the targets of the oldest dead letters (`LetterRoutes` as JSON). They are sent only after this. */
+  /** The group's leader gives the targets of the oldest dead letters (`LetterRoutes` as JSON). They are sent only after this. */
   route: 13,
   /** A message from another group's outbox: the row's number, and a whole publish. Sent by the leader of that group. */
   transfer: 14,
-  /** From the group's own leader: a target refused an outbox row of a kept dead letter. It precedes the `done` that covers the row. */
+  /** The group's leader reports that a target refused an outbox row of a kept dead letter. This precedes the `done` that covers the row. */
   refused: 15,
   /** Begins a transaction that happens as a whole or not at all: its settlements, and how many of the next commands belong to it. */
   commit: 16,
@@ -39,22 +41,39 @@ export const CommandKind = {
   received: 17,
   /** Begins or cancels a redrive of a queue (`RedriveRequest` as JSON). Since machine version 7. */
   redrive: 18,
+  /** Stores the place of a named reader of a stream. Only in stream groups. */
+  place: 19,
+  /** From the group's own leader: closes the open range of a stream group, if it has this number. */
+  closeRange: 20,
+  /** Changes a consumer group of Kafka's clients (`GroupCommand` as JSON). Only in stream groups. */
+  consumerGroup: 21,
+  /** Removes the records of a stream before an offset. Only in stream groups. */
+  trim: 22,
+  /** From the group's own leader: replaces ranges of a compacted stream (`CompactionCommand` as JSON). Only in stream groups. */
+  compaction: 23,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
 export const SettleOperation = {
   /** Done: the message is deleted. */
   accept: 1,
-  /** Returns to its place in the queue. `settleFailed` counts it as a failed delivery. */
+  /** The message returns to its place in the queue. `settleFailed` counts it as a failed delivery. */
   requeue: 2,
-  /** Rejected for good: becomes a dead letter if its queue has a dead-letter exchange. */
+  /** The message is rejected for good: it becomes a dead letter if its queue has a dead-letter exchange. */
   discard: 3,
-  /** Returns to its place as if it was never delivered: no count, no redelivered flag. */
+  /** The message returns to its place as if it was never delivered: no count, no redelivered flag. */
   release: 4,
 } as const;
 export type SettleOperation = (typeof SettleOperation)[keyof typeof SettleOperation];
 /** Settle flag: the consumer failed (basic.reject, or it died), and did not just return the message. */
 export const settleFailed = 1;
+/**
+ * With `release`: returns all of the consumer's leases from the first one on, also those that its node has not heard of yet, and ends its reserve.
+ * The next lease gets the ordinal `restOrdinals` after the first one, so the node can tell it from those that have returned.
+ */
+export const settleRest = 2;
+/** More leases than a consumer can have: a prefetch and a reserve of 65,535 each. */
+export const restOrdinals = 0x4_0000;
 
 /**
  * `parts`: earlier `part` commands hold the beginning of the body. `prioritised`: the publisher set a priority. `seconds`: the expiration is in
@@ -87,6 +106,11 @@ export const GetFlag = { noAck: 1 } as const;
 export const ReceivedFlag = { failed: 1, any: 2, extends: 4 } as const;
 /** `kept`: the source keeps the message if it is refused, so the target must remember the refusal. */
 export const TransferFlag = { kept: 1 } as const;
+/**
+ * `moves`: the transaction moves messages out of the queue of its first settlement. A message without a queue to go to stays there, or returns. Since
+ * machine version 8.
+ */
+export const CommitFlag = { moves: 1 } as const;
 export const CancelFlag = { returnLeases: 1 } as const;
 /** `received`: messages that are leased for a time are dropped too. Since machine version 7. */
 export const PurgeFlag = { received: 1 } as const;
@@ -110,11 +134,11 @@ export const ResultCode = {
   rejected: 7,
   /** This machine version does not know the command, or it is invalid here. */
   refused: 8,
-  /** Metadata: exists with other properties. */
+  /** Metadata: the queue or exchange exists with other properties. */
   inequivalent: 9,
   /** Metadata: the named thing does not exist. */
   notFound: 10,
-  /** Metadata: belongs to another connection. */
+  /** Metadata: the queue belongs to another connection. */
   locked: 11,
   /** Get: messages of a removed consumer are being returned, and come first. Retry later. */
   returning: 12,
@@ -122,7 +146,9 @@ export const ResultCode = {
    * Publish that asked for its place: the message has it. `value` is the index of its entry, `extra` its ordinal there. A confirm for its publisher.
    */
   placed: 13,
-  /** The same for a repeat, which was not enqueued: the place of the first message with its deduplication id. */
+  /**
+   * Publish that asked for its place, but repeats an earlier message and was not enqueued: the place of the first message with its deduplication id.
+   */
   repeated: 14,
   /**
    * Commit: a consumer of the transaction is gone, and its leases with it. Nothing has happened. Received message: this lease has ended, and the
@@ -131,12 +157,17 @@ export const ResultCode = {
   lost: 15,
   /** Received message: the queue does not have it any more. */
   gone: 16,
+  /** Batch for a stream: records of its producer are missing before it. */
+  outOfOrder: 17,
+  /** Batch for a stream: its producer has begun a later epoch. */
+  oldEpoch: 18,
 } as const;
 export type ResultCode = (typeof ResultCode)[keyof typeof ResultCode];
 
 export interface Result {
-  /** Sequence of the batch, and ordinal of the command in it. */
+  /** Sequence of the batch that the command was in. */
   readonly sequence: number;
+  /** Ordinal of the command in its batch. */
   readonly ordinal: number;
   readonly code: ResultCode;
   readonly value: number;
@@ -192,8 +223,13 @@ const fixedBytes: Record<CommandKind, number> = {
   16: commitBytes,
   17: 32,
   18: 8,
+  19: 16,
+  20: 8,
+  21: 12,
+  22: 16,
+  23: 8,
 };
-/** A receiver's time of lease stands behind its tag. */
+/** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;
 
 /** Bytes of the command at `offset`; -1 if it is malformed or exceeds `end`. */
@@ -217,10 +253,14 @@ export function commandBytes(view: DataView, offset: number, end: number): numbe
       return (
         fixed + view.getUint8(offset + 2) + ((view.getUint8(offset + 1) & ConsumeFlag.receives) === 0 ? 0 : leaseBytes)
       );
+    case CommandKind.place:
+      return fixed + view.getUint8(offset + 1);
     case CommandKind.commit:
       return fixed + settleRecordBytes * view.getUint32(offset + 8, true);
     case CommandKind.changes:
       return fixed + view.getUint32(offset + 4, true);
+    case CommandKind.compaction:
+    case CommandKind.consumerGroup:
     case CommandKind.metadata:
     case CommandKind.redrive:
     case CommandKind.route:
@@ -242,7 +282,7 @@ function publishBytes(view: DataView, at: number): number {
 }
 
 export interface ConsumeCommand {
-  /** Chosen by the origin, unique among the consumers of its pipe. */
+  /** The consumer's number, which the origin chooses. It is unique among the consumers of its pipe. */
   readonly consumer: number;
   readonly queue: number;
   /** Maximum of unsettled messages; 0: unlimited. */
@@ -253,7 +293,7 @@ export interface ConsumeCommand {
   readonly flags: number;
   /** The consumer tag, for people; at most 255 bytes. */
   readonly tag: string;
-  /** Only for a receiver, which must have it: how long its messages are leased. */
+  /** How long a receiver's messages are leased. A receiver must have it, and no other consumer has it. */
   readonly leaseMilliseconds?: number;
 }
 
@@ -280,7 +320,7 @@ export interface ReceivedCommand {
   readonly ordinal: number;
   /** How often the message was received, the named receive included. */
   readonly receives: number;
-  /** Only to extend: the lease ends this long after the entry; 0: it ends now, like one that expired. */
+  /** To extend the lease: it ends this long after the entry. 0: it ends now, like one that expired. */
   readonly milliseconds: number;
 }
 export const readReceived = (payload: Buffer, at: number): ReceivedCommand => ({
@@ -297,6 +337,7 @@ export const readCancel = (payload: Buffer, at: number) => ({
   consumer: payload.readUInt32LE(at + 4),
 });
 export const readCredit = (payload: Buffer, at: number) => ({
+  reserveMax: payload.readUInt16LE(at + 2),
   consumer: payload.readUInt32LE(at + 4),
   unsettledMax: payload.readUInt32LE(at + 8),
   grantedTo: readU64(payload, at + 12),
@@ -307,6 +348,7 @@ export const readGet = (payload: Buffer, at: number) => ({
   queue: payload.readUInt32LE(at + 8),
 });
 export interface CommitCommand {
+  readonly flags: number;
   /** A number among the node's consumers, for the `Tickets` of relayed messages; 0: none are relayed. */
   readonly ticket: number;
   /** Uid of the virtual host in which the messages are relayed. */
@@ -314,14 +356,16 @@ export interface CommitCommand {
   /** Publishes that belong to the transaction: the next commands. The first `relayed` of them are for queues of other groups. */
   readonly following: number;
   readonly relayed: number;
-  /** Where its settlements begin, as in the settle section, and end. */
+  /** Where the transaction's settlements begin. They are written as in the settle section. */
   readonly settlesAt: number;
+  /** Where the transaction's settlements end. */
   readonly end: number;
 }
 
 export function readCommit(payload: Buffer, at: number): CommitCommand {
   const settlesAt = at + commitBytes;
   return {
+    flags: payload[at + 1]!,
     ticket: payload.readUInt32LE(at + 4),
     vhost: payload.readUInt32LE(at + 20),
     following: payload.readUInt32LE(at + 12),
@@ -340,7 +384,7 @@ export interface RedriveRequest {
   readonly perSecond?: number;
 }
 
-/** For `purge` and `remove`. */
+/** Reads a `purge` or `remove`. */
 export const readQueueCommand = (payload: Buffer, at: number) => ({
   flags: payload[at + 1]!,
   queue: payload.readUInt32LE(at + 4),
@@ -361,7 +405,22 @@ export const readSuspect = (payload: Buffer, at: number) => ({
   node: payload.readUInt32LE(at + 4),
   incarnation: readU64(payload, at + 8),
 });
-/** For `done` and `refused`. */
+export const readPlace = (payload: Buffer, at: number) => {
+  const nameAt = at + fixedBytes[CommandKind.place];
+  return {
+    stream: payload.readUInt32LE(at + 4),
+    next: readU64(payload, at + 8),
+    name: payload.toString('utf8', nameAt, nameAt + payload[at + 1]!),
+  };
+};
+/** The stream that keeps the group. `readJson` reads the command. */
+export const readGroupStream = (payload: Buffer, at: number): number => payload.readUInt32LE(at + 8);
+export const readTrim = (payload: Buffer, at: number) => ({
+  stream: payload.readUInt32LE(at + 4),
+  offset: readU64(payload, at + 8),
+});
+export const readCloseRange = (payload: Buffer, at: number): number => payload.readUInt32LE(at + 4);
+/** Reads a `done` or `refused`. */
 export const readRow = (payload: Buffer, at: number) => ({
   target: payload.readUInt32LE(at + 4),
   row: readU64(payload, at + 8),

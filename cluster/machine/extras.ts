@@ -1,7 +1,7 @@
-// What a publish may ask besides being stored: a delay, deduplication, a place in an ordered group. Since machine version 7. PURE.
+// Optional requests of a publish: a delay, deduplication, a place in an ordered group. Since machine version 7. PURE.
 //
-// A publish without any takes no room for them. Otherwise a byte of its fixed part has their flags, and they follow its body in the order of the
-// flags. A dead letter keeps only its group: its delay is over, and it is never a repeat.
+// A publish without extras needs no bytes for them. Otherwise a byte of its fixed part has their flags, and the extras follow its body in the order of the
+// flags. A dead letter keeps only its group: its delay is over, and it is never dropped as a repeat.
 
 import { readU64, writeU64 } from './bytes.ts';
 
@@ -14,27 +14,31 @@ export interface Extras {
   readonly group: number;
   /** The result tells the place of the message (`ResultCode.placed`), or of the earlier one that it repeats. */
   readonly tellsPlace: boolean;
+  /** Uid of the virtual host whose exchange keeps the message for its delay (`messages/postponed.ts`); 0: its queues do. Since machine version 8. */
+  readonly keptIn: number;
 }
 
-export const noExtras: Extras = { delay: 0, repeatKey: null, group: 0, tellsPlace: false };
+export const noExtras: Extras = { delay: 0, repeatKey: null, group: 0, tellsPlace: false, keptIn: 0 };
 
-const ExtraFlag = { delay: 1, repeatKey: 2, group: 4, tellsPlace: 8 } as const;
-/** Long enough that two ids never share a hash: the second message would be lost. */
+const ExtraFlag = { delay: 1, repeatKey: 2, group: 4, tellsPlace: 8, keptIn: 16 } as const;
+/** Bytes of a hash, so many that two ids never share one: the second message would be lost. */
 export const repeatKeyBytes = 16;
 
-export const extraFlagsOf = ({ delay, repeatKey, group, tellsPlace }: Extras): number =>
+export const extraFlagsOf = ({ delay, repeatKey, group, tellsPlace, keptIn }: Extras): number =>
   (delay > 0 ? ExtraFlag.delay : 0) |
   (repeatKey !== null ? ExtraFlag.repeatKey : 0) |
   (group > 0 ? ExtraFlag.group : 0) |
-  (tellsPlace ? ExtraFlag.tellsPlace : 0);
+  (tellsPlace ? ExtraFlag.tellsPlace : 0) |
+  (keptIn > 0 ? ExtraFlag.keptIn : 0);
 
 /** Bytes behind the body. */
 export const extraBytes = (flags: number): number =>
   ((flags & ExtraFlag.delay) === 0 ? 0 : 8) +
   ((flags & ExtraFlag.repeatKey) === 0 ? 0 : repeatKeyBytes) +
-  ((flags & ExtraFlag.group) === 0 ? 0 : 8);
+  ((flags & ExtraFlag.group) === 0 ? 0 : 8) +
+  ((flags & ExtraFlag.keptIn) === 0 ? 0 : 8);
 
-export function writeExtras(bytes: Buffer, start: number, { delay, repeatKey, group }: Extras): void {
+export function writeExtras(bytes: Buffer, start: number, { delay, repeatKey, group, keptIn }: Extras): void {
   let at = start;
   if (delay > 0) {
     writeU64(bytes, delay, at);
@@ -44,7 +48,11 @@ export function writeExtras(bytes: Buffer, start: number, { delay, repeatKey, gr
     for (let i = 0; i < repeatKeyBytes; i++) bytes[at + i] = repeatKey[i]!;
     at += repeatKeyBytes;
   }
-  if (group > 0) writeU64(bytes, group, at);
+  if (group > 0) {
+    writeU64(bytes, group, at);
+    at += 8;
+  }
+  if (keptIn > 0) writeU64(bytes, keptIn, at);
 }
 
 /** `start`: the end of the body. The key is a view of `bytes`. */
@@ -60,8 +68,13 @@ export function readExtras(bytes: Buffer, start: number, flags: number): Extras 
     repeatKey = bytes.subarray(at, at + repeatKeyBytes);
     at += repeatKeyBytes;
   }
-  const group = (flags & ExtraFlag.group) === 0 ? 0 : readNumber(bytes, at);
-  return { delay, repeatKey, group, tellsPlace: (flags & ExtraFlag.tellsPlace) !== 0 };
+  let group = 0;
+  if ((flags & ExtraFlag.group) !== 0) {
+    group = readNumber(bytes, at);
+    at += 8;
+  }
+  const keptIn = (flags & ExtraFlag.keptIn) === 0 ? 0 : readNumber(bytes, at);
+  return { delay, repeatKey, group, tellsPlace: (flags & ExtraFlag.tellsPlace) !== 0, keptIn };
 }
 
 const readNumber = (bytes: Buffer, at: number): number => Math.min(readU64(bytes, at), Number.MAX_SAFE_INTEGER);

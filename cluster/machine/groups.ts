@@ -1,16 +1,20 @@
 // The numbers of the groups, and which nodes have replicas of each. PURE.
 //
 //   0            the metadata, on every node
-//   1 … shards   the shards, each on `replication` nodes
+//   1 … shards   the first shards, which stay for ever
+//   … 2^30 - 9   later groups: each gets the next number, and none is given twice (`metadata/group-table.ts`)
+//   … 2^30 - 1   marks that a node leaves in its own log
 //   2^30 …       volatile groups: one per incarnation of a node, only on that node, and ended with it
 
 import type { PipeId } from './machine.ts';
 
 export const metadataGroup = 0;
 const volatileGroups = 0x4000_0000;
+/** The first number that no group of the cluster has. */
+export const firstMarkGroup = volatileGroups - 8;
 const nodeShift = 0x10_0000;
-/** The highest node number, because a volatile group's number includes one. */
-export const nodeNumberMax = 1023;
+/** The highest member number, because a volatile group's number includes one, and the very last one is no group. */
+export const nodeNumberMax = 3070;
 
 export const isVolatileGroup = (group: number): boolean => group >= volatileGroups;
 

@@ -6,13 +6,13 @@
 
 import type { ByteWriter } from './bytes.ts';
 
-/** Structures with up to this many messages are written at once: an image would cost more. */
+/** Structures with up to this many messages are written to the snapshot at once, because to create an image would take longer. */
 export const writtenAtOnceMax = 128;
 
 /** Rows of a chunk written at a time, because chunks are large. */
 export const rowsPerStep = 1024;
 
-/** In a reference: the message's size is not known here, only in its queues. */
+/** Stands for the size of a message in a reference: only the message's queues know it. */
 export const unknownBytes = 0xffff_ffff;
 
 export interface Image {
@@ -34,7 +34,7 @@ export class ChunkImage implements Image {
   readonly #writeRows: WriteRows;
   readonly #stepWords: number;
   readonly #chunks: Rows[] = [];
-  /** For each chunk: the first word not written yet, and its end. */
+  /** Two numbers for each chunk: the first word not written yet, and the end of its words. */
   readonly #bounds: number[] = [];
   #at = 0;
 
@@ -64,9 +64,9 @@ export class ChunkImage implements Image {
   }
 }
 
-/** Small values, which are written to `bytes` at once, with images of large structures between them. */
+/** Gathers small values, which are written to `bytes` at once, with images of large structures between them. */
 export class Sections implements Image {
-  /** Shared by all sections of a snapshot, so that a small queue needs no buffer of its own. Only one section may be open at a time. */
+  /** The buffer that all sections of a snapshot share, so that a small queue needs none of its own. Only one section may be open at a time. */
   readonly bytes: ByteWriter;
   readonly #parts: (Uint8Array | Image)[] = [];
   #at = 0;

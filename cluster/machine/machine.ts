@@ -1,4 +1,4 @@
-// What the host needs from every replicated state machine, and what a machine reports to its own node. Types only.
+// What the host needs from every replicated state machine, and what a machine reports to its own node.
 
 import type { ResultCode } from './commands.ts';
 import type { RedriveStatus } from './queue/redrive.ts';
@@ -18,6 +18,33 @@ export interface PipeId {
   readonly incarnation: number;
 }
 
+/** Message (`entryIndex`, `ordinal`) was leased to a consumer, as that consumer's lease `leaseOrdinal`. */
+export interface NewLease {
+  readonly consumer: number;
+  readonly leaseOrdinal: number;
+  readonly entryIndex: number;
+  readonly ordinal: number;
+  /** The message was delivered before. */
+  readonly redelivered: boolean;
+  /** Number of failed deliveries. */
+  readonly deliveryCount: number;
+  /** How often consumers had the message before. Counted since machine version 5; 0 in states of earlier ones. */
+  readonly acquiredCount: number;
+}
+
+/** A lease object that is filled anew for each message. */
+export type ReusedLease = { -readonly [Field in keyof NewLease]: NewLease[Field] };
+
+export const blankLease = (): ReusedLease => ({
+  consumer: 0,
+  leaseOrdinal: 0,
+  entryIndex: 0,
+  ordinal: 0,
+  redelivered: false,
+  deliveryCount: 0,
+  acquiredCount: 0,
+});
+
 /**
  * Receives the events of one pipe while entries are applied. Everything can be read again from the machine's state (`resume`), so a lost event does
  * no harm: the sink only saves the node from polling.
@@ -26,19 +53,8 @@ export interface PipeSink {
   /** All commands of the pipe's batch `sequence` were applied. Results other than a plain ok were reported before. */
   batchApplied(sequence: number): void;
   result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number): void;
-  /**
-   * Message (entryIndex, ordinal) is now leased as (consumer, leaseOrdinal). `redelivered`: it was delivered before; `deliveryCount`: number of
-   * failed deliveries; `acquiredCount`: how often consumers had it before, counted from machine version 5 on, 0 in states of earlier ones.
-   */
-  lease(
-    consumer: number,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    deliveryCount: number,
-    acquiredCount: number,
-  ): void;
+  /** A message was leased. The caller reuses `lease` for the next message: copy what you keep. */
+  lease(lease: NewLease): void;
   /** The consumer was removed without a request, because its queue was deleted. Its leases are gone. */
   consumerCancelled(consumer: number): void;
   /** The pipe was fenced: its leases were returned, its later batches are refused. */
@@ -76,11 +92,27 @@ export interface References {
   close(): void;
 }
 
+/** What a machine asks of its replica's log, if the log holds data that the machine's state refers to. Not part of the replicated state. */
+export interface KeptLog {
+  /**
+   * Entries from this index on are live. As long as they are not too many, the log keeps them like those after a snapshot, so that followers can get them.
+   */
+  from(): number;
+  /** Nothing more is to be applied for now: the replica must first copy what was applied. */
+  isFull(): boolean;
+  /** False while the replica copies something that a saved state would not lead to. */
+  canSave(): boolean;
+  /** The last snapshot is durable. */
+  saved(): void;
+}
+
 /** A pure, deterministic state machine. `apply` never throws because of its input; a failed assertion is a bug and halts the replica. */
 export interface Machine {
   readonly appliedIndex: number;
   /** The version of the state: the highest of all applied entries (`versions.ts`). */
   readonly version: number;
+  /** The version of the metadata up to which the group has applied its rows (`MetadataView.changes`). */
+  readonly metadataVersion: number;
   /** Messages that the last entry moved besides its own: assigned, returned, dropped. For sharing time between groups; not part of the state. */
   readonly work: number;
   /** Sets the sink for a node's pipe of this incarnation; null removes it. One sink per node. Not part of the replicated state. */
@@ -115,6 +147,8 @@ export interface Machine {
   concerns(node: number): boolean;
   /** The stamp at which an entry is needed because something is due; Infinity: never. Unfinished work is due at once (0). */
   readonly due: number;
+  /** Absent: the log keeps messages by `hasLiveEntries`, and nothing else. */
+  readonly keptLog?: KeptLog;
   /** A hash of the state, equal on all replicas at the same index. */
   stateHash(): number;
 }
@@ -127,10 +161,14 @@ export interface QueueStatus {
   readonly returning: number;
   readonly consumers: number;
   readonly bytes: number;
-  /** Messages that wait for their time: neither ready nor unsettled. Absent: none. */
+  /** Delayed messages, neither ready nor unsettled. Absent: none. */
   readonly delayed?: number;
-  /** The redrive of its messages, running or the last one. Absent: there was none. */
+  /** Messages that have left for other queues and are not there yet, such as dead letters: in no other count, once for each target. Absent: none. */
+  readonly departing?: number;
+  /** The redrive of the queue's messages, running or the last one. Absent: there was none. */
   readonly redrive?: RedriveStatus;
+  /** The consumer that gets all messages of a queue with a single active consumer. Absent: another kind of queue, or no consumers. */
+  readonly active?: { readonly node: number; readonly consumer: number };
   /** The queue is empty, takes no more messages, and waits for its deletion from the metadata. */
   readonly isSealed?: boolean;
 }

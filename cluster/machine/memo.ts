@@ -4,7 +4,7 @@ export class Memo<K, V> {
   readonly #max: number;
   readonly #results = new Map<K, V>();
 
-  /** Beyond `max` keys all are forgotten. */
+  /** Once there are more than `max` keys, all are forgotten. */
   constructor(max: number) {
     this.#max = max;
   }

@@ -1,14 +1,8 @@
-// The words of the metadata group: its commands, its rows for the shards, and how others read it. Types only; each subject has its own file.
+// Types of the metadata group: its commands, its rows for the shards, and its read-only view. Each subject has its own file.
 // Commands travel as JSON in a `metadata` command; unknown kinds are refused, unknown fields ignored.
 
-import type {
-  MemberCommand,
-  MemberRecord,
-  NodeCommand,
-  NodeRecord,
-  OriginalFormat,
-  Placement,
-} from './metadata/member-types.ts';
+import type { GroupCommand, GroupRecord } from './metadata/group-types.ts';
+import type { MemberCommand, MemberRecord, NodeCommand, NodeRecord, OriginalFormat } from './metadata/member-types.ts';
 import type { TenantCommand, TenantsView } from './metadata/tenant-types.ts';
 import type {
   Arguments,
@@ -21,16 +15,17 @@ import type {
   TopologyCommand,
 } from './metadata/topology-types.ts';
 
+export type * from './metadata/group-types.ts';
 export type * from './metadata/member-types.ts';
 export type * from './metadata/tenant-types.ts';
 export type * from './metadata/topology-types.ts';
 
-export type MetadataCommand = TopologyCommand | NodeCommand | MemberCommand | TenantCommand;
+export type MetadataCommand = TopologyCommand | NodeCommand | MemberCommand | GroupCommand | TenantCommand;
 
 /** Read-only view of a metadata machine's state, on the node's own replica. */
 export interface MetadataView extends TenantsView {
   readonly appliedIndex: number;
-  /** The machine version that leaders write entries of. */
+  /** The machine version of the entries that leaders write. */
   readonly machineVersion: number;
   /** Changes whenever routing may have changed. */
   readonly topologyVersion: number;
@@ -38,25 +33,25 @@ export interface MetadataView extends TenantsView {
   vhosts(): Iterable<string>;
   queue(vhost: string, name: string): QueueRecord | undefined;
   queueByUid(uid: number): QueueRecord | undefined;
-  /** Was this queue made by the entry that was applied last? */
+  /** True if the last applied entry created this queue. */
   isJustMade(uid: number): boolean;
-  /** The arguments that the queue's group goes by: the declared ones, or those that replaced them. */
+  /** The arguments that the queue's group applies: the declared ones, or those that replaced them. */
   effectiveArguments(uid: number): Arguments | undefined;
   exchange(vhost: string, name: string): ExchangeRecord | undefined;
   queues(): Iterable<QueueRecord>;
   exchanges(): Iterable<ExchangeRecord>;
-  /** By source; without those of the default exchange, which are implied. */
+  /** All bindings by source exchange, without the implicit ones of the default exchange. */
   bindings(): Iterable<BindingRecord>;
   bindingsFrom(vhost: string, exchange: string): Iterable<BindingRecord>;
   bindingsTo(vhost: string, kind: 'queue' | 'exchange', name: string): Iterable<BindingRecord>;
-  /** Is there exactly this binding? Arguments compare by value. */
+  /** True if exactly this binding exists. Arguments are compared by value. */
   isBound(binding: BindingRecord): boolean;
   nodes(): Iterable<NodeRecord>;
-  /** Is this incarnation known, and not ended? */
+  /** True if this is the node's latest incarnation, and not fenced. */
   isOpen(node: number, incarnation: number): boolean;
   /**
-   * Undefined: no such exchange. An empty route: unroutable. Each queue at most once. `exchange` '' is the default one. `moreKeys`: each exchange
-   * on the way takes what any of the keys would make it take.
+   * Returns the queues of a message, each at most once. Undefined: no such exchange. An empty route: no queue matches. `exchange`: '' for the default
+   * exchange. `moreKeys`: further routing keys; a binding matches if any key does.
    */
   route(
     vhost: string,
@@ -65,7 +60,7 @@ export interface MetadataView extends TenantsView {
     headers: HeaderLookup,
     moreKeys?: readonly string[],
   ): Route | undefined;
-  /** The same for a dead letter, by what its queue's row says of the virtual host (`ShardChange`): a later one of the same name gets none. */
+  /** Routes a dead letter. `vhost`: from the row of its queue (`ShardChange`), so that a later virtual host of the same name gets no dead letters. */
   routeLetter(
     vhost: string,
     exchange: string,
@@ -73,24 +68,34 @@ export interface MetadataView extends TenantsView {
     headers: HeaderLookup,
     moreKeys?: readonly string[],
   ): Route | undefined;
-  /** Does routing through this exchange depend on headers (so that a route must not be cached by key)? */
+  /** True if routes through this exchange depend on headers. Such a route must not be cached by routing key. */
   usesHeaders(vhost: string, exchange: string): boolean;
-  /** How many nodes are to hold a replica of each shard, as far as there are so many. */
+  /** Wanted number of replicas of each shard. There are fewer if there are too few nodes. */
   readonly replication: number;
+  /** True if a cluster of two nodes has two replicas of each shard, by the rules of `machineVersion`. */
+  readonly allowsTwoReplicas: boolean;
   /** What the cluster was formed with. */
   readonly original: OriginalFormat;
   /** Changes whenever members or placements may have changed. */
   readonly membersVersion: number;
-  /** All that ever were, by number. */
+  /** All nodes that ever joined, by number, including those that have left. */
   members(): Iterable<MemberRecord>;
   member(node: number): MemberRecord | undefined;
-  /** Undefined: not a shard. */
-  placement(group: number): Placement | undefined;
-  /** Placements of all shards, by number. */
-  placements(): Iterable<readonly [group: number, placement: Placement]>;
+  /** The record of a group that can be placed: neither the metadata nor a volatile group. Undefined: there is none, or not any more. */
+  placement(group: number): GroupRecord | undefined;
+  /** The records of all groups that can be placed, by number. */
+  placements(): Iterable<readonly [group: number, record: GroupRecord]>;
+  /** The number of shards with which the cluster was formed. These stay for ever. */
+  readonly firstShards: number;
+  /** The last group number that was given. */
+  readonly lastGroup: number;
+  /** True for a group that was dropped, by the metadata here. Its number is never given again. */
+  isDropped(group: number): boolean;
+  /** Number of queues in a group, including those that are being removed. */
+  queuesIn(group: number): number;
   /**
-   * The nodes that vote in a group, the one that should lead it first: of a shard those of its placement, of the metadata all members that have
-   * joined, of a volatile group its node. Kept until `membersVersion` changes.
+   * The nodes that vote in a group, the preferred leader first. For a shard: the voters of its placement. For the metadata group: all members that have
+   * joined. For a volatile group: its node. The result is valid until `membersVersion` changes.
    */
   replicas(group: number): readonly number[];
   /** Rows for a shard or volatile group with a version in (after, upTo], ascending. */

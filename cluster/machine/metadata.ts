@@ -1,19 +1,19 @@
-// The state machine of the metadata group: queues, exchanges, bindings, nodes and their incarnations, who is a member and which nodes hold
-// which shard, virtual hosts, users and policies, and what all that asks of the shards.
+// The state machine of the metadata group: queues, exchanges, bindings, virtual hosts, users, policies, the nodes with their incarnations, and the
+// placement of shards. It also keeps rows: the changes that shards must apply.
 //
 // State owned: the topology (`metadata/topology.ts`), the nodes (`nodes.ts`), members and placements (`members.ts`), tenants (`tenants.ts`),
-// the rows for each shard and volatile group (`rows.ts`), the pipe table. Route cache and the versions of the topology belong to this
-// replica alone.
+// the rows for each shard and volatile group (`rows.ts`), the pipe table. The route cache and the topology's version are not replicated.
 //
-// An entry is one batch of `metadata` commands. Each command is taken whole or refused whole, and its result is kept for its origin unless
-// it is plainly ok.
+// An entry is one batch of `metadata` commands. Each command is executed as a whole or refused. Its result is kept for the node that sent it, unless
+// it is a plain ok.
 //
 // Invariants:
-// - Never throws on input: what is malformed, unknown or impossible is refused. What throws is a bug, and halts the replica.
-// - Every queue made, configured or removed is one row of its group, every incarnation ended one of every group, with the entry's index as
-//   version. A volatile group has rows from its first queue on until its incarnation ends: then it is gone, rows and all.
-// - No volatile queue of an incarnation that is not open exists, or can be made.
-// - Equal entries make equal states: equal `stateHash`, equal snapshot bytes.
+// - `apply` never throws because of its input: it refuses malformed, unknown and impossible commands. An exception is a bug, and halts the replica.
+// - Creating, configuring or deleting a queue adds a row for its group. Fencing an incarnation adds a row for every group. The version of a row is
+// the
+//   index of the entry. The rows of a volatile group are deleted when its incarnation ends.
+// - Only open incarnations have volatile queues.
+// - Equal entries give equal states: equal `stateHash`, equal snapshot bytes.
 //
 // PURE.
 
@@ -35,8 +35,9 @@ import {
   type QueueNode,
   type Vhost,
 } from './metadata/graph.ts';
+import { type MemberOutcome, queuesKind, streamsKind } from './metadata/group-table.ts';
 import { textHash } from './metadata/hash.ts';
-import { type MemberOutcome, MemberTable } from './metadata/members.ts';
+import { MemberTable, membersMax } from './metadata/members.ts';
 import { NodeTable } from './metadata/nodes.ts';
 import { parseMetadataCommand } from './metadata/parse.ts';
 import { MemberRefusal } from './metadata/refusals.ts';
@@ -50,6 +51,8 @@ import type {
   Arguments,
   BindingRecord,
   ExchangeRecord,
+  GroupCommand,
+  GroupRecord,
   HeaderLookup,
   MemberRecord,
   MetadataCommand,
@@ -57,7 +60,6 @@ import type {
   NodeRecord,
   OriginalFormat,
   ParametersView,
-  Placement,
   PoliciesView,
   QueueRecord,
   Route,
@@ -72,18 +74,21 @@ import { Watchers } from './watchers.ts';
 export { type Difference, exchangeDifference, queueDifference } from './metadata/arguments.ts';
 
 export interface MetadataOptions {
-  /** How many shards there are; the same on all replicas. */
+  /** Number of shards; the same on all replicas. */
   readonly shards: number;
-  /** What the cluster was formed with; the same on all replicas, for ever. */
+  /** What the cluster was formed with. It never changes, and is the same on all replicas. */
   readonly initial: OriginalFormat;
-  /** Queues in all routes kept for the next message, each route counting for four more; beyond it all are forgotten. */
+  /** The most queues in all cached routes. Each route counts as four more. When the cache is full, it is emptied. */
   readonly routeQueuesMax?: number;
-  /** By version, from 1 on: what it does; the same on all replicas. Others than the default are for tests. */
+  /** The rules of each machine version, from 1 on; the same on all replicas. Only tests replace the default. */
   readonly versions?: readonly MetadataRules[];
 }
 
+/** After these commands other shards may take new queues, or other groups have rows. */
+type GroupChange = GroupCommand | Extract<MetadataCommand, { readonly kind: 'placed' }>;
+
 const routeQueuesMaxDefault = 262_144;
-/** Bytes of a snapshot that one step restores: a few milliseconds. */
+/** Bytes of a snapshot that one step restores. A step takes a few milliseconds. */
 const restoreStepBytes = 16 * 1024;
 
 const noReferences: References = { next: () => null, isLost: false, close() {} };
@@ -91,7 +96,7 @@ const noReferences: References = { next: () => null, isLost: false, close() {} }
 const done: Outcome = { code: ResultCode.ok, value: 0 };
 const refused: Outcome = { code: ResultCode.refused, value: 0 };
 const notFound: Outcome = { code: ResultCode.notFound, value: 0 };
-/** For a change of nodes: says why (`metadata/refusals.ts`). */
+/** Refuses a change of nodes, with its reason (`metadata/refusals.ts`). */
 const refusedFor = (refusal: MemberRefusal): Outcome => ({ code: ResultCode.refused, value: refusal });
 
 export class MetadataMachine implements Machine, MetadataView {
@@ -101,19 +106,19 @@ export class MetadataMachine implements Machine, MetadataView {
   #routes: Routes;
   #nodes = new NodeTable();
   #members: MemberTable;
-  /** By group: every shard, and the volatile groups that have or had queues and whose incarnation is open. */
+  /** Rows by group: for every shard, and for each volatile group of an open incarnation that has, or had, queues. */
   #rows: Map<number, ShardRows>;
   #pipes = new PipeTable();
-  /** Adds up the nodes; the topology and the rows have sums of their own. */
+  /** Sum of the hashes of all node records. The topology and the rows have sums of their own. */
   #nodeSum = 0;
   #appliedIndex = 0;
-  /** The highest version that was applied, and the one that leaders may write. */
+  /** The highest machine version of all applied entries. `#machineVersion` is the one that leaders write now. */
   #version = 1;
   #rules: MetadataRules;
   #machineVersion = 1;
-  /** The last uid before the entry that was applied last. Of this replica only: no part of the state. */
+  /** The last assigned uid before the last applied entry. Not part of the replicated state. */
   #uidBefore = 0;
-  /** Batches that were not well formed. For people: no part of the state. */
+  /** Number of malformed batches, shown in the status. Not part of the replicated state. */
   #malformed = 0;
   readonly #watchers = new Watchers();
 
@@ -129,13 +134,17 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#rows = new Map(Array.from({ length: shards }, (_, i) => [i + 1, new ShardRows()]));
   }
 
-  // The machine.
+  // ---- Machine ----
 
   get appliedIndex(): number {
     return this.#appliedIndex;
   }
 
-  /** Removals of queues are the only ones, and are few. */
+  get metadataVersion(): number {
+    return this.#appliedIndex;
+  }
+
+  /** Always 0, because the metadata has no messages. */
   get work(): number {
     return 0;
   }
@@ -151,7 +160,11 @@ export class MetadataMachine implements Machine, MetadataView {
     if (entry.index <= this.#appliedIndex)
       throw new Error(`entry ${entry.index} comes after ${this.#appliedIndex} was applied`);
     this.#setRules(Math.max(entry.machineVersion, this.#version), 'an entry');
-    if (entry.machineVersion > this.#version) this.#version = entry.machineVersion;
+    if (entry.machineVersion > this.#version) {
+      this.#version = entry.machineVersion;
+      if (this.#rules.dropsScramKeys === true) this.#tenants.access.dropScramKeys();
+      this.#beginGroups();
+    }
     this.#appliedIndex = entry.index;
     this.#uidBefore = this.#topology.lastUid;
     this.#applyPayload(entry.payload);
@@ -160,20 +173,32 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#tellFenced();
   }
 
-  /** `what`: needs this version. */
+  /** `what`: named in the error if this node does not know the version. */
   #setRules(version: number, what: string): void {
     this.#rules = rulesOf(this.#options.versions, version, what);
     this.#tenants.policies.delaysRetries = this.#rules.delaysRetries === true;
+    this.#members.groups.allowsTwoReplicas = this.#rules.allowsTwoReplicas === true;
+    this.#members.membersMax = this.#rules.membersMax ?? membersMax;
+    this.#members.hasProcesses = this.#rules.hasProcesses === true;
+  }
+
+  /** The first entry of a version that makes groups gives each group a record. */
+  #beginGroups(): void {
+    const { groupKinds = null } = this.#rules;
+    const { groups } = this.#members;
+    if (groupKinds !== null && groups.kinds === null) this.#members.beginRecords();
+    groups.kinds = groupKinds;
+    if (groupKinds !== null) this.#syncShards();
   }
 
   #applyPayload(payload: Buffer): void {
-    // Leaders check before they append. What got in nevertheless does nothing, here as on every replica.
+    // Leaders check batches before they append them. If a malformed one is in the log all the same, every replica ignores it.
     if (checkBatch(payload) !== null) {
       this.#malformed++;
       return;
     }
     const header = readBatchHeader(payload);
-    // What leaders append by themselves has nothing for this machine but its place in the log.
+    // This machine ignores the batches that leaders write themselves.
     if (header.kind !== OriginKind.node) return;
     if (this.#pipes.admit(header) === 'apply') this.#applyBatch(header, payload);
   }
@@ -182,7 +207,7 @@ export class MetadataMachine implements Machine, MetadataView {
     const sink = this.#watchers.sinkOf(header.id, header.incarnation);
     for (let ordinal = 0; ordinal < header.commandCount; ordinal++) {
       const { code, value } = this.#applyCommand(payload, commandOffset(payload, ordinal));
-      // It may have ended itself: then nobody is left to read results, and the rest of the batch comes from a zombie.
+      // The command may have fenced the incarnation that sent it. Then the rest of the batch is void, and no session reads its results.
       if (this.#pipes.isEnded(header)) return;
       if (code === ResultCode.ok && value === 0) continue;
       this.#pipes.keep(header, ordinal, code, value, 0);
@@ -193,7 +218,7 @@ export class MetadataMachine implements Machine, MetadataView {
 
   #applyCommand(payload: Buffer, at: number): Outcome {
     if (payload[at] !== CommandKind.metadata) return refused;
-    const command = parseMetadataCommand(readJson(payload, at), this.#hasTenants);
+    const command = parseMetadataCommand(readJson(payload, at), this.#hasTenants, this.#members.groups.kinds !== null);
     if (command === null) return refused;
     const isPlaced = 'vhostUid' in command && command.vhostUid !== undefined;
     if (isPlaced && this.#topology.vhost(command.vhost)?.record.uid !== command.vhostUid) return notFound;
@@ -217,6 +242,10 @@ export class MetadataMachine implements Machine, MetadataView {
         this.#nodeChanged(change.before, change.after, change.fenceTo);
         return done;
       }
+      case 'describeNode':
+        if (!this.#nodes.isOpen(command.node, command.incarnation)) return refusedFor(MemberRefusal.newerProcess);
+        this.#members.describe(command);
+        return done;
       case 'fenceNode': {
         const change = this.#nodes.fence(command.node, command.incarnation);
         if (!change.ok) return notFound;
@@ -237,7 +266,11 @@ export class MetadataMachine implements Machine, MetadataView {
       case 'configureQueue': {
         const record = this.#topology.configureQueue(command.uid, command.arguments);
         if (record === undefined) return notFound;
-        if (record !== null) this.#pushConfigure(record, command.arguments);
+        if (record === null) return done;
+        const queue = this.#topology.queueByUid(record.uid)!;
+        // Policies still count for a stream. For other queues the command replaces what policies say, as in every released version.
+        const isBase = this.#topology.baseArguments(queue) !== record.arguments;
+        this.#pushConfigure(record, isBase ? this.#tenants.policies.argumentsOf(queue) : command.arguments);
         return done;
       }
       case 'deleteQueue': {
@@ -269,22 +302,82 @@ export class MetadataMachine implements Machine, MetadataView {
       case 'memberGone':
         return this.#memberGone(command.node);
       case 'place':
-        return outcomeOf(this.#members.place(command, this.#appliedIndex));
+        return outcomeOf(this.#members.groups.place(command, this.#appliedIndex));
       case 'placed':
-        return outcomeOf(this.#members.placed(command, this.#appliedIndex));
+      case 'makeGroups':
+      case 'metadataPlaced':
+      case 'leadGroups':
+      case 'sealGroup':
+      case 'unsealGroup':
+      case 'closeGroup':
+      case 'dropGroup':
+        return this.#changeGroups(command);
       default:
         return this.#tenants.execute(command, this.#appliedIndex, this.#queueConfigured);
     }
   }
 
-  /** Not before every node knows it: whoever does not could not go on. */
+  #changeGroups(command: GroupChange): Outcome {
+    const { groups } = this.#members;
+    const before = groups.version;
+    const outcome = this.#changeGroup(command);
+    if (groups.kinds === null || groups.version === before) return outcomeOf(outcome);
+    this.#syncShards();
+    if (command.kind === 'makeGroups')
+      for (let group = command.after + 1; group <= groups.last; group++) this.#beginRows(group);
+    if (command.kind === 'dropGroup') this.#rows.delete(command.group);
+    return outcomeOf(outcome);
+  }
+
+  #changeGroup(command: GroupChange): MemberOutcome {
+    const { groups } = this.#members;
+    switch (command.kind) {
+      case 'placed':
+        return groups.placed(command, this.#appliedIndex);
+      case 'makeGroups':
+        return groups.make(command, this.#appliedIndex);
+      case 'metadataPlaced':
+        return groups.metadataPlaced(command);
+      case 'leadGroups':
+        return groups.lead(command);
+      case 'sealGroup':
+        return groups.seal(command.group, true);
+      case 'unsealGroup':
+        return groups.seal(command.group, false);
+      case 'closeGroup':
+        return groups.close(command.group, this.queuesIn(command.group), this.#appliedIndex);
+      case 'dropGroup':
+        return groups.drop(command);
+      default:
+        return command satisfies never;
+    }
+  }
+
+  #syncShards(): void {
+    const { groups } = this.#members;
+    const holding = Array.from(groups.entries()).filter(([, { kind }]) => kind === queuesKind || kind === streamsKind);
+    this.#topology.setShards(
+      holding.map(([group]) => group),
+      groups.open(queuesKind),
+      groups.kinds?.includes(streamsKind) === true ? groups.open(streamsKind) : null,
+    );
+  }
+
+  /** A new group must know which incarnations have ended: their batches are void there too. */
+  #beginRows(group: number): void {
+    const rows = this.#rowsOf(group);
+    for (const { node, fencedTo: incarnation } of this.#nodes.values())
+      if (incarnation > 0) rows.push({ kind: 'fence', version: this.#appliedIndex, node, incarnation });
+  }
+
+  /** Raises the machine version. Refused until every node knows the version, because an older node could not continue. */
   #raiseVersion(version: number): Outcome {
     if (version > this.knownVersion) return refused;
     this.#machineVersion = Math.max(this.#machineVersion, version);
     return done;
   }
 
-  /** `fenceTo`: its incarnations up to this one have just ended, for all groups, for this machine's own pipes and for volatile queues. */
+  /** Updates the hash. `fenceTo`: also fences the node's incarnations up to this one in all groups and in this machine's pipes, and ends their queues. */
   #nodeChanged(before: NodeRecord | null, after: NodeRecord, fenceTo: number | null): void {
     if (before !== null) this.#nodeSum = (this.#nodeSum - textHash(nodeText(before))) >>> 0;
     this.#nodeSum = (this.#nodeSum + textHash(nodeText(after))) >>> 0;
@@ -292,7 +385,7 @@ export class MetadataMachine implements Machine, MetadataView {
     const { node } = after;
     this.#pipes.fence(node, fenceTo);
     if (before !== null) {
-      // Only the latest one can have been open: earlier ones took their queues with them.
+      // Only the latest incarnation can have queues: those of earlier ones ended with them.
       if (fenceTo < before.incarnation)
         throw new Error(`node ${node} ends up to ${fenceTo}, but not its latest incarnation`);
       const group = volatileGroupOf(before);
@@ -303,7 +396,7 @@ export class MetadataMachine implements Machine, MetadataView {
     for (const rows of this.#rows.values()) rows.push(row);
   }
 
-  /** Its incarnations end with it; that no later one opens is the member's state. */
+  /** Ends a membership, and fences the node's incarnations. The state `gone` keeps later incarnations from opening. */
   #memberGone(node: number): Outcome {
     const outcome = this.#members.gone(node);
     const record = this.#nodes.get(node);
@@ -314,7 +407,7 @@ export class MetadataMachine implements Machine, MetadataView {
     return outcomeOf(outcome);
   }
 
-  /** As far as the metadata know: it has opened, and was not ended since. */
+  /** True if the node's latest incarnation is not fenced. The process may still be dead, and not yet fenced. */
   readonly #isUp = (node: number): boolean => {
     const record = this.#nodes.get(node);
     return record !== undefined && record.incarnation > record.fencedTo;
@@ -371,9 +464,10 @@ export class MetadataMachine implements Machine, MetadataView {
     return this.#pipes.isFenced(pipe);
   }
 
-  /** Takes references only: at 100,000 queues and as many bindings that is a few milliseconds. */
+  /** Copies only references, which takes a few milliseconds for 100,000 queues and as many bindings. */
   snapshot(): SnapshotPieces {
     const groups = Array.from(this.#rows).sort(([left], [right]) => left - right);
+    const { kinds, last } = this.#members.groups;
     const head: MetadataHead = {
       appliedIndex: this.#appliedIndex,
       version: this.#version,
@@ -388,11 +482,12 @@ export class MetadataMachine implements Machine, MetadataView {
       stateHash: this.stateHash(),
       ...(this.#hasTenants ? { tenants: this.#tenants.head() } : {}),
     };
-    // A Map's values are spread five times as fast as they are walked.
+    // Spreading the values of a Map is five times as fast as a loop over them.
     const queues = [...this.#topology.queues()];
     const exchanges = this.#topology.exchangesInOrder();
     return writeSnapshot({
       head,
+      placed: kinds === null ? null : { last, records: this.#members.groups.records() },
       vhosts: Array.from(this.#topology.vhosts.all(), (vhost) => {
         const { record, isLeaving } = vhost;
         return { vhost, record, isLeaving, exchanges: [...vhost.exchanges.values()] };
@@ -421,7 +516,7 @@ export class MetadataMachine implements Machine, MetadataView {
     let head: MetadataHead | null = null;
     yield* readSnapshot(reader, (block) => {
       if (block.kind === 'head') ({ head } = block);
-      // They follow the virtual hosts and exchanges, and name them by their places.
+      // Queues, bindings and applied policies refer to virtual hosts and exchanges by position, and come after them.
       const isByPlace = block.kind === 'queues' || block.kind === 'bindings' || block.kind === 'applied';
       if (isByPlace) places ??= restored.#places();
       restored.#load(block, places ?? noPlaces);
@@ -432,7 +527,7 @@ export class MetadataMachine implements Machine, MetadataView {
     for (const [group, { id }] of restored.#topology.homes())
       if (!restored.#nodes.isOpen(id.node, id.incarnation)) restored.#topology.endHome(group);
     if (restored.stateHash() !== stateHash) throw new Error('the restored metadata have another state hash');
-    // Only a state that is complete and right replaces the one that is there.
+    // The old state stays in place until the new one is complete and checked.
     return () => this.#become(restored);
   }
 
@@ -463,6 +558,9 @@ export class MetadataMachine implements Machine, MetadataView {
     switch (block.kind) {
       case 'head':
         return this.#loadHead(block.head);
+      case 'groups':
+        this.#members.groups.restore(block.last, block.records);
+        return this.#syncShards();
       case 'vhost':
         this.#topology.restoreVhost(block.record, block.isLeaving);
         return;
@@ -500,6 +598,7 @@ export class MetadataMachine implements Machine, MetadataView {
     rulesOf(this.#options.versions, Math.max(head.version, head.machineVersion), 'the snapshot');
     this.#version = head.version;
     this.#setRules(head.version, 'the snapshot');
+    this.#members.groups.kinds = this.#rules.groupKinds ?? null;
     this.#machineVersion = head.machineVersion;
     this.#appliedIndex = head.appliedIndex;
     if (head.tenants !== undefined) this.#topology.forgetVhosts();
@@ -529,7 +628,7 @@ export class MetadataMachine implements Machine, MetadataView {
     return noReferences;
   }
 
-  /** Every node routes by it. */
+  /** Every node routes by the metadata. */
   concerns(_node: number): boolean {
     return true;
   }
@@ -542,15 +641,16 @@ export class MetadataMachine implements Machine, MetadataView {
     let hash = foldHash(foldHash(0, this.#appliedIndex), this.#topology.lastUid);
     hash = foldHash(foldHash(hash, this.#version), this.#machineVersion);
     hash = foldHash(foldHash(foldHash(hash, this.#topology.sum), this.#nodeSum), this.#members.hash());
-    // Added up, because the order in which volatile groups came is no part of the state.
+    // The hashes of the rows are added up, because the order of volatile groups is not part of the state.
     let rowsSum = 0;
     for (const [group, { appliedTo, sum }] of this.#rows)
       rowsSum = (rowsSum + foldHash(foldHash(group, appliedTo), sum)) >>> 0;
     hash = foldHash(foldHash(hash, rowsSum), this.#pipes.hash());
+    if (this.#members.groups.kinds !== null) hash = foldHash(hash, this.#members.groups.hash());
     return this.#hasTenants ? foldHash(hash, this.#tenants.hash()) : hash;
   }
 
-  // The view.
+  // ---- read by other parts ----
 
   get topologyVersion(): number {
     return this.#topology.version;
@@ -560,7 +660,7 @@ export class MetadataMachine implements Machine, MetadataView {
     return this.#machineVersion;
   }
 
-  /** The highest version that every node knows, as each said when it opened its latest incarnation; 0: one has not opened yet. */
+  /** The highest machine version that the latest incarnations of all nodes know; 0: a node has not opened one yet. */
   get knownVersion(): number {
     let known = machineVersionMax;
     for (const { node, state } of this.#members.values())
@@ -578,6 +678,11 @@ export class MetadataMachine implements Machine, MetadataView {
 
   queueByUid(uid: number): QueueRecord | undefined {
     return this.#topology.queueByUid(uid)?.record;
+  }
+
+  /** The last uid that was given to a queue. */
+  get lastUid(): number {
+    return this.#topology.lastUid;
   }
 
   isJustMade(uid: number): boolean {
@@ -664,6 +769,10 @@ export class MetadataMachine implements Machine, MetadataView {
     return this.#members.replication;
   }
 
+  get allowsTwoReplicas(): boolean {
+    return this.#options.versions[this.#machineVersion - 1]?.allowsTwoReplicas === true;
+  }
+
   get original(): OriginalFormat {
     return this.#options.initial;
   }
@@ -680,12 +789,28 @@ export class MetadataMachine implements Machine, MetadataView {
     return this.#members.get(node);
   }
 
-  placement(group: number): Placement | undefined {
-    return this.#members.placement(group);
+  placement(group: number): GroupRecord | undefined {
+    return this.#members.groups.get(group);
   }
 
-  placements(): Iterable<readonly [group: number, placement: Placement]> {
-    return this.#members.placements();
+  placements(): Iterable<readonly [group: number, record: GroupRecord]> {
+    return this.#members.groups.entries();
+  }
+
+  get firstShards(): number {
+    return this.#options.shards;
+  }
+
+  get lastGroup(): number {
+    return this.#members.groups.last;
+  }
+
+  isDropped(group: number): boolean {
+    return this.#members.groups.isDropped(group);
+  }
+
+  queuesIn(group: number): number {
+    return this.#topology.queuesPerShard.get(group) ?? 0;
   }
 
   replicas(group: number): readonly number[] {
@@ -721,7 +846,7 @@ export class MetadataMachine implements Machine, MetadataView {
     return this.#rows.get(group)?.between(after, upTo) ?? [];
   }
 
-  /** The version up to which a shard or volatile group has said that it applied its rows; 0 if it has none. */
+  /** The version up to which a shard or volatile group has reported its rows as applied; 0 if it has none. */
   shardAppliedTo(group: number): number {
     return this.#rows.get(group)?.appliedTo ?? 0;
   }
@@ -730,7 +855,7 @@ export class MetadataMachine implements Machine, MetadataView {
     readonly queues: number;
     readonly bindings: number;
     readonly queuesPerShard: readonly number[];
-    /** By group: the shards, and volatile groups that have or had queues. */
+    /** Number of rows by group: for every shard, and for volatile groups that have, or had, queues. */
     readonly rowsPerGroup: ReadonlyMap<number, number>;
     readonly routeQueuesKept: number;
     readonly pipeGaps: number;
@@ -739,7 +864,7 @@ export class MetadataMachine implements Machine, MetadataView {
     return {
       queues: this.#topology.queueCount,
       bindings: this.#topology.bindingCount,
-      queuesPerShard: [...this.#topology.queuesPerShard],
+      queuesPerShard: [...this.#topology.queuesPerShard.values()],
       rowsPerGroup: new Map(Array.from(this.#rows, ([group, rows]) => [group, rows.length])),
       routeQueuesKept: this.#routes.queuesKept,
       pipeGaps: this.#pipes.gaps,
@@ -752,7 +877,7 @@ export class MetadataMachine implements Machine, MetadataView {
   }
 }
 
-/** What a snapshot's rows name by their places. */
+/** Virtual hosts and exchanges, to which the rows of a snapshot refer by position. */
 interface Places {
   readonly vhosts: readonly Vhost[];
   readonly exchanges: readonly ExchangeNode[];

@@ -20,7 +20,7 @@ export type Admission = 'apply' | 'duplicate' | 'gap' | 'fenced';
 interface Row {
   readonly kind: OriginKind;
   readonly id: number;
-  /** Incarnations up to this one were fenced; -1 if none. */
+  /** The latest fenced incarnation: all earlier ones are fenced too; -1 if none. */
   fencedTo: number;
   /** The open incarnation, at least `fencedTo` + 1; -1 if none. */
   incarnation: number;
@@ -93,7 +93,7 @@ export class PipeTable {
     return row !== undefined && row.incarnation === origin.incarnation ? row.lastSequence : 0;
   }
 
-  /** The node's incarnations up to this one were fenced; -1 if none. */
+  /** The node's latest fenced incarnation: all earlier ones are fenced too; -1 if none. */
   fencedTo(node: number): number {
     return this.#row(OriginKind.node, node)?.fencedTo ?? -1;
   }
@@ -137,7 +137,7 @@ export class PipeTable {
     for (const row of rows) {
       writer.u8(row.kind);
       writer.u32(row.id);
-      // Shifted by one, because -1 means none.
+      // The number is shifted by one, because -1 means none.
       writer.u64(row.fencedTo + 1);
       writer.u64(row.incarnation + 1);
       writer.u64(row.lastSequence);

@@ -5,7 +5,7 @@
 // A message keeps its identity (entry index, ordinal), so it can be read here as in the whole batch. A reduced batch is never applied or sent as an
 // entry, because it has neither the origin nor the settlements. Its first byte is not a valid batch version, so that it cannot be taken for a batch.
 
-/** Not a valid version of a batch. */
+/** The version byte of a reduced batch, which no whole batch has. */
 export const remainsVersion = 129;
 const headerBytes = 8;
 const rowBytes = 8;

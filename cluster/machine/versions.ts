@@ -6,6 +6,7 @@
 // to later entries of lower versions too.
 
 import {
+  eighthStoreBounds,
   fifthStoreBounds,
   fourthStoreBounds,
   type StoreBounds,
@@ -14,6 +15,7 @@ import {
   storeBounds,
   thirdStoreBounds,
 } from './queue/bounds.ts';
+import type { StreamBounds } from './streams/bounds.ts';
 
 /** The rules of the metadata machine that differ between versions. */
 export interface MetadataRules {
@@ -25,12 +27,24 @@ export interface MetadataRules {
   readonly vhostItemsPerEntry?: number;
   /** Policies can delay the retries of returned messages. */
   readonly delaysRetries?: boolean;
+  /** Two nodes hold two replicas of a shard. Absent: shards are moved to odd numbers of nodes only, so two nodes hold one. */
+  readonly allowsTwoReplicas?: boolean;
+  /** Users keep the hashes of their passwords alone: SCRAM keys, which were cheaper to guess, go when this version begins. */
+  readonly dropsScramKeys?: boolean;
+  /** The kinds of groups that can be made (`kinds.ts`). Absent: the first shards are all groups, and one of them moves at a time. */
+  readonly groupKinds?: readonly string[];
+  /** The most members of the cluster. Absent: 7, and all of them vote on the metadata. */
+  readonly membersMax?: number;
+  /** A node can have several processes, each of which is a member. Absent: each member is a node, and their numbers end at 1,023. */
+  readonly hasProcesses?: boolean;
 }
 
 /** The rules of each version, from version 1 on. */
 export interface MachineVersions {
   readonly shard: readonly StoreBounds[];
   readonly metadata: readonly MetadataRules[];
+  /** The rules of streams, which begin with version 10. Absent: the product's. Other values are for tests. */
+  readonly streams?: StreamBounds;
 }
 
 export const shardVersions: readonly StoreBounds[] = [
@@ -41,10 +55,22 @@ export const shardVersions: readonly StoreBounds[] = [
   fifthStoreBounds,
   fifthStoreBounds,
   seventhStoreBounds,
+  eighthStoreBounds,
+  eighthStoreBounds,
+  eighthStoreBounds,
+  eighthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
 const seventhMetadataRules: MetadataRules = { ...sixthMetadataRules, delaysRetries: true };
+const eighthMetadataRules: MetadataRules = {
+  ...seventhMetadataRules,
+  allowsTwoReplicas: true,
+  dropsScramKeys: true,
+};
+const ninthMetadataRules: MetadataRules = { ...eighthMetadataRules, groupKinds: ['queues'], membersMax: 256 };
+const tenthMetadataRules: MetadataRules = { ...ninthMetadataRules, groupKinds: ['queues', 'streams'] };
+const eleventhMetadataRules: MetadataRules = { ...tenthMetadataRules, hasProcesses: true };
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   metadataRules,
@@ -53,6 +79,10 @@ export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   sixthMetadataRules,
   seventhMetadataRules,
+  eighthMetadataRules,
+  ninthMetadataRules,
+  tenthMetadataRules,
+  eleventhMetadataRules,
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
 
@@ -79,15 +109,41 @@ export const since = {
   consistentHash: 6,
   /** The extras of publishes (`extras.ts`), and everything else that `StoreBounds.hasWorkFeatures` brings. */
   workFeatures: 7,
+  /** Exchanges that keep delayed messages: `Extras.keptIn`. */
+  exchangeDelays: 8,
+  /** `CommitFlag.moves`: transactions that move messages. */
+  moves: 8,
+  /** The size of a consumer's reserve in `credit`. */
+  reserves: 8,
+  /** Groups that are made, moved and dropped at any time: `GroupCommand`, and a record for each group. */
+  groups: 9,
+  /** Groups of kind `streams`, and all that concerns them. */
+  streams: 10,
+  /** Nodes with several processes, each a member (`metadata/processes.ts`). */
+  processes: 11,
+  /** The limits `max-messages-per-second` and `max-bytes-per-second` of users and virtual hosts. */
+  rateLimits: 11,
 } as const;
 export type Novelty = keyof typeof since;
 
-/** True if nodes may send it. `machineVersion`: the version in force. */
+/** True if nodes may send the novelty. `machineVersion`: the version in force. */
 export const isInForce = (novelty: Novelty, machineVersion: number): boolean => machineVersion >= since[novelty];
 
-/** The error for a request that comes before its version is in force. */
-export const notYetInForce = (novelty: Novelty, what: string): string =>
-  `${what} is available once every node runs a Warren with machine version ${since[novelty]}`;
+/** What the metadata says about the cluster's nodes, as `MetadataView` has it. */
+export interface KnownNodes {
+  members(): Iterable<{ readonly node: number; readonly name: string; readonly state: string }>;
+  nodes(): Iterable<{ readonly node: number; readonly machineVersion: number }>;
+}
+
+/** The error for a request that comes before its version is in force. It names the nodes that are in the way. */
+export function notYetInForce(novelty: Novelty, what: string, metadata: KnownNodes): string {
+  const known = new Map(Array.from(metadata.nodes(), ({ node, machineVersion }) => [node, machineVersion]));
+  const isOlder = (node: number) => (known.get(node) ?? 0) < since[novelty];
+  const older = [...metadata.members()].filter(({ node, state }) => state !== 'gone' && isOlder(node));
+  const names = older.map(({ name }) => name).join(', ');
+  const missing = names === '' ? 'try again in a moment' : `not yet: ${names}`;
+  return `${what} is available once every node runs this release (${missing})`;
+}
 
 /** A version is sent as one byte. */
 export const machineVersionMax = 255;

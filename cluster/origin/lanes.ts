@@ -1,7 +1,7 @@
 // Batches that are still open, in the order in which they will be sealed. PURE.
 
 import { BatchBuilder } from '../machine/batch-builder.ts';
-import { partBytesMax } from '../machine/commands.ts';
+import { largeMessageBytes, partBytesMax } from '../machine/commands.ts';
 import type { Awaited, Large } from './outcomes.ts';
 import type { Source } from './pipe-types.ts';
 
@@ -13,9 +13,9 @@ export interface OpenBatch extends Awaited {
   large: Large[];
   /** Part of a large body. It is copied into the builder only when the batch is sealed, so that one turn copies few parts. */
   part: { readonly flags: number; readonly pieces: readonly Buffer[]; readonly bytes: number } | null;
-  /** Only in the lane of large bodies: this batch is sealed once this many batches of the other lane were sealed. */
+  /** In the lane of large bodies: this batch is sealed once this many batches of the other lane were sealed. */
   after: number;
-  /** Only in the lane of large bodies: the sources that have something in this batch; null if none. */
+  /** In the lane of large bodies: the sources that have something in this batch; null if none. */
   sources: Set<Source> | null;
 }
 
@@ -29,12 +29,15 @@ export const openBatch = (builder: BatchBuilder): OpenBatch => ({
   after: 0,
   sources: null,
 });
-/** Shared by all batches and never changed: few batches have large messages. */
+/** True if the batch holds a part of a large body, or large messages only. */
+export const isOfLargeMessages = ({ builder, part }: OpenBatch): boolean =>
+  part !== null || builder.bytes >= largeMessageBytes * Math.max(1, builder.commandCount);
+/** One list for all batches without large messages, which are most of them. It never changes. */
 const noLarge: Large[] = [];
 
 /** Open batches, in the order in which they will be sealed. */
 export class Lane {
-  /** Never empty. The first batch is sealed next; new content enters the last. */
+  /** Open batches, at least one. The first is sealed next; new content enters the last. */
   readonly open: OpenBatch[] = [openBatch(new BatchBuilder())];
   last = this.open[0]!;
   bytes = 0;

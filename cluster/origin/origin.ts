@@ -41,7 +41,7 @@ export interface OriginContext {
   /** An incarnation has ended and this one begins: its volatile group replaces the earlier one's. */
   incarnationBegins(incarnation: number, ended: number): void;
   /** The functions of `PipeHost` that the origin cannot provide itself. */
-  readonly pipeHost: Pick<PipeHost, 'isBusy' | 'send'>;
+  readonly pipeHost: Pick<PipeHost, 'isBusy' | 'hasSmallMessages' | 'send'>;
   /** Asks for `flush` at the end of this turn. */
   schedule(): void;
 }
@@ -156,7 +156,7 @@ export class LocalOrigin {
     const { metadata, lease } = this.#context;
     this.pipe(metadataGroup).metadata(JSON.stringify(command), (result) => {
       if (result === null) return reply(null);
-      // Asked while the entry is being applied: by the time the change is visible, other clients may have used the queue.
+      // The queue is looked at while the entry is being applied: by the time the change is visible, other clients may have used the queue.
       const isNew = command.kind === 'declareQueue' && metadata.isJustMade(result.value);
       const complete = isNew ? { ...result, extra: justMade } : result;
       const answer = (isVisible: boolean) => reply(isVisible ? complete : null);
@@ -183,7 +183,7 @@ export class LocalOrigin {
    * these halts.
    */
   replicaHalted(group: number): void {
-    // Also while this incarnation is ending: no session may route by metadata that is about to be emptied.
+    // The lease ends even while this incarnation is ending: no session may route by metadata that is about to be emptied.
     if (group === metadataGroup) this.#context.lease.ended();
     if (group === metadataGroup) this.#end('metadata stopped here, the sessions of this node end');
     if (group === volatileGroupOf(this.#id())) this.#end('the volatile group stopped, the sessions of this node end');
@@ -324,6 +324,7 @@ export class LocalOrigin {
         schedule();
       },
       isBusy: () => false,
+      hasSmallMessages: () => false,
       after: () => {},
     });
   }
@@ -339,6 +340,7 @@ export class LocalOrigin {
 
   /** Observes the replica here if it is readable and no older than what sessions have seen; otherwise asks another node for the events. */
   #listen(group: number): void {
+    if (this.#isGone(group)) return;
     const { groups, feeds } = this.#context;
     const { remote } = feeds;
     const replica = groups.get(group);
@@ -370,16 +372,16 @@ export class LocalOrigin {
 
   // ---- volatile groups
 
-  /** The metadata has advanced: drops the volatile groups of incarnations that ended. */
+  /** The metadata has advanced: ends the pipes to dropped groups, and to volatile groups of incarnations that ended. */
   metadataApplied(): void {
     for (const group of this.#pipes.keys()) if (this.#isGone(group)) this.#endGroup(group);
   }
 
   #isGone(group: number): boolean {
-    if (!isVolatileGroup(group)) return false;
+    const { metadata } = this.#context;
+    if (!isVolatileGroup(group)) return metadata.isDropped(group);
     const node = nodeOfVolatileGroup(group);
     if (node === this.#context.options.node) return group !== volatileGroupOf(this.#id());
-    const { metadata } = this.#context;
     const incarnation = metadata.node(node)?.incarnation ?? 0;
     return group !== volatileGroupOf({ node, incarnation }) || !metadata.isOpen(node, incarnation);
   }
@@ -407,8 +409,7 @@ export class LocalOrigin {
     return {
       batchApplied: (sequence) => pipe.applied(sequence),
       result: (sequence, ordinal, code, value, extra) => pipe.result(sequence, ordinal, code, value, extra),
-      lease: (consumer, leaseOrdinal, entryIndex, ordinal, redelivered, count, acquired) =>
-        this.#feed?.lease(group, consumer, leaseOrdinal, entryIndex, ordinal, redelivered, count, acquired),
+      lease: (lease) => this.#feed?.lease(group, lease),
       consumerCancelled: (consumer) => this.#feed?.consumerCancelled(group, consumer),
       fenced: () => this.fenced(),
     };

@@ -26,11 +26,11 @@ export interface Awaited {
   replies: { readonly ordinal: number; readonly reply: CommandReply }[];
 }
 
-/** The same for a sealed batch, with its results. */
+/** A sealed batch with its results, and the publishers and callers that wait for it. */
 export interface Outcomes extends Awaited {
   readonly payload: Buffer;
   readonly large: readonly Large[];
-  /** In the order of their ordinals. Only results other than a plain ok are listed. */
+  /** Results of the batch's commands, by ascending ordinal. Only results other than a plain ok are listed. */
   results: { readonly ordinal: number; readonly code: ResultCode; readonly value: number; readonly extra: number }[];
 }
 
@@ -60,6 +60,7 @@ function finishRun(batch: Outcomes, run: Run): void {
       const isPlaced = result.code === ResultCode.placed || result.code === ResultCode.repeated;
       if (tag > from) run.target.confirmed(from, tag - 1, true);
       if (isPlaced) run.target.placed?.(tag, result.value, result.extra, result.code === ResultCode.repeated);
+      else run.target.refused?.(tag, result.code);
       run.target.confirmed(tag, tag, isPlaced);
       from = tag + 1;
     }

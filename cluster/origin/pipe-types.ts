@@ -12,6 +12,11 @@ export interface PipeOptions {
    */
   readonly batchesInFlightMax: number;
   /**
+   * Batches of large messages leave beyond `batchesInFlightMax` while fewer bytes than this are in flight and no small message was published lately.
+   * So disks, connections and processors work at the same time. 0: never.
+   */
+  readonly largeInFlightBytes: number;
+  /**
    * Bytes sealed or open but not applied, above which publishers are paused. The same limit applies to open batches behind large bodies, for the
    * sources that filled them.
    */
@@ -42,6 +47,8 @@ export interface ConfirmTarget {
    * it repeats. Its `confirmed` (ok) follows.
    */
   placed?(tag: number, index: number, ordinal: number, isRepeat: boolean): void;
+  /** Why the publish was refused. Its `confirmed` (not ok) follows. */
+  refused?(tag: number, code: ResultCode): void;
 }
 
 /** Answer to a command: its result, or null when its fate is unknown (deadline, or this incarnation ended). */
@@ -53,6 +60,8 @@ export interface PipeHost {
   dirty(): void;
   /** True while this node is busy with small entries, which large ones would delay. */
   isBusy(): boolean;
+  /** True if small messages were published lately, through any node: their publishers would wait behind large ones. */
+  hasSmallMessages(): boolean;
   after(milliseconds: number, task: () => void): void;
   /** The metadata version by which messages are routed. */
   metadataVersion(): number;

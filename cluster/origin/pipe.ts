@@ -3,7 +3,7 @@
 //   open batches of two lanes → sealed (sequence given, bytes final) → sent to the leader → applied by the node's own replica → dropped
 //
 // Publishes enter the last open batch, settlements the first. Few batches are in flight, so the next batch to leave carries the settlements that free
-// consumers and queues, however many publishes wait.
+// consumers and queues, however many publishes wait. Large messages have more in flight while nobody publishes small ones.
 //
 // A body over `partBytesMax` is sent before its publish in parts, one batch each, so that no entry is large. Parts have a lane of their own, which
 // alternates with the other lane: a message that takes seconds does not delay other sources. The source's later requests follow in that lane until
@@ -24,7 +24,14 @@ import {
   OriginKind,
   settlesPerBatchMax,
 } from '../machine/batch.ts';
-import { BatchBuilder, bytesOf, type Commit, type SettleRecord, type TransferRow } from '../machine/batch-builder.ts';
+import {
+  BatchBuilder,
+  bytesOf,
+  type Commit,
+  type NewMessage,
+  type SettleRecord,
+  type TransferRow,
+} from '../machine/batch-builder.ts';
 import {
   type ConsumeCommand,
   PartFlag,
@@ -36,9 +43,9 @@ import {
   type SettleOperation,
   settleRecordBytes,
 } from '../machine/commands.ts';
-import type { Extras } from '../machine/extras.ts';
+import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
 import type { BatchReply } from '../peers/wire.ts';
-import { Lane, type OpenBatch, openBatch, splitBody } from './lanes.ts';
+import { isOfLargeMessages, Lane, type OpenBatch, openBatch, splitBody } from './lanes.ts';
 import { abandon, addToRuns, plainOk } from './outcomes.ts';
 import type { CommandReply, ConfirmTarget, PipeHost, PipeOptions, Source } from './pipe-types.ts';
 import { SentBatches } from './sent-batches.ts';
@@ -47,15 +54,13 @@ import { SentBatches } from './sent-batches.ts';
 export const relayedTo: readonly number[] = [0];
 /** Greater than the ordinal of any command. */
 const noOrdinal = 0xffff_ffff;
-/** No consumer: consumers are numbered from 1. */
+/** Stands for no consumer, because consumers are numbered from 1. */
 const noConsumer = 0;
 /** A batch whose content must stay together may be this many times as large as others: an entry has room for it. */
 const atomicBatches = 3;
 /** Places kept in a full open batch for credits. */
 const creditsReserved = 4096;
 
-/** Initial size of the builder of a batch that holds a part. Kept small, because there may be hundreds. */
-const partBuilderBytes = 512;
 /** Bytes that a part adds to its batch besides its body: its header, and its place in the ordinal table. */
 const partOverheadBytes = 12;
 /** A batch is sealed with fewer settlements than the format allows, because applying them takes time. */
@@ -119,58 +124,46 @@ export class Pipe {
   get unappliedBytes(): number {
     return this.#sent.bytes + this.#lane.bytes + this.#largeLane.bytes;
   }
+  /** Time between sealing a batch and applying it, smoothed. */
+  get commitMilliseconds(): number {
+    return this.#sent.commitMilliseconds;
+  }
   /** How long the oldest sealed batch has waited to be applied; 0 if none waits. */
   get unappliedMilliseconds(): number {
     return this.#sent.milliseconds;
   }
 
-  /** Copies the body, unless it is over `partBytesMax`: the pieces of such a body must never change. */
+  /**
+   * Copies the message before the call returns, except a body over `partBytesMax`: its pieces must never change. `target` hears of the outcome by
+   * `tag`; null: nobody waits for it.
+   */
   publish(
     source: Source,
     queues: readonly number[],
-    flags: number,
-    priority: number,
-    expiration: number,
-    key: Buffer,
-    properties: Buffer,
-    body: readonly Buffer[],
-    bodyBytes: number,
+    message: NewMessage,
     target: ConfirmTarget | null,
     tag: number,
-    extras: Extras | null = null,
   ): void {
-    let last = body;
-    let lastBytes = bodyBytes;
+    let stored = message;
     let parts: Buffer[][] | null = null;
-    const lane = this.#laneOf(source, bodyBytes > partBytesMax);
-    if (bodyBytes > partBytesMax) {
+    const lane = this.#laneOf(source, message.bodyBytes > partBytesMax);
+    if (message.bodyBytes > partBytesMax) {
       // All parts but the last are sent first, each in a batch of its own.
-      parts = splitBody(body, bodyBytes);
-      last = parts.pop()!;
-      lastBytes = bytesOf(last);
+      parts = splitBody(message.body, message.bodyBytes);
+      const body = parts.pop()!;
+      stored = { ...message, flags: message.flags | PublishFlag.parts, body, bodyBytes: bytesOf(body) };
       this.#addParts(parts);
     }
     const open = this.#batchForCommand(lane);
     const { builder } = open;
     const before = builder.bytes;
-    const allFlags = parts === null ? flags : flags | PublishFlag.parts;
-    const ordinal = builder.addPublish(
-      queues,
-      allFlags,
-      priority,
-      expiration,
-      key,
-      properties,
-      last,
-      lastBytes,
-      extras,
-    );
+    const ordinal = builder.addPublish(queues, stored);
     lane.bytes += builder.bytes - before;
     if (lane === this.#largeLane) this.#noteLargeSource(source);
     if (target !== null) {
       if (open.runs.length === 0) open.publishedAt = this.#host.now();
       addToRuns(open.runs, target, tag, ordinal);
-      if (parts !== null && (flags & PublishFlag.mandatory) !== 0)
+      if (parts !== null && (stored.flags & PublishFlag.mandatory) !== 0)
         open.large = [...open.large, { ordinal, before: parts.flat() }];
     }
     this.#markUrgent();
@@ -195,15 +188,15 @@ export class Pipe {
     this.#markUrgent();
   }
 
-  /** True if a transaction with so many bytes and publishes fits into one entry, as `commit` needs it. */
+  /** True if a transaction of this size fits into one entry, which `commit` requires. */
   takesWhole(bytes: number, publishes: number): boolean {
     return bytes <= atomicBatches * this.#options.batchBytesMax && publishes < commandsPerBatchMax - creditsReserved;
   }
 
   /**
-   * Commits a transaction as a whole or not at all. `settle` makes its settlements. `publish` publishes its messages: first those to relay, whose only
-   * queue is `relayedTo`, then those for queues of this group, as many as `commit` says. `done` gets a result other than ok if nothing has happened, or
-   * null if that is unknown.
+   * Commits a transaction as a whole or not at all. `settle` makes its settlements. `publish` publishes its messages: first those to relay, whose
+   * only queue is `relayedTo`, then those for queues of this group, as many as `commit` says. `done` gets a result other than ok if nothing has
+   * happened, or null if that is unknown.
    */
   commit(
     source: Source,
@@ -270,7 +263,7 @@ export class Pipe {
     for (let i = 0; i < parts.length; i++) {
       const pieces = parts[i]!;
       const bytes = bytesOf(pieces);
-      if (!lane.endsEmpty) this.#openNextBatch(lane, new BatchBuilder(partBuilderBytes));
+      if (!lane.endsEmpty) this.#openNextBatch(lane, new BatchBuilder(0));
       lane.last.part = { flags: i === 0 ? PartFlag.first : 0, pieces, bytes };
       lane.bytes += bytes + partOverheadBytes;
     }
@@ -300,6 +293,19 @@ export class Pipe {
   remove(source: Source, queue: number, flags: number, reply: CommandReply): void {
     this.#command(this.#laneOf(source), source, (builder) => builder.addRemove(queue, flags), reply);
   }
+  /** Stores the place of a named reader of a stream. */
+  place(source: Source, stream: number, name: Buffer, next: number): void {
+    this.#command(this.#laneOf(source), source, (builder) => builder.addPlace(stream, name, next), null);
+  }
+  /** Removes the records of a stream before an offset. */
+  trim(source: Source, stream: number, offset: number, reply: CommandReply): void {
+    this.#command(this.#laneOf(source), source, (builder) => builder.addTrim(stream, offset), reply);
+  }
+  /** Changes a consumer group of Kafka's clients, which this stream keeps. */
+  consumerGroup(source: Source, stream: number, command: GroupCommand, reply: CommandReply): void {
+    const json = JSON.stringify(command);
+    this.#command(this.#laneOf(source), source, (builder) => builder.addConsumerGroup(stream, json), reply);
+  }
   /** Sends a row of another group's outbox, see `addTransfer`. Rows stay in order. */
   transfer(row: TransferRow, reply: CommandReply): void {
     const parts = splitBody(row.body, bytesOf(row.body));
@@ -313,10 +319,10 @@ export class Pipe {
     this.#command(this.#laneOf(this), this, (builder) => builder.addMetadata(json), reply);
   }
   /** Like a settlement, a credit does not wait behind publishes: the machine has delivered to this consumer, so it knows it. */
-  credit(consumer: number, unsettledMax: number, grantedTo: number): void {
+  credit(consumer: number, unsettledMax: number, grantedTo: number, reserveMax = 0): void {
     const builder = this.#batchForCredit();
     const before = builder.bytes;
-    builder.addCredit(consumer, unsettledMax, grantedTo);
+    builder.addCredit(consumer, unsettledMax, grantedTo, reserveMax);
     this.#lane.bytes += builder.bytes - before;
     this.#markUrgent();
   }
@@ -370,7 +376,9 @@ export class Pipe {
 
   /** At the end of a turn: seals the batches that may leave, and sends those that no leader has received yet. */
   flush(): void {
-    while (this.#isUrgent) {
+    for (;;) {
+      if (this.#lane.bytes + this.#largeLane.bytes === 0) this.#isUrgent = false;
+      if (!this.#isUrgent) break;
       const lane = this.#nextLane();
       if (lane === null) break;
       this.#seal(lane);
@@ -378,20 +386,41 @@ export class Pipe {
     this.#sent.send();
   }
 
-  /**
-   * The lane whose next batch to seal; null if none may leave now. Large bodies leave one place in flight free for small requests. While the node is
-   * busy they have only one place, and it is empty half of the time.
-   */
+  /** The lane whose next batch to seal; null if none may leave now. */
   #nextLane(): Lane | null {
-    const { batchesInFlightMax } = this.#options;
     const [lane, largeLane] = [this.#lane, this.#largeLane];
-    if (lane.bytes + largeLane.bytes === 0) this.#isUrgent = false;
-    if (!this.#isUrgent || this.#sent.length >= batchesInFlightMax) return null;
-    const hasLarge = largeLane.bytes > 0 && largeLane.open[0]!.after <= lane.sealed;
+    const isLargePossible =
+      largeLane.bytes > 0 &&
+      largeLane.open[0]!.after <= lane.sealed &&
+      !this.#isLargePaused &&
+      this.#hasPlace(largeLane);
+    if (isLargePossible && this.#isLargeNext) return largeLane;
+    if (lane.bytes > 0 && this.#hasPlace(lane)) return lane;
+    return isLargePossible ? largeLane : null;
+  }
+
+  #hasPlace(lane: Lane): boolean {
+    return this.#hasUsualPlace(lane) || this.#hasExtraPlace(lane);
+  }
+
+  /**
+   * Large bodies leave one of the usual places free for small requests. While the node is busy they have only one place, and it is empty half of the
+   * time.
+   */
+  #hasUsualPlace(lane: Lane): boolean {
+    const { batchesInFlightMax } = this.#options;
+    if (this.#sent.length - this.#sent.extras >= batchesInFlightMax) return false;
     const largeMax = this.#mustPauseLarge ? 1 : Math.max(1, batchesInFlightMax - 1);
-    const mayBeLarge = hasLarge && this.#largeSent < largeMax && !this.#isLargePaused;
-    if (lane.bytes === 0) return mayBeLarge ? largeLane : null;
-    return mayBeLarge && this.#isLargeNext ? largeLane : lane;
+    return lane === this.#lane || this.#largeSent < largeMax;
+  }
+
+  /**
+   * Only large messages take extra places, and only while no small ones wait for the same disks. So the usual places stay free for small messages.
+   */
+  #hasExtraPlace(lane: Lane): boolean {
+    const { largeInFlightBytes } = this.#options;
+    if (this.#sent.bytes >= largeInFlightBytes || !isOfLargeMessages(lane.open[0]!)) return false;
+    return !this.#host.isBusy() && !this.#host.hasSmallMessages();
   }
 
   /** The lane of large bodies must pause before its next batch. */
@@ -488,7 +517,7 @@ export class Pipe {
   }
 
   #openNextBatch(lane: Lane, builder: BatchBuilder | null = null): OpenBatch {
-    lane.last = openBatch(builder ?? this.#spare ?? new BatchBuilder());
+    lane.last = openBatch(builder ?? this.#spare ?? lane.last.builder.another());
     if (builder === null) this.#spare = null;
     lane.open.push(lane.last);
     return lane.last;
@@ -508,7 +537,7 @@ export class Pipe {
     const isLarge = lane === this.#largeLane;
     if (part !== null) builder.addPart(part.flags, part.pieces, part.bytes);
     lane.bytes -= builder.bytes - batchHeaderBytes;
-    this.#sent.seal(batch, isLarge);
+    this.#sent.seal(batch, isLarge, !this.#hasUsualPlace(lane));
     this.#isLargeNext = !isLarge;
     if (lane.open.length > 1) {
       lane.open.shift();
@@ -526,7 +555,7 @@ export class Pipe {
     for (const source of sources ?? []) {
       if (this.#largeSources.get(source) !== this.#largeLane.sealed - 1) continue;
       this.#largeSources.delete(source);
-      // Tells publishers, because other sources may keep that lane full for long.
+      // This source is no longer congested, though others may keep the lane of large bodies full for long: publishers must hear of it.
       if (this.#largeCongested) this.#host.congestion();
     }
   }

@@ -19,6 +19,8 @@ interface SentBatch extends Outcomes {
   readonly sequence: number;
   /** This batch comes from the lane of large bodies. */
   readonly isLarge: boolean;
+  /** The batch was sent beyond `batchesInFlightMax`. */
+  readonly isExtra: boolean;
   readonly checksum: number;
   readonly sealedAt: number;
   readonly publishedAt: number;
@@ -26,17 +28,23 @@ interface SentBatch extends Outcomes {
 
 /** Delay before a batch that a leader could not take is sent again; sooner if a batch was applied or another node leads. */
 const refusedMilliseconds = 20;
+/** Weight of the latest batch in `commitMilliseconds`. */
+const latestWeight = 1 / 8;
 
 export class SentBatches {
   /** Bytes of all batches that are not applied. */
   bytes = 0;
+  /** Time between sealing a batch and applying it, smoothed. */
+  commitMilliseconds = 0;
   /** The group has not applied the oldest batch within the deadline. */
   isStalled = false;
+  /** Number of batches that left beyond `batchesInFlightMax` and are not applied. */
+  extras = 0;
   readonly #group: number;
   readonly #origin: Origin;
   readonly #options: PipeOptions;
   readonly #host: PipeHost;
-  /** In the order of their sequences. */
+  /** Batches that are not applied yet, by ascending sequence. */
   readonly #batches: SentBatch[] = [];
   #nextSequence = 1;
   /** Batches before this sequence were handed to a leader; the others wait. */
@@ -71,7 +79,7 @@ export class SentBatches {
   }
 
   /** Gives the batch its sequence and its final bytes. */
-  seal({ builder, runs, publishedAt, replies, large }: OpenBatch, isLarge: boolean): void {
+  seal({ builder, runs, publishedAt, replies, large }: OpenBatch, isLarge: boolean, isExtra: boolean): void {
     const sequence = this.#nextSequence++;
     // This node's replica delivers results in order, so it has delivered all before the oldest unapplied batch.
     const acknowledged = (this.#batches[0]?.sequence ?? sequence) - 1;
@@ -83,6 +91,7 @@ export class SentBatches {
     this.#batches.push({
       sequence,
       isLarge,
+      isExtra,
       payload,
       checksum,
       sealedAt,
@@ -93,6 +102,7 @@ export class SentBatches {
       results,
     });
     this.bytes += payload.length;
+    if (isExtra) this.extras++;
   }
 
   /** Sends the batches that the leader has not received yet. */
@@ -122,11 +132,13 @@ export class SentBatches {
     while (done < batches.length && batches[done]!.sequence <= sequence) {
       const batch = batches[done++]!;
       this.bytes -= batch.payload.length;
+      if (batch.isExtra) this.extras--;
       if (batch.isLarge) largeApplied(now - batch.sealedAt);
       if (batch.runs.length > 0) this.#host.confirming(now - batch.publishedAt);
       finish(batch);
     }
     if (done === 0) return false;
+    this.commitMilliseconds += (now - batches[done - 1]!.sealedAt - this.commitMilliseconds) * latestWeight;
     batches.splice(0, done);
     if (this.#handedTo <= sequence) this.#handedTo = sequence + 1;
     this.#resendAt = now + this.#options.resendMilliseconds;
@@ -157,7 +169,7 @@ export class SentBatches {
       case 'notLeader':
         if (reply.answer === 'full') this.#fullUntil = this.#host.now() + refusedMilliseconds;
         this.#handedTo = Math.min(this.#handedTo, Math.max(reply.sequence, this.#firstSequence));
-        // Sent again when a leader is known (`leaderChanged`), or by the timer.
+        // The batch is sent again when a leader is known (`leaderChanged`), or by the timer.
         this.#resendAt = Math.min(this.#resendAt, this.#host.now() + refusedMilliseconds);
         return;
       case 'refused':

@@ -46,7 +46,7 @@ export class EntryMail {
     this.#lazy.clear();
   }
 
-  /** The core repeats its request for a chunk that is not answered in time, as for one that waits here: so the newest request counts. */
+  /** The core repeats a request for a chunk that is not answered in time, also one that waits here: so the newest request counts. */
   sendChunk(message: SnapshotChunk): void {
     const key = `${message.group}/${message.to}`;
     const isWaiting = this.#chunks.has(key);
@@ -65,7 +65,7 @@ export class EntryMail {
     const queue = this.#cold.get(key);
     if (queue !== undefined) return queue.add(message);
     if (message.notice && this.#context.groups.get(message.group)?.isAwaited(message.to) !== true) {
-      // No client on that node waits for this commit index: it is sent with the next entries, or by the timer.
+      // No client on the follower's node waits for the commit index: it is sent with the next entries, or by the timer.
       this.#lazy.set(key, message);
       return;
     }

@@ -26,8 +26,9 @@ export interface LeadersContext {
 }
 
 /**
- * A replica's answer. It counts until a node claims the leadership with a term above `term`. Leader 0: the node that claimed it no longer leads. That
- * counts only until the next tick: answers and claims arrive on different connections, so this answer may be older than the claim.
+ * What a replica answered about its group's leader. It counts until a node claims the leadership with a term above `term`. If `leader` is 0, the node
+ * that claimed it no longer leads; that counts only until the next tick, because the answer may be older than the claim: they arrive on different
+ * connections.
  */
 interface Hint {
   readonly leader: number;

@@ -27,7 +27,9 @@ import { EntryMail } from './entry-mail.ts';
 import type { Leaders } from './leaders.ts';
 import { Pace } from './pace.ts';
 import type { Peers } from './peers.ts';
+import { decodePulse, type Pulse } from './pulse-wire.ts';
 import { Routes } from './routes.ts';
+import { Statuses } from './statuses.ts';
 import * as wire from './wire.ts';
 
 export interface MailContext {
@@ -52,8 +54,8 @@ export interface MailEvents {
   schedule(): void;
   /** `sequence`: number of the status that is about to be sent. */
   ownStatus(sequence: number): OwnStatus;
-  /** A peer has sent its status. */
-  peerTold(node: number, status: wire.NodeStatus): void;
+  /** A peer has sent its status. `listened`: the sequence of this node's last status there; 0 if the peer does not listen. */
+  peerTold(node: number, status: wire.NodeStatus, listened: number): void;
   /** This group's core has received a message. */
   stepped(group: Group): void;
   /** A leader did not append a batch of this node. */
@@ -62,9 +64,11 @@ export interface MailEvents {
   hears(node: number): void;
   /** A peer's metadata has advanced. */
   peerApplied(node: number): void;
-  /** A node requests a lease on the metadata; then: this node is granted one; then: this version of the metadata is visible. */
+  /** A node requests a lease on the metadata. */
   leaseRequested(node: number, request: LeaseRequest): void;
+  /** This node has a lease on the metadata. */
   leaseGranted(grant: LeaseGrant): void;
+  /** All routing nodes have this version of the metadata. */
   visible(version: number): void;
   /** A frame that `mail` does not handle. Null if the receiver does not handle it either; false if it is malformed. */
   frame(node: number, kind: number, body: Buffer): boolean | null;
@@ -80,8 +84,9 @@ export interface MailEvents {
   openIncarnation(node: number): number;
   /** This node's address for the others; undefined if it does not know one. */
   ownAddress(): Address | undefined;
-  /** A node of the cluster that is not a peer yet has connected; then: a peer reports its address. */
+  /** A node of the cluster that is not a peer yet has connected. */
   met(node: number, name: string): void;
+  /** A peer reports its address. */
   found(node: number, address: Address): void;
   /** Another node reports that this one has left the cluster for good. */
   gone(reason: string): void;
@@ -99,8 +104,14 @@ export class Mail {
   #ticks = 0;
   #statusSequence = 0;
   #statusDue = false;
+  readonly #statuses: Statuses;
   /** For each peer: messages without entries, sent at the end of the turn. */
   readonly #gathered = new Map<number, OutgoingMessage[]>();
+  /**
+   * For each peer: heartbeats and their replies, unless a read waits for them. They leave with the next message or the next status, because a write of their own
+   * costs more than all the rest of an idle group.
+   */
+  readonly #unhurried = new Map<number, OutgoingMessage[]>();
   /** Limits how fast learners of groups led here get their entries. */
   readonly pace: Pace;
   readonly #entries: EntryMail;
@@ -122,6 +133,15 @@ export class Mail {
       bytesPerSecond: limits.catchUpBytesPerSecond,
       tickMilliseconds: limits.tickMilliseconds,
       writtenBytes: (group) => this.#groups.get(group)?.writtenBytes ?? 0,
+    });
+    this.#statuses = new Statuses({
+      peers,
+      send: (to, kind, frame) => {
+        const isSent = this.post(to, 'control', kind, [frame]);
+        // The status is also sent directly while a relay is in use: otherwise the nodes would never notice that the direct way works again.
+        if (this.#routes.via(to) !== to) this.#transport.send(to, 'control', kind, [frame]);
+        return isSent;
+      },
     });
     this.#entries = new EntryMail({
       log: context.log,
@@ -145,11 +165,15 @@ export class Mail {
   isUp(node: number): boolean {
     return this.#transport.isUp(node);
   }
+  /** Why this node refuses the certificate of another one; null: it does not. */
+  certificateProblem(node: number): string | null {
+    return this.#transport.certificateProblem(node);
+  }
   /** True if there is a way to this node now, directly or through a relay. */
   reaches(node: number): boolean {
     return this.#routes.via(node) !== 0;
   }
-  /** The first node on the way to a node, mostly itself; 0 if there is no way. */
+  /** The node to which a frame for `node` is sent first: mostly that node itself, else a relay; 0 if there is no way. */
   via(node: number): number {
     return this.#routes.via(node);
   }
@@ -183,14 +207,19 @@ export class Mail {
   send(message: OutgoingMessage): void {
     if (message.kind === 'append') return this.#entries.sendAppend(message);
     if (message.kind === 'snapshotChunk') return this.#entries.sendChunk(message);
-    const gathered = this.#gathered.get(message.to);
-    if (gathered === undefined) this.#gathered.set(message.to, [message]);
-    else gathered.push(message);
+    const isHeartbeat = message.kind === 'heartbeat' || message.kind === 'heartbeatReply';
+    add(isHeartbeat && message.readContext === 0 ? this.#unhurried : this.#gathered, message);
   }
 
   /** Sends what was gathered in this turn. */
   flush(): void {
-    if (this.#statusDue) this.#tellStatus();
+    const isStatusDue = this.#statusDue;
+    if (isStatusDue) this.#tellStatus();
+    for (const [node, messages] of this.#unhurried) {
+      if (!isStatusDue && !this.#gathered.has(node)) continue;
+      this.#unhurried.delete(node);
+      for (const message of messages) add(this.#gathered, message);
+    }
     if (this.#gathered.size === 0) return;
     for (const [node, messages] of this.#gathered)
       this.post(node, 'control', wire.FrameKind.messages, [wire.encodeMessages(messages)]);
@@ -249,15 +278,8 @@ export class Mail {
       if (incarnation > 0) processes.set(node, incarnation);
       if (refused > 0) refusals.set(node, refused);
     }
-    const told = { ...this.#events.ownStatus(sequence), sequence, heard, connected, processes, refusals };
-    const whole = wire.encodeStatus(told);
-    const plain = wire.encodeStatus(told, false);
-    for (const { node, status: its } of this.#peers.all()) {
-      const status = its?.refusals === undefined ? plain : whole;
-      this.post(node, 'control', wire.FrameKind.status, [status]);
-      // Also sent directly while a relay is in use: otherwise the nodes would never notice that the direct way works again.
-      if (this.#routes.via(node) !== node) this.#transport.send(node, 'control', wire.FrameKind.status, [status]);
-    }
+    const own = this.#events.ownStatus(sequence);
+    this.#statuses.tell({ ...own, sequence, heard, connected, processes, refusals, takesPulses: true });
   }
 
   #reroute(): void {
@@ -278,8 +300,9 @@ export class Mail {
       up: (node, incarnation) => {
         if (!this.#peers.up(node, incarnation)) return;
         events.report('info', 'peer connected', { peer: node, incarnation });
+        this.#statuses.forget(node);
         this.#reroute();
-        // Sent first: so a new leader has heard the clocks of a majority before it stamps an entry.
+        // The status is sent first: so a new leader has heard the clocks of a majority before it stamps an entry.
         this.#tellStatus();
         // A node that was away for long may not know this one, and needs its address to answer.
         const address = events.ownAddress();
@@ -317,7 +340,7 @@ export class Mail {
     if (this.#peers.get(inner.from) === undefined && inner.from !== this.#node && !this.#events.isGone(inner.from))
       this.#peers.add(inner.from);
     if (this.#peers.heard(inner.from, inner.incarnation, false) === undefined) return true;
-    // Never muted: a sender that uses a relay is alive, and knows that the connection broke.
+    // Relayed frames are never muted: a sender that uses a relay is alive, and knows that the connection broke.
     return this.#handle(inner.from, inner.kind, inner.body, false, false);
   }
 
@@ -377,6 +400,8 @@ export class Mail {
         const status = wire.decodeStatus(body);
         return status !== null && this.#told(node, status, isDirect);
       }
+      case wire.FrameKind.pulse:
+        return heard(decodePulse(body), (pulse) => this.#pulsed(node, pulse, isDirect));
       case wire.FrameKind.leaving:
         this.#peers.leaving(node);
         return true;
@@ -393,7 +418,7 @@ export class Mail {
     }
   }
 
-  /** A peer's first status may come through a relay, because it knows no direct way yet. So later direct ones count too. */
+  /** A peer's first status may come through a relay, because the peer knows no direct way yet. So its later, direct statuses count too. */
   #reached(node: number): void {
     if (this.#peers.reached(node)) this.#events.hears(node);
   }
@@ -405,11 +430,18 @@ export class Mail {
       this.#leaders.refresh();
     }
     if (news !== 'stale') {
-      this.#events.peerTold(node, status);
+      this.#events.peerTold(node, status, status.listens?.get(this.#node) ?? 0);
       this.#events.peerApplied(node);
     }
     if (isDirect) this.#reached(node);
     return true;
+  }
+
+  #pulsed(node: number, pulse: Pulse, isDirect: boolean): void {
+    const status = this.#peers.pulsed(node, pulse);
+    if (status !== null) this.#events.peerTold(node, status, pulse.listened);
+    if (this.#peers.applied(node, pulse.metadataApplied)) this.#events.peerApplied(node);
+    if (isDirect) this.#reached(node);
   }
 
   /** Answers a batch for a group without a replica here: names the leader, if it is known. */
@@ -429,6 +461,12 @@ export class Mail {
     this.#events.stepped(group);
     return true;
   }
+}
+
+function add(messages: Map<number, OutgoingMessage[]>, message: OutgoingMessage): void {
+  const gathered = messages.get(message.to);
+  if (gathered === undefined) messages.set(message.to, [message]);
+  else gathered.push(message);
 }
 
 /** False if the body is malformed. */

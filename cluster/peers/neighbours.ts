@@ -14,8 +14,8 @@ import type { Address, Clock } from '../ports.ts';
 import type { PeerAddress } from '../transport-types.ts';
 import type { Peers } from './peers.ts';
 
-/** Maximum of unknown callers: no cluster has more. */
-const metMax = 100;
+/** Maximum of unknown callers: no cluster has more members. */
+const metMax = 256;
 
 export interface NeighboursContext {
   readonly options: Pick<ClusterOptions, 'node' | 'nodes' | 'contacts' | 'address'> & {

@@ -6,6 +6,7 @@
 // Invariants: when a newer process of a node appears, everything from the older one is dropped, and its later frames are ignored. Of two statuses the
 // later one counts, in whatever order they arrive. Frames of a process may arrive before `up` and after `down`.
 
+import type { Pulse } from './pulse-wire.ts';
 import type { NodeStatus } from './wire.ts';
 
 export interface Peer {
@@ -23,7 +24,7 @@ export interface Peer {
   /** The node is about to stop. */
   readonly leaving: boolean;
   readonly metadataApplied: number;
-  /** Its last status; null if none has arrived. */
+  /** The peer's last status; null if none has arrived. */
   readonly status: NodeStatus | null;
   /** Remaining ticks in which messages of cores are dropped after the connection broke: data left in its buffers comes from a dead leader. */
   readonly mutedTicks: number;
@@ -37,6 +38,8 @@ export interface Peer {
 type Row = { -readonly [Field in keyof Peer]: Peer[Field] } & {
   /** The incarnation that was open when the first dial was refused. The second dial began later. */
   refusedOnce: number;
+  /** The sequence of the last whole status. */
+  whole: number;
 };
 
 /** Data of a dead leader arrives within this many ticks. */
@@ -67,6 +70,7 @@ export class Peers {
       mutedTicks: 0,
       refused: 0,
       refusedOnce: 0,
+      whole: 0,
     });
   }
 
@@ -145,17 +149,14 @@ export class Peers {
     return row.refused === incarnation;
   }
 
-  /**
-   * True if at least two nodes, which are alive themselves, found that this incarnation has died. A single node may be behind a firewall that refuses
-   * in the name of others.
-   */
-  agreeThatDied(node: number, incarnation: number, heardMilliseconds: number): boolean {
-    let witnesses = this.#rows.get(node)?.refused === incarnation ? 1 : 0;
+  /** The processes, alive themselves, that found that this incarnation has died. `self`: this process. */
+  witnessesOf(node: number, incarnation: number, heardMilliseconds: number, self: number): number[] {
+    const witnesses = this.#rows.get(node)?.refused === incarnation ? [self] : [];
     for (const { node: other, silentTicks, status } of this.#rows.values()) {
       if (other === node || silentTicks * this.#tickMilliseconds > heardMilliseconds) continue;
-      if (status?.refusals?.get(node) === incarnation) witnesses++;
+      if (status?.refusals?.get(node) === incarnation) witnesses.push(other);
     }
-    return witnesses >= 2;
+    return witnesses;
   }
 
   /** The peer has sent its status over its own connection, so it reaches this node. True the first time since the connection opened. */
@@ -166,10 +167,12 @@ export class Peers {
     return isFirst;
   }
 
-  /** The node has applied this version of the metadata. */
-  applied(node: number, version: number): void {
+  /** The node has applied this version of the metadata. False if that was known. */
+  applied(node: number, version: number): boolean {
     const row = this.#rows.get(node)!;
-    row.metadataApplied = Math.max(row.metadataApplied, version);
+    if (version <= row.metadataApplied) return false;
+    row.metadataApplied = version;
+    return true;
   }
 
   /** Stores a node's status. `stale`: a newer one is known; `changed`: it hears or leads others than before, or its ability to lead has changed. */
@@ -178,8 +181,17 @@ export class Peers {
     const before = row.status;
     if (before !== null && status.sequence <= before.sequence) return 'stale';
     row.status = status;
+    row.whole = status.sequence;
     row.metadataApplied = Math.max(row.metadataApplied, status.metadataApplied);
     return before !== null && saysTheSame(before, status) ? 'same' : 'changed';
+  }
+
+  /** The node's status has not changed. Returns it as it is now; null if a newer one is known, or the whole one that this pulse refers to is not. */
+  pulsed(node: number, { sequence, whole, clock, metadataApplied }: Pulse): NodeStatus | null {
+    const row = this.#rows.get(node)!;
+    if (row.status === null || row.whole !== whole || sequence <= row.status.sequence) return null;
+    row.status = { ...row.status, sequence, clock, metadataApplied };
+    return row.status;
   }
 
   leaving(node: number): void {

@@ -1,6 +1,6 @@
 // The room left on disks: this node checks its own every now and then, and the others report theirs.
 //
-//   ok ──► low: publishers of the whole cluster are paused ──► full: groups with a replica there take no more messages
+//   ok ──► streams take no more records ──► low: publishers of the whole cluster are paused ──► full: groups with a replica there take no more messages
 //
 // Everything else continues: acknowledgements, deletions, declarations, logins. A write that finds no room waits for it (`log/spare-room.ts`).
 // Between two checks this node counts the bytes that it accepts, in every turn, because publishers can fill a small disk in that time.
@@ -13,11 +13,14 @@ import type { Clock, Disk } from '../ports.ts';
 import type { Peers } from './peers.ts';
 import type { DiskRoom } from './wire.ts';
 
-/** Each bound is at most this fraction (1/n) of the disk. */
+/** The limit for low disk space is at most this fraction (1/n) of the disk. */
 const lowShareMax = 10;
+/** The limit for a full disk is at most this fraction (1/n) of the disk. */
 const fullShareMax = 50;
-/** With this many times the lower bound free, one turn cannot reach the bound. */
+/** While a disk has this many times the bound for low space free, one turn cannot reach that bound. */
 const amplePart = 8;
+/** Streams stop at this many times the lower bound: they grow as long as publishers work, and must not stop those of queues. */
+const streamsPart = 2;
 /** An alarm ends only when the free room exceeds the bound by 1/8. */
 const hysteresis = 8;
 
@@ -28,8 +31,9 @@ export interface RoomContext {
   readonly limits: Pick<ClusterLimits, 'disk' | 'nodeDeadMilliseconds'>;
   readonly peers: Peers;
   readonly report: ReportEvent;
-  /** Bytes that this node's log has written since the start; then bytes that it has accepted and not written yet. */
+  /** Bytes that the logs on this disk have written since the start. */
   written(): number;
+  /** Bytes that the logs on this disk have accepted and not written yet. */
   accepted(): number;
   /** This node's state (`own`) has changed. */
   changed(): void;
@@ -53,6 +57,7 @@ export class Room {
   #failed = '';
   /** Nodes whose disks are low, ascending. */
   #low: readonly number[] = [];
+  #refusesStreams = false;
 
   constructor(context: RoomContext) {
     this.#context = context;
@@ -72,6 +77,18 @@ export class Room {
   /** Nodes whose disks are low: publishers are paused because of them. */
   get low(): readonly number[] {
     return this.#low;
+  }
+
+  /** This node's disk has no room for more records of streams. */
+  get refusesStreams(): boolean {
+    return this.#refusesStreams;
+  }
+  /** The nodes among these whose disks have no room for more records of streams. */
+  withoutStreams(nodes: readonly number[]): readonly number[] {
+    const { node: self, peers } = this.#context;
+    return nodes.filter((node) =>
+      node === self ? this.#refusesStreams : peers.get(node)?.status?.refusesStreams === true,
+    );
   }
 
   /** True if one of these nodes has no room for messages. */
@@ -126,7 +143,16 @@ export class Room {
 
   #seen(space: Space): void {
     this.#space = space;
+    this.#checkStreams(space);
     this.#setOwn(roomOf(space, this.#context.limits.disk, this.#own), space);
+  }
+
+  #checkStreams({ free, total }: Space): void {
+    const bound = streamsPart * boundsOf(total, this.#context.limits.disk).low;
+    const refuses = free < (this.#refusesStreams ? bound + bound / hysteresis : bound);
+    if (refuses === this.#refusesStreams) return;
+    this.#refusesStreams = refuses;
+    this.#context.changed();
   }
 
   #setOwn(room: DiskRoom, { free, total }: Space): void {
@@ -163,7 +189,7 @@ const boundsOf = (total: number, { freeBytesMin, reserveBytes }: ClusterLimits['
   full: Math.min(reserveBytes, total / fullShareMax),
 });
 
-/** The state for this much free space. `before` is the present state, because leaving a worse one takes more room. */
+/** Returns the state of a disk with this free space. `before`: its present state, because leaving a worse state takes more room than entering it. */
 export function roomOf({ free, total }: Space, limits: ClusterLimits['disk'], before: DiskRoom): DiskRoom {
   const { low, full } = boundsOf(total, limits);
   const more = (bound: number, isOn: boolean) => (isOn ? bound + bound / hysteresis : bound);

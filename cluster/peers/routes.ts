@@ -83,7 +83,7 @@ export class Routes {
     if (this.#isUsable(peer)) return node;
     for (const relay of this.#connected)
       if (this.#context.peers.get(relay)!.status!.connected.includes(node)) return relay;
-    // No relay reaches it either, so an open connection is the best guess: it may only be slow.
+    // No relay reaches the node either, so an open connection is the best guess: it may only be slow.
     return this.#context.isUp(node) ? node : 0;
   }
 }

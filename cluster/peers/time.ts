@@ -2,11 +2,12 @@
 //
 // Each node estimates the time by its monotonic clock plus an offset. The offset begins as the wall clock's and follows it slowly: if the wall clock
 // jumps, the estimate moves by at most a twentieth of the passed time, and never backwards. Nodes send each other their estimates. A stamp is the
-// lower median of this node's estimate and those heard lately, and never below the previous stamp. So of three clocks one may be wrong by any amount,
-// even the leader's. A leader that has heard no estimate yet, as after its start, does not trust its own: time goes on slowly from the last stamp.
+// lower median of this node's estimate and those heard lately, one of each node, and never below the previous stamp. So of three clocks one may be wrong by any amount,
+// even the leader's. A leader without any estimate from others, as after its start, does not trust its own: time then passes slowly from the last
+// stamp.
 //
-// An estimate may arrive late, and never early: all of them do after this process stood still for a moment. So of each peer the highest one lately counts,
-// or time would fall behind and then leap, and what waits for its time would be early.
+// An estimate may arrive late, but never early. After a pause of this process all of them are late. So the highest recent estimate of each peer
+// counts. Otherwise time would fall behind and then jump, and delayed messages would become due too early.
 //
 // State owned: this node's offset, and for each peer the offsets of its estimates to this node's monotonic clock. All times in milliseconds.
 
@@ -17,9 +18,11 @@ const aheadPace = 0.5;
 
 interface Peer {
   heardAt: number;
-  /** The highest offsets in this half of the fresh time, which began at `begunAt`, and in the half before. */
+  /** When the present half of the fresh time began. */
   begunAt: number;
+  /** The highest offset in the present half of the fresh time. */
   latest: number;
+  /** The highest offset in the previous half of the fresh time. */
   earlier: number;
 }
 
@@ -31,6 +34,8 @@ export class ClusterTime {
   #readAt: number;
   readonly #peers = new Map<number, Peer>();
   #median: number;
+  /** The last stamp came from a cluster of this node alone: its time goes on while the first other node has joined and was not heard yet. */
+  #isOwnAgreed = false;
 
   /** Estimates of peers count for `freshMilliseconds` after they were heard. `hasPeers`: the cluster has other nodes. */
   constructor(now: number, wall: number, freshMilliseconds: number, hasPeers: () => boolean = () => false) {
@@ -41,7 +46,7 @@ export class ClusterTime {
     this.#median = this.#own;
   }
 
-  /** Call this often: it follows the wall clock, and drops peers that were not heard for long. */
+  /** Call this often: the time follows the wall clock, and peers that were not heard for long are dropped. */
   tick(now: number, wall: number): void {
     const slewMax = Math.max(0, now - this.#readAt) * slewShare;
     this.#readAt = now;
@@ -50,21 +55,25 @@ export class ClusterTime {
     const isAlone = this.#peers.size === 0;
     for (const [node, { heardAt }] of this.#peers)
       if (now - heardAt > this.#freshMilliseconds) this.#peers.delete(node);
-    // The last other node has left the cluster: time goes on from where they agreed, even if this node's clock is ahead.
+    // The last other node has left the cluster. Time continues from the agreed value, even if this node's clock is ahead.
     if (!isAlone && this.#peers.size === 0 && !this.#hasPeers()) this.#own = Math.min(this.#own, agreed);
     this.#measure();
   }
 
-  /** A peer has sent its estimate. */
+  /** A process of another node has sent its estimate. */
   heard(node: number, estimate: number, now: number): void {
     const offset = estimate - now;
+    this.#isOwnAgreed = false;
     const peer = this.#peers.get(node);
     if (peer === undefined)
       this.#peers.set(node, { heardAt: now, begunAt: now, latest: offset, earlier: Number.NEGATIVE_INFINITY });
     else {
       peer.heardAt = now;
-      if (now - peer.begunAt < this.#freshMilliseconds / 2) peer.latest = Math.max(peer.latest, offset);
-      else Object.assign(peer, { begunAt: now, latest: offset, earlier: peer.latest });
+      if (now - peer.begunAt < this.#freshMilliseconds / 2) {
+        // Mostly it arrived later than an earlier one, and changes nothing.
+        if (offset <= peer.latest) return;
+        peer.latest = offset;
+      } else Object.assign(peer, { begunAt: now, latest: offset, earlier: peer.latest });
     }
     this.#measure();
   }
@@ -76,7 +85,10 @@ export class ClusterTime {
 
   /** The present, and `least` if that is later. `least`: by `LogTime`. */
   stamp(now: number, least: number): number {
-    if (least > 0 && this.#peers.size === 0 && this.#hasPeers()) return least;
+    if (this.#peers.size === 0) {
+      if (!this.#hasPeers()) this.#isOwnAgreed = true;
+      else if (least > 0 && !this.#isOwnAgreed) return least;
+    }
     return Math.max(least, Math.floor(now + this.#median));
   }
 
@@ -93,7 +105,7 @@ export class LogTime {
   #last = 0;
   #seenAt = 0;
 
-  /** The next entry must not have an earlier stamp than this, after one with the stamp `last`. 0: the log has no entry. */
+  /** Returns the lowest stamp that the log's next entry may have. `last`: the stamp of its last entry; 0: it has none. */
   least(now: number, last: number): number {
     if (last === 0) return 0;
     const slow = this.#last + Math.floor((now - this.#seenAt) * aheadPace);

@@ -7,7 +7,7 @@
 //   reply     what became of a batch that was not appended
 //   applied   u64: the metadata index that the sender has applied
 //   leaving   empty: the sender is about to stop, and must not be handed a leadership
-//   status    a node's status: its time, the nodes that it hears, the groups that it leads
+//   status    a node's status: its time, the nodes that it hears, the groups that it leads; pulse: it has not changed
 //   relay     u32 to, u32 kind, body: a frame for another node; relayed: u32 from, u32 kind, u64 its incarnation, body
 //
 // Payloads are never copied: an encoder returns the pieces to send, a decoder returns views of the frame.
@@ -33,8 +33,9 @@ export const FrameKind = {
   leaving: 7,
   /** A node's status, sent regularly. */
   status: 8,
-  /** A frame for another node that the sender cannot reach; then the same frame as the relay forwards it. */
+  /** A frame for another node that the sender cannot reach. */
   relay: 9,
+  /** A frame from a node that cannot reach the receiver, forwarded by the relay. */
   relayed: 10,
   /** A node without a readable replica follows a group on another node. */
   feedOpen: 11,
@@ -43,14 +44,23 @@ export const FrameKind = {
   /** Questions to a node with a replica: messages, the state of a queue. */
   query: 14,
   answer: 15,
-  /** Leases on the metadata: requested, granted, and the version that every holder has applied. */
+  /** The sender requests a lease on the metadata. */
   leaseRequest: 16,
+  /** The receiver gets a lease on the metadata. */
   leaseGrant: 17,
+  /** The version of the metadata that every node with a lease has applied. */
   visible: 18,
   /** The address at which the sender accepts connections. */
   address: 19,
   /** Questions between nodes, and their answers (`questions/`). Sent only to processes whose status has `answersQuestions`. */
   question: 20,
+  /** Questions about streams, and their answers (`streams/stream-wire.ts`). Sent once streams are in force. */
+  streamQuestion: 21,
+  streamAnswer: 22,
+  /** A status that has not changed (`statuses.ts`). Sent only to processes whose status has `takesPulses`. */
+  pulse: 23,
+  /** An entry for a node without a replica, ahead of leases of its messages (`feed/whole-entries.ts`). Sent once machine version 11 is in force. */
+  feedEntry: 24,
 } as const;
 
 const messageKinds = [
@@ -132,7 +142,7 @@ function readMessage(
   extra: { entries: readonly LogEntry[] } | { configuration: Configuration; bytes: Uint8Array } | null,
 ): IncomingMessage<EntryData> | null {
   const kind = messageKinds[source.getUint32(at, true)];
-  // Written out for each kind: spreading shared fields, and a closure to read numbers, made most of the garbage that outlived its turn.
+  // Each kind is written out: spreading shared fields, and a closure to read numbers, made most of the garbage that outlived its turn.
   const group = source.getUint32(at + 4, true);
   const groupIncarnation = readU64(source, at + 8);
   const from = source.getUint32(at + 16, true);
@@ -400,17 +410,18 @@ export const decodeAddress = (frame: Buffer): Address | null =>
 
 /** A node's status, sent every few ticks, and at once when something changes. */
 export interface NodeStatus {
-  /** Ascends within an incarnation. */
+  /** The status's number, which ascends within an incarnation. */
   readonly sequence: number;
-  /** Its estimate of the time, in milliseconds. */
+  /** The node's estimate of the time, in milliseconds. */
   readonly clock: number;
   readonly metadataApplied: number;
   /** The node's replica of the metadata halted, so it should not lead any group. */
   readonly metadataHalted: boolean;
   /** The node does not serve clients yet, or has only begun to: groups that prefer it stay where they are. */
   readonly starting: boolean;
-  /** Nodes whose frames arrive there directly; then those of them that hear it too, so that it can relay to them. Ascending. */
+  /** Nodes whose frames arrive at the sender directly, ascending. */
   readonly heard: readonly number[];
+  /** Nodes that hear the sender and are heard by it, so that it can relay to them. */
   readonly connected: readonly number[];
   /** The groups that the node leads, with their terms. */
   readonly led: ReadonlyMap<number, number>;
@@ -431,6 +442,10 @@ export interface NodeStatus {
   readonly listens?: ReadonlyMap<number, number>;
   /** The sender understands frames of the kind `question`. Undefined if its release has none. */
   readonly answersQuestions?: boolean;
+  /** Streams with a replica there take no records, to leave the room on the disk to queues. */
+  readonly refusesStreams?: boolean;
+  /** The sender understands frames of the kind `pulse`. Undefined if its release has none. */
+  readonly takesPulses?: boolean;
 }
 
 /** Room on a node's disk. `low`: publishers of the whole cluster are paused; `full`: its groups take no publishes. */
@@ -440,10 +455,13 @@ export type DiskRoom = (typeof diskRooms)[number];
 const statusHeadBytes = 48;
 const metadataHaltedFlag = 1;
 const startingFlag = 2;
-/** The sender understands the later maps, and this frame has them: u32 refusals, u32 listens, and both maps after the others. */
+/** The sender understands the later maps: refusals, and the nodes that it listens to. */
 const knowsLaterMapsFlag = 4;
+/** This frame has the later maps: u32 refusals, u32 listens, and both maps after the others. */
 const hasLaterMapsFlag = 8;
 const answersQuestionsFlag = 16;
+const refusesStreamsFlag = 32;
+const takesPulsesFlag = 64;
 
 /** `withLaterMaps`: only for nodes that understand them. Without them the frame has the layout that all releases know. */
 export function encodeStatus(status: NodeStatus, withLaterMaps = true): Buffer {
@@ -465,7 +483,9 @@ export function encodeStatus(status: NodeStatus, withLaterMaps = true): Buffer {
     (status.starting ? startingFlag : 0) |
     (refusals === undefined ? 0 : knowsLaterMapsFlag) |
     (later.length === 0 ? 0 : hasLaterMapsFlag) |
-    (status.answersQuestions === true ? answersQuestionsFlag : 0);
+    (status.answersQuestions === true ? answersQuestionsFlag : 0) |
+    (status.refusesStreams === true ? refusesStreamsFlag : 0) |
+    (status.takesPulses === true ? takesPulsesFlag : 0);
   view.setUint32(24, flags, true);
   view.setUint16(28, heard.length, true);
   view.setUint16(30, connected.length, true);
@@ -539,6 +559,9 @@ export function decodeStatus(frame: Buffer): NodeStatus | null {
     processes: processes!,
     ...((flags & knowsLaterMapsFlag) === 0 ? {} : { refusals: refusals!, listens: listens! }),
     ...((flags & answersQuestionsFlag) === 0 ? {} : { answersQuestions: true }),
+    ...((flags & takesPulsesFlag) === 0 ? {} : { takesPulses: true }),
+    ...((flags & refusesStreamsFlag) === 0 ? {} : { refusesStreams: true }),
+    ...((flags & takesPulsesFlag) === 0 ? {} : { takesPulses: true }),
   };
 }
 

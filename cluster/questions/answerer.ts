@@ -27,7 +27,7 @@ export interface Answer {
 
 interface Kept {
   readonly until: number;
-  /** Null while the function is running. */
+  /** The function's answer; null while it is running. */
   answer: Answer | null;
 }
 
@@ -37,7 +37,7 @@ const keyOf = ({ incarnation, number }: QuestionId): string => `${incarnation}/$
 export class Answerer {
   readonly #context: AnswererContext;
   readonly #functions = new Map<string, AnswerQuestion>();
-  /** By asking node, then by question. */
+  /** Answers that are kept until the asking node has received them: by that node, then by question. */
   readonly #kept = new Map<number, Map<string, Kept>>();
   #keptBytes = 0;
 

@@ -41,12 +41,17 @@ interface Open {
   readonly name: string;
   readonly body: Buffer;
   readonly done: (reply: Reply) => void;
-  /** The first node on the way of the last frame, 0 if none was sent; then the time of sending. */
+  /** The first node on the way of the last frame; 0: none was sent. */
   via: number;
+  /** When the last frame was sent, and how often it was repeated: an answer may wait for news, so the pauses grow. */
   sentAt: number;
+  repeats: number;
   readonly pieces: Buffer[];
   receivedBytes: number;
 }
+
+/** The pause before a repeated frame doubles at most this often. */
+const longerPausesMax = 3;
 
 const reasons = { unknown: 'older', failed: 'failed', tooLarge: 'tooLarge' } as const;
 
@@ -59,7 +64,7 @@ export class Asker {
     this.#context = context;
   }
 
-  /** `until`: on the monotonic clock. `done` may be called before this returns. */
+  /** Asks a node. `until`: the deadline on the monotonic clock. `done` may be called before this returns. */
   ask(node: number, name: string, body: Buffer, until: number, done: (reply: Reply) => void): void {
     this.#lastNumber = (this.#lastNumber + 1) >>> 0;
     const open: Open = {
@@ -72,6 +77,7 @@ export class Asker {
       done,
       via: 0,
       sentAt: 0,
+      repeats: 0,
       pieces: [],
       receivedBytes: 0,
     };
@@ -98,6 +104,7 @@ export class Asker {
       return this.#send(open, endOffset);
     }
     open.pieces.push(bytes);
+    open.repeats = 0;
     open.receivedBytes += bytes.length;
     if (open.receivedBytes === totalBytes) this.#end(open, replyOf(open.pieces));
     this.#send(open, open.receivedBytes);
@@ -115,10 +122,13 @@ export class Asker {
       if (open.via !== 0) this.#send(open, endOffset);
       return;
     }
-    // The process sends its status as soon as it is connected; until then it is not known what it understands.
+    // Wait for the node's status, which says whether it can answer questions. A node sends it as soon as it is connected.
     if (peer.status === null) return;
     if (peer.status.answersQuestions !== true) return this.#end(open, { reason: 'older' });
-    if (via !== open.via || now - open.sentAt >= limits.retryMilliseconds) this.#send(open, open.receivedBytes);
+    const pause = limits.retryMilliseconds * 2 ** Math.min(open.repeats, longerPausesMax);
+    if (via === open.via && now - open.sentAt < pause) return;
+    if (via === open.via) open.repeats++;
+    this.#send(open, open.receivedBytes);
   }
 
   #send(open: Open, offset: number): void {

@@ -18,11 +18,11 @@ import { decodeQuestion } from './question-wire.ts';
 export interface AskOptions {
   /** Time limit for all answers together. */
   readonly milliseconds: number;
-  /** Default: every node of the cluster, this one included. */
+  /** The nodes to ask. Default: every node of the cluster, this one included. */
   readonly nodes?: readonly number[];
 }
 
-/** Both lists ascend by node. Together they have each node that was asked exactly once. */
+/** The answers, and the nodes that gave none. Both lists ascend by node, and each node that was asked is in one of them. */
 export interface Answers {
   readonly answers: readonly { readonly node: number; readonly value: unknown }[];
   readonly missing: readonly { readonly node: number; readonly reason: MissingReason }[];
@@ -99,7 +99,7 @@ export class Questions {
     return true;
   }
 
-  /** Also called when the way to a node has changed, so that a dead node is noticed at once. */
+  /** Call this with each tick, and when the way to a node has changed, so that a dead node is noticed at once. */
   tick(): void {
     this.#asker.tick();
     this.#answerer.tick();

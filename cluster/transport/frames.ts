@@ -85,9 +85,11 @@ export class FrameReader {
   /** The beginning of a header that the next chunk continues. */
   readonly #header = Buffer.alloc(frameHeaderBytes);
   #headerBytes = 0;
-  /** A body that began in an earlier chunk, its kind, and the bytes received so far. */
+  /** The body of a frame that began in an earlier chunk; null: none. */
   #body: Buffer | null = null;
+  /** The kind of the frame that `#body` belongs to. */
   #kind = 0;
+  /** Bytes of `#body` received so far. */
   #filled = 0;
   #slab = Buffer.alloc(0);
   #slabEnd = 0;

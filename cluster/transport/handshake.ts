@@ -40,6 +40,8 @@ export interface Identity {
 export interface HandshakeParty {
   readonly self: Identity;
   readonly secret: string;
+  /** Further secrets that the other side may prove to know, while the secret changes. */
+  readonly otherSecrets?: readonly string[];
   /** Fresh, unpredictable bytes. */
   readonly nonce: Buffer;
   /** Null, or why the other side is refused. The acceptor calls this only after the proof. */
@@ -58,7 +60,7 @@ export type HandshakeStep =
 
 interface Refused {
   readonly kind: 'refused';
-  /** Null if it is only too early, which needs no report. */
+  /** Why the connection is refused; null if it only came too early, which needs no report. */
   readonly reason: string | null;
   readonly bytes: Buffer | null;
   /** The other side has proved that it belongs to the cluster, and says that this node has left it. */
@@ -112,7 +114,7 @@ export function createDialHandshake(
         if (reason !== null) return refuse(reason);
         if (isFormation(their.identity.clusterId) && !isFormation(party.self.clusterId))
           return isPrepared(their.identity) ? tooEarly : refuse('has an empty data folder');
-        // Checked before the proof only to refuse early: no claim is stored.
+        // The identity is checked before the proof only to refuse early: no claim is stored.
         const unwanted = party.check(their.identity);
         if (unwanted !== null) return refuse(unwanted);
         introduced = { theirs: message.body, peer: their.identity };
@@ -150,12 +152,14 @@ export function createAcceptHandshake(party: HandshakeParty): Handshake {
         return { kind: 'send', bytes: encodeMessage(MessageKind.introduction, ours) };
       }
       const { their, theirs, ours } = introduced;
-      const proof = prove(party.secret, 'dialler', theirs, ours);
-      if (message.type !== MessageKind.proof || !isEqual(message.body, proof)) return refuse('wrong cluster secret');
-      if (party.isGone?.(their.identity)) return refuseLeftNode(party, their.identity, theirs, ours);
+      const secret = [party.secret, ...(party.otherSecrets ?? [])].find((one) =>
+        isEqual(message.body, prove(one, 'dialler', theirs, ours)),
+      );
+      if (message.type !== MessageKind.proof || secret === undefined) return refuse('wrong cluster secret');
+      if (party.isGone?.(their.identity)) return refuseLeftNode(secret, their.identity, theirs, ours);
       const unwanted = party.check(their.identity);
       if (unwanted !== null) return refuse(unwanted);
-      const answer = encodeMessage(MessageKind.proof, prove(party.secret, 'acceptor', theirs, ours));
+      const answer = encodeMessage(MessageKind.proof, prove(secret, 'acceptor', theirs, ours));
       return { kind: 'done', peer: their.identity, lane: their.lane, bytes: answer };
     },
   };
@@ -166,16 +170,16 @@ export const isPrepared = ({ uuid }: Identity): boolean => uuid !== '';
 const tooEarly: Refused = { kind: 'refused', reason: null, bytes: null };
 
 /** A refusal to send to the other side, also for reasons outside the handshake. */
-export function refuse(reason: string): HandshakeStep {
+export function refuse(reason: string): Refused {
   const text = Buffer.from(reason, 'utf8').subarray(0, reasonBytesMax);
   return { kind: 'refused', reason, bytes: encodeMessage(MessageKind.refusal, text) };
 }
 
 /** Answers a dialler that has proved its identity, but has left the cluster. */
-function refuseLeftNode(party: HandshakeParty, { node, name }: Identity, dialler: Buffer, acceptor: Buffer): Refused {
+function refuseLeftNode(secret: string, { node, name }: Identity, dialler: Buffer, acceptor: Buffer): Refused {
   const reason = `node ${node} (${name}) has left the cluster`;
   const text = Buffer.from(reason, 'utf8').subarray(0, reasonBytesMax);
-  const proof = prove(party.secret, 'gone', dialler, acceptor);
+  const proof = prove(secret, 'gone', dialler, acceptor);
   return { kind: 'refused', reason, bytes: encodeMessage(MessageKind.gone, Buffer.concat([proof, text])) };
 }
 

@@ -1,4 +1,5 @@
 // Runs a handshake over a connection, with a timeout. State owned: the connection, until the outcome is reported or `cancel` is called.
+// A certificate that the other side has shown must be for the node that it claims to be; further processes of a node have the node's.
 // Invariant: the outcome is reported once; after a failure the connection is closed.
 
 import type { Clock, Connection } from '../ports.ts';
@@ -8,8 +9,15 @@ import { refuse } from './handshake.ts';
 
 export type Outcome =
   | { readonly kind: 'open'; readonly peer: Identity; readonly lane: Lane }
-  /** `reason` null: the connection broke or came too early, which needs no report. */
-  | { readonly kind: 'failed'; readonly reason: string | null; readonly isGone?: boolean };
+  /**
+   * `reason` null: the connection broke or came too early, which needs no report. `isByCertificate`: this node refuses the certificate of the other side.
+   */
+  | {
+      readonly kind: 'failed';
+      readonly reason: string | null;
+      readonly isGone?: boolean;
+      readonly isByCertificate?: boolean;
+    };
 
 export interface Negotiation {
   /** Closes the connection. No outcome is reported. */
@@ -25,7 +33,9 @@ export function negotiate(
   done: (outcome: Outcome) => void,
 ): Negotiation {
   let isOver = false;
-  const timer = clock.after(milliseconds, () => take(refuse('handshake took too long')));
+  let isByCertificate = false;
+  // Nothing is sent then: the other side may have opened the lane, and would take the text for a frame.
+  const timer = clock.after(milliseconds, () => take({ ...refuse('handshake took too long'), bytes: null }));
 
   function end(): void {
     isOver = true;
@@ -34,17 +44,26 @@ export function negotiate(
     connection.onClose = () => {};
   }
 
+  function refuseCertificate(reason: string): void {
+    isByCertificate = true;
+    take(refuse(reason));
+  }
+
   function take(step: HandshakeStep): void {
     if (step.kind === 'wait') return;
+    const misnamed = step.kind === 'done' ? nameProblem(connection, step.peer) : null;
+    if (misnamed !== null) return refuseCertificate(misnamed);
     if (step.bytes !== null) connection.write([step.bytes]);
     if (step.kind === 'send') return;
     end();
     if (step.kind === 'done') return done({ kind: 'open', peer: step.peer, lane: step.lane });
     connection.close();
-    done({ kind: 'failed', reason: step.reason, isGone: step.isGone === true });
+    done({ kind: 'failed', reason: step.reason, isGone: step.isGone === true, isByCertificate });
   }
 
-  connection.onData = (chunk) => take(handshake.receive(chunk));
+  const { proof } = connection;
+  const problem = proof && 'problem' in proof ? proof.problem : null;
+  connection.onData = (chunk) => (problem === null ? take(handshake.receive(chunk)) : refuseCertificate(problem));
   connection.onClose = () => {
     end();
     done({ kind: 'failed', reason: null });
@@ -58,4 +77,9 @@ export function negotiate(
       connection.close();
     },
   };
+}
+
+function nameProblem({ proof }: Connection, { name }: Identity): string | null {
+  if (!proof || 'problem' in proof || proof.isFor(name.replace(/\/\d+$/, ''))) return null;
+  return `the certificate of ${proof.subject} is not for node ${name}`;
 }

@@ -1,6 +1,6 @@
 // One peer: two lanes that this node dials, two that the peer dials, and whether it is up.
 //
-// State owned: the lanes, the newest incarnation that proved itself, and when to redial.
+// State owned: the lanes, the newest incarnation that proved itself, when to redial, and what was wrong with the peer's certificate.
 // Invariants:
 //   - every lane here belongs to that newest incarnation;
 //   - a peer is up while both outgoing lanes are open. `up` and `down` are called alternately;
@@ -46,6 +46,7 @@ export class Peer {
   #upSince = 0;
   #redialTimer: Timer | null = null;
   #redialWait: number;
+  #certificateProblem: string | null = null;
   #closed = false;
 
   constructor(address: PeerAddress, context: PeerContext) {
@@ -67,6 +68,10 @@ export class Peer {
   get incarnation(): number {
     return this.#incarnation;
   }
+  /** Why this node refuses the certificate that the peer has shown last; null: it does not. */
+  get certificateProblem(): string | null {
+    return this.#certificateProblem;
+  }
 
   /** The lane for frames to this peer; null while it is not up. */
   outgoing(lane: Lane): OutgoingLane | null {
@@ -87,7 +92,7 @@ export class Peer {
     const older = this.#incoming[lane];
     this.#incoming[lane] = null;
     older?.close();
-    // The peer would not have dialled again if this lane, or any other from the same time, still worked at its end.
+    // The peer dialled again, so its side of this older lane, and of all others from the same time, has broken.
     if (older !== null && !older.isStale) this.#goDown();
     if (this.#closed) return connection.close();
     const { events, options } = this.#context;
@@ -140,6 +145,7 @@ export class Peer {
     ports.net.connect(this.address.address, (error, connection) => {
       if (attempt.isOver) return connection?.close();
       if (connection === null) {
+        this.#certificateProblem = null;
         failed();
         if (lane === 'control' && isRefused(error)) this.#context.events.dialRefused?.(this.address.node);
         return;
@@ -150,11 +156,13 @@ export class Peer {
         attempt.negotiation = null;
         if (outcome.kind === 'failed') {
           if (outcome.reason !== null) refused(connection.remoteAddress, outcome.reason);
+          if (outcome.isByCertificate) this.#certificateProblem = outcome.reason;
           failed();
           if (outcome.isGone) this.#context.events.gone(outcome.reason ?? '');
           return;
         }
         this.#endAttempt(lane);
+        this.#certificateProblem = null;
         this.#addOutgoing(connection, lane, outcome.peer);
       });
     });

@@ -1,13 +1,22 @@
-// Changes of users, virtual hosts, permissions and policies: by whom, from where and when. Each is a line in the log; the API shows the latest.
+// Changes of users, virtual hosts, permissions, policies and nodes: by whom, from where and when. Each is a line in the log; the API shows the latest.
 // Secrets are left out.
 //
 // State owned: the latest changes made through this node.
 
 import type { TenantCommand } from '../../cluster/index.ts';
-import type { Principal } from '../broker/api.ts';
-import type { Log } from '../log.ts';
+import type { AuditEntry, Principal } from '../broker/api.ts';
+import type { Log } from '../process/log.ts';
 
 const keptMax = 1_000;
+
+/** Changes of the cluster's nodes, which are no commands for the metadata. */
+export type NodeEvent = 'removeNode' | 'rebuildReplica' | 'drainNode' | 'endDrain';
+
+/** The user who made a change, and the address. */
+export interface Author {
+  readonly principal: Principal;
+  readonly remoteAddress: string;
+}
 
 export interface Change {
   /** Milliseconds since 1970. */
@@ -15,7 +24,7 @@ export interface Change {
   readonly user: string;
   readonly remoteAddress: string;
   /** The command's kind: `setUser`, `deleteVhost`, ... Logs and the API show these names, so they must not change. */
-  readonly event: TenantCommand['kind'];
+  readonly event: TenantCommand['kind'] | NodeEvent;
   readonly details: { readonly [name: string]: unknown };
 }
 
@@ -25,31 +34,37 @@ const hidden: ReadonlySet<string> = new Set(['kind', 'password', 'accessKeys', '
 export class Changes {
   readonly #log: Pick<Log, 'info'>;
   readonly #wall: () => number;
+  readonly #note: ((entry: AuditEntry) => void) | undefined;
   #kept: Change[] = [];
 
-  /** `wall`: milliseconds since 1970. */
-  constructor(log: Pick<Log, 'info'>, wall: () => number) {
+  /** `wall`: milliseconds since 1970. `note`: keeps an entry of the audit log. */
+  constructor(log: Pick<Log, 'info'>, wall: () => number, note?: (entry: AuditEntry) => void) {
+    this.#note = note;
     this.#log = log;
     this.#wall = wall;
   }
 
-  /** Latest first. */
+  /** The latest changes first. */
   get latest(): readonly Change[] {
     return [...this.#kept].reverse();
   }
 
   /** `deleted`: the name of the deleted user or virtual host, which the command knows by its uid. */
-  add(by: { readonly principal: Principal; readonly remoteAddress: string }, command: TenantCommand, deleted?: string) {
+  add(by: Author, command: TenantCommand, deleted?: string): void {
     const { kind: event } = command;
     const isShown = ([name]: [string, unknown]) => !hidden.has(name) && !(event === 'setParameter' && name === 'value');
-    const details = { ...(deleted === undefined ? {} : { name: deleted }), ...pick(command, isShown) };
+    this.record(by, event, { ...(deleted === undefined ? {} : { name: deleted }), ...pick(command, isShown) });
+  }
+
+  record(by: Author, event: Change['event'], details: Change['details']): void {
     const change = { at: this.#wall(), user: by.principal.user, remoteAddress: by.remoteAddress, event, details };
     this.#kept.push(change);
+    this.#note?.({ event, user: change.user, remoteAddress: change.remoteAddress, result: 'ok', details });
     if (this.#kept.length > keptMax) this.#kept = this.#kept.slice(-keptMax / 2);
     // Details in an object of their own: a permission has a user, too.
     this.#log.info({ event, user: change.user, remoteAddress: change.remoteAddress, details }, 'changed');
   }
 }
 
-const pick = (command: TenantCommand, isShown: (field: [string, unknown]) => boolean): object =>
+const pick = (command: TenantCommand, isShown: (field: [string, unknown]) => boolean): Change['details'] =>
   Object.fromEntries(Object.entries(command).filter(isShown));

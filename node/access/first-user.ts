@@ -7,9 +7,10 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Clock, type Cluster, isInForce, ResultCode } from '../../cluster/index.ts';
-import type { NodeConfig } from '../config.ts';
+import { doorPorts } from '../doors.ts';
 import { isLoopbackHost } from '../hosts.ts';
-import type { Log } from '../log.ts';
+import type { Log } from '../process/log.ts';
+import type { NodeConfig } from '../settings/config.ts';
 import { hashPassword, isPassword } from './passwords.ts';
 
 export const passwordFile = 'first-password';
@@ -32,7 +33,7 @@ export function chooseFirstUser(config: NodeConfig, folder: string, isNew: boole
     const [, user, password] = /^user (.*)\npassword (.*)\n/.exec(readFileSync(file, 'utf8')) ?? [];
     if (user !== undefined && password !== undefined) return { user, password, file };
   }
-  const hosts = [...settings['amqp.host'], ...settings['http.host']];
+  const hosts = doorPorts(settings).flatMap((port) => port.hosts);
   if (!isNew || config.join !== null || hosts.every(isLoopbackHost)) return chosen;
   // A user in `loopback.users` could not log in from other machines, whatever the password.
   const user = settings['loopback.users'].includes(chosen.user) ? 'admin' : chosen.user;
@@ -54,6 +55,9 @@ export function proposeFirstUser(
     const { metadata } = cluster;
     if (!cluster.isReady || !isInForce('tenants', metadata.machineVersion)) return void again();
     if (metadata.access.hadUsers) return void tellOfOther(cluster, first, config, log);
+    const vhost = config.settings['default.vhost'];
+    if (metadata.vhost(vhost) === undefined)
+      return void cluster.changeMetadata({ kind: 'setVhost', name: vhost }, () => void again());
     hashPassword(first.password).then((password) => {
       const all = { configure: '.*', write: '.*', read: '.*' };
       const permissions = [...metadata.vhosts()].map((vhost) => ({ vhost, ...all }));

@@ -3,10 +3,12 @@
 //   scrypt                            "cost$block size$parallel$salt$key", the last two in base64
 //   rabbit_password_hashing_sha256    base64 of 4 bytes of salt and SHA-256(salt, password); likewise _sha512, _md5
 //
-// State owned: waiting computations. One runs at a time, because they share the system's threads with the log's writes.
+// State owned: new passwords that wait for their hash. One is computed at a time, because hashes share the system's threads with the log's writes; the
+// order of comparisons is the caller's (`checks.ts`).
 
-import { createHash, createHmac, pbkdf2, randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:crypto';
+import { createHash, randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:crypto';
 import type { Password } from '../../cluster/index.ts';
+import { makeScramKeys } from './scram.ts';
 
 /** One hash takes some 40 ms and 16 MiB. */
 const costs = { N: 16_384, r: 8, p: 1 } as const;
@@ -23,63 +25,27 @@ export const rabbitAlgorithms: ReadonlyMap<string, string> = new Map([
 ]);
 export const defaultRabbitAlgorithm = 'rabbit_password_hashing_sha256';
 
-const scramIterations = 4_096;
-const scramAlgorithms = ['sha256', 'sha512'] as const;
-
-let running: Promise<unknown> = Promise.resolve();
-
-/** Runs one computation after the other. */
-function inTurn<T>(work: () => Promise<T>): Promise<T> {
-  const result = running.then(work);
-  running = result.catch(() => {});
-  return result;
-}
+let hashing: Promise<unknown> = Promise.resolve();
 
 const deriveScrypt = (password: string, salt: Buffer, length: number, options: ScryptOptions): Promise<Buffer> =>
-  inTurn(
-    () =>
-      new Promise((resolve, reject) => {
-        scrypt(password, salt, length, { ...options, maxmem: scryptMemoryMax }, (error, key) =>
-          error === null ? resolve(key) : reject(error),
-        );
-      }),
-  );
+  new Promise((resolve, reject) => {
+    scrypt(password, salt, length, { ...options, maxmem: scryptMemoryMax }, (error, key) =>
+      error === null ? resolve(key) : reject(error),
+    );
+  });
 
-const derivePbkdf2 = (password: string, salt: Buffer, length: number, digest: string): Promise<Buffer> =>
-  inTurn(
-    () =>
-      new Promise((resolve, reject) => {
-        pbkdf2(password, salt, scramIterations, length, digest, (error, key) =>
-          error === null ? resolve(key) : reject(error),
-        );
-      }),
-  );
-
-/** Returns the record that is stored for a new password. */
-export async function hashPassword(password: string): Promise<Password> {
+/** Returns the record that is stored for a new password. `hasScramKeys`: also those keys, which are faster to guess. */
+export async function hashPassword(password: string, hasScramKeys = false): Promise<Password> {
   const salt = randomBytes(saltBytes);
-  const key = await deriveScrypt(password, salt, keyBytes, costs);
+  const deriving = hashing.then(() => deriveScrypt(password, salt, keyBytes, costs));
+  hashing = deriving.catch(() => {});
+  const key = await deriving;
   const hash = [costs.N, costs.r, costs.p, salt.toString('base64'), key.toString('base64')].join('$');
-  return { algorithm: 'scrypt', hash, scram: await scramOf(password) };
+  return { algorithm: 'scrypt', hash, scram: hasScramKeys ? await makeScramKeys(password) : null };
 }
 
-/** Returns what the server needs to check a client's SCRAM proof (RFC 5802), as JSON by hash. It reveals neither the password nor a valid proof. */
-async function scramOf(password: string): Promise<string> {
-  const keys: Record<string, object> = {};
-  for (const digest of scramAlgorithms) {
-    const salt = randomBytes(saltBytes);
-    const length = createHash(digest).digest().length;
-    const salted = await derivePbkdf2(password, salt, length, digest);
-    const keyOf = (purpose: string) => createHmac(digest, salted).update(purpose).digest();
-    keys[digest] = {
-      salt: salt.toString('base64'),
-      iterations: scramIterations,
-      storedKey: createHash(digest).update(keyOf('Client Key')).digest('base64'),
-      serverKey: keyOf('Server Key').toString('base64'),
-    };
-  }
-  return JSON.stringify(keys);
-}
+/** Whether a comparison with this hash takes noticeable time. */
+export const isSlow = ({ algorithm }: Password): boolean => algorithm === 'scrypt';
 
 /** Compares a password with a hash. False also for an unknown algorithm. */
 export async function isPassword(given: string, { algorithm, hash }: Password): Promise<boolean> {
@@ -110,6 +76,13 @@ export const importHash = (hash: string, algorithm: string): string =>
 
 const scryptPattern = new RegExp(`^${costs.N}\\$${costs.r}\\$${costs.p}\\$[A-Za-z0-9+/]{22}==\\$[A-Za-z0-9+/]{43}=$`);
 
+/** Returns the algorithm of RabbitMQ that makes hashes of this length: releases before 3.6 had only one, and did not name it. */
+export function algorithmOf(hash: string): string {
+  const bytes = Buffer.from(hash, 'base64').length - rabbitSaltBytes;
+  const found = [...rabbitAlgorithms].find(([, digest]) => createHash(digest).digest().length === bytes);
+  return found?.[0] ?? defaultRabbitAlgorithm;
+}
+
 /** Returns the problem of an imported hash, or null. */
 export function hashProblem(hash: string, algorithm: string): string | null {
   // With other costs a login could take all memory.
@@ -118,5 +91,7 @@ export function hashProblem(hash: string, algorithm: string): string | null {
   if (digest === undefined)
     return `hashing algorithm '${algorithm}' is not known; known are scrypt, ${[...rabbitAlgorithms.keys()].join(', ')}`;
   const expected = rabbitSaltBytes + createHash(digest).digest().length;
-  return Buffer.from(hash, 'base64').length === expected ? null : `password_hash is no hash of ${algorithm}`;
+  return Buffer.from(hash, 'base64').length === expected
+    ? null
+    : `password_hash is no hash of ${algorithm}: give a password instead`;
 }

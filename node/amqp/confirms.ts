@@ -18,17 +18,19 @@ export class Confirms {
   #last = 0;
   /** Lowest pending tag. */
   #open = 1;
-  /** Every tag up to this one has been reported. */
+  /** The last tag that was reported, with all tags before it. */
   #toldTo = 0;
-  /** Acks below `#open` that are not reported yet: their number, and the highest of them. */
+  /** Number of acks below `#open` that are not reported yet. */
   #prefixCount = 0;
+  /** The highest acked tag below `#open` that is not reported yet. */
   #prefixTag = 0;
   /** Marks of the tags from `#open` on: index = tag & (capacity - 1). Allocated when a confirm overtakes another for the first time. */
   #marks = new Uint8Array(0);
   /** Highest tag that may have a mark. */
   #marked = 0;
-  /** Pairs of first and last tag: acks beyond the first pending publish, and all nacks. */
+  /** Acks beyond the first pending publish, as pairs of first and last tag. */
   #loose: number[] = [];
+  /** Nacks, as pairs of first and last tag. */
   #refused: number[] = [];
 
   /** Returns the tag of the next publish. */

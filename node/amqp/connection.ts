@@ -4,20 +4,21 @@
 //
 //   header → start → authenticating → tune → open → running → closing → closed
 //
-// (each named after what it waits for; `closing`: for the client's close-ok, or, when the client closes, until the broker is done with what it
-// held). Invariants: frames other than on channel 0 are looked at only while
-// running; after our connection.close only its answer counts; the broker's connection is closed exactly once, when the connection stops running;
-// nothing is written once closed.
+// Each stage has the name of what the connection waits for. `closing` waits for the client's close-ok. If the client closes, it waits until the
+// broker has returned the client's messages. Invariants: frames on channels other than 0 are processed only while running; after our connection.close
+// only its answer counts; the broker's connection is closed exactly once, when the connection stops running; nothing is written once closed.
 
 import type { Arguments, Timer } from '../../cluster/index.ts';
-import type { BrokerApi, BrokerSession, Principal, SessionEvents } from '../broker/api.ts';
+import type { BrokerApi, BrokerSession, Outcome, Principal, SessionEvents } from '../broker/api.ts';
 import { BrokerError } from '../errors.ts';
+import type { Assembly, Sender } from '../listener/assembly.ts';
+import type { Counters } from '../listener/counters.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { readU32 } from '../message/bytes.ts';
 import { tooDeep } from '../message/table.ts';
-import { Channel, type ChannelHost } from './channel.ts';
-import type { Counters } from './counters.ts';
-import { mechanismsFor, readCredentials } from './credentials.ts';
+import { Channel } from './channel.ts';
+import type { ChannelHost } from './channel-host.ts';
+import { type Mechanism, mechanismsFor, readCredentials } from './credentials.ts';
 import {
   describePayload,
   FrameReader,
@@ -35,11 +36,12 @@ import { FrameWriter } from './writer.ts';
 /** Each stage has the name of what the connection waits for. */
 type Stage = 'header' | 'start' | 'authenticating' | 'tune' | 'open' | 'running' | 'closing' | 'closed';
 
-/** Shared by all connections of a server. */
+/** What all connections of a server share. */
 export interface AmqpService {
   readonly options: AmqpOptions;
   readonly broker: BrokerApi;
   readonly counters: Counters;
+  readonly assembly: Assembly;
   /** Returns an unpredictable name of letters, digits, - and _. */
   makeName(): string;
 }
@@ -58,9 +60,9 @@ const serverCapabilities: Arguments = {
   direct_reply_to: true,
 };
 
-export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHost, SessionEvents {
+export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHost, SessionEvents, Sender {
   readonly writer: FrameWriter;
-  /** Claimed by the client; verified only from the stage `running` on. */
+  /** The name that the client claims; verified only from the stage `running` on. */
   user = '';
   vhost = '';
   readonly #options: AmqpOptions;
@@ -75,8 +77,10 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   #heartbeatSeconds = 0;
   #capabilities: Arguments = {};
   #channelMax = 0;
-  /** Set at the login. */
+  /** The user who logged in; null before the login. */
   #principal: Principal | null = null;
+  /** Forgets the login while it is being checked. */
+  #forgetLogin: () => void = () => {};
   #session: BrokerSession | null = null;
   #isBlocked = false;
   /** The client has sent connection.close and waits for the answer. */
@@ -84,12 +88,14 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   /** The client has closed the connection and got the answer. */
   wasAnswered = false;
 
-  /** By number, which can be any 16-bit number: channel-max limits how many are open, not their numbers. */
+  /** Channels by number, which can be any 16-bit number: channel-max limits how many are open, not their numbers. */
   readonly #channels = new Map<number, Channel>();
-  /** The channel of the last frame, and the channels with frames in this chunk. */
+  /** The channel of the last frame. */
   #current: Channel | undefined;
+  /** The channels with frames in this chunk. */
   #touched: Channel[] = [];
-  #withConfirms: Channel[] = [];
+  /** Channels that must send confirms at the end of the turn. */
+  #withConfirms: { flush(): void }[] = [];
   #backlogBytes = 0;
   #heldBytes = 0;
   /** Bytes read since the last pause while many bytes of unfinished messages were held. */
@@ -216,7 +222,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
         product: this.#options.product,
         version: this.#options.version,
       },
-      mechanisms: Buffer.from(mechanismsFor(this.#host.certificate !== null).join(' ')),
+      mechanisms: Buffer.from(this.#mechanisms.join(' ')),
       locales: Buffer.from('en_US'),
     });
     this.#setStage('start');
@@ -270,41 +276,81 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     if (this.#stage === 'start' && method.kind === 'connection.start-ok') this.#startOk(method);
     else if (this.#stage === 'tune' && method.kind === 'connection.tune-ok') this.#tuneOk(method);
     else if (this.#stage === 'open' && method.kind === 'connection.open') this.#open(method);
-    else if (this.#stage === 'running' && method.kind === 'connection.update-secret')
-      this.#send({ kind: 'connection.update-secret-ok' });
+    else if (this.#stage === 'running' && method.kind === 'connection.update-secret') this.#updateSecret(method);
     else if (method.kind !== 'connection.close-ok' || this.#stage !== 'running') {
       const text = `unexpected method in connection state ${this.#stage}`;
       this.fail(new BrokerError('channel-error', text), id);
     }
   }
 
+  get #mechanisms(): readonly Mechanism[] {
+    const { mechanisms, anonymousUser } = this.#options;
+    return mechanismsFor(this.#host.certificate !== null, mechanisms, anonymousUser !== '');
+  }
+
   #startOk(method: MethodArguments<'connection.start-ok'>): void {
     this.#clientProperties = method.clientProperties;
     this.#capabilities = tableOf(method.clientProperties.capabilities);
-    const { certificate } = this.#host;
-    const mechanism = mechanismsFor(certificate !== null).find((known) => known === method.mechanism);
+    const mechanism = this.#mechanisms.find((known) => known === method.mechanism);
     const id = idOf('connection.start-ok');
     if (mechanism === undefined)
       return this.fail(
         new BrokerError('command-invalid', `unknown authentication mechanism '${method.mechanism}'`),
         id,
       );
-    const credentials =
-      mechanism === 'EXTERNAL'
-        ? { user: this.#options.loginsByCommonName ? certificate!.commonName : certificate!.subject, password: null }
-        : readCredentials(mechanism, method.response);
+    this.#mechanism = mechanism;
+    if (mechanism === 'EXTERNAL') {
+      const key = this.#options.loginsByCommonName ? 'commonName' : 'subject';
+      const certificate = this.#host.certificate!;
+      const { [key]: name, released = certificate } = certificate;
+      return this.#logIn(name, null, released[key]);
+    }
+    if (mechanism === 'ANONYMOUS') return this.#logIn(this.#options.anonymousUser, null);
+    const credentials = readCredentials(mechanism, method.response);
     if (credentials === null)
       return this.fail(new BrokerError('syntax-error', `response for mechanism ${mechanism} is not well formed`), id);
+    this.#logIn(credentials.user, credentials.password);
+  }
+
+  /** Checks a login. `otherName`: a second name by which the user may be known if there is none of the first. */
+  #logIn(user: string, password: string | null, otherName = user): void {
     this.#setStage('authenticating');
-    this.user = credentials.user;
-    this.#mechanism = mechanism;
-    this.#broker.login(credentials.user, credentials.password, this.#host.remoteAddress, (outcome) => {
+    this.user = user;
+    const done = (outcome: Outcome<Principal>): void => {
       if (this.#stage !== 'authenticating') return;
-      if (!outcome.ok) return this.#loginRefused(outcome.error, mechanism);
+      this.#host.resumeHandshake();
+      if (!outcome.ok) return this.#loginRefused(outcome.error, this.#mechanism);
       this.#principal = outcome.value;
+      this.user = outcome.value.user;
       const { channelMax, frameMax, heartbeatSeconds: heartbeat } = this.#options;
       this.#send({ kind: 'connection.tune', channelMax, frameMax, heartbeat });
       this.#setStage('tune');
+    };
+    const { remoteAddress } = this.#host;
+    this.#host.pauseHandshake();
+    this.#forgetLogin = this.#broker.login(user, password, remoteAddress, (outcome) => {
+      if (outcome.ok || otherName === user) return done(outcome);
+      this.#broker.login(otherName, password, remoteAddress, (other) => done(other.ok ? other : outcome));
+    });
+  }
+
+  /** The client has a new token. One that has logged in by a password may send anything, as to RabbitMQ. */
+  #updateSecret({ newSecret }: MethodArguments<'connection.update-secret'>): void {
+    const id = idOf('connection.update-secret');
+    const refuse = (cause: BrokerError) =>
+      this.fail(
+        new BrokerError('not-allowed', 'New secret was refused. For details see the broker logfile.'),
+        id,
+        cause,
+      );
+    if (this.#principal?.grant === undefined) return this.#send({ kind: 'connection.update-secret-ok' });
+    const token = newSecret.toString('utf8');
+    this.#forgetLogin = this.#broker.login(this.user, token, this.#host.remoteAddress, (outcome) => {
+      if (this.#stage !== 'running') return;
+      if (!outcome.ok) return refuse(outcome.error);
+      const refused = this.#session!.renew(outcome.value);
+      if (refused !== null) return refuse(refused);
+      this.#send({ kind: 'connection.update-secret-ok' });
     });
   }
 
@@ -322,7 +368,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
       outside('frame_max', method.frameMax, frameBytesMin, frameMax) ??
       outside('channel_max', method.channelMax, 1, channelMax);
     if (refusal !== null) return this.fail(new BrokerError('not-allowed', refusal), idOf('connection.tune-ok'));
-    // 0: the client sets no limit.
+    // A frame-max of 0 means that the client sets no limit.
     this.writer.frameBytesMax = method.frameMax === 0 ? frameMax : method.frameMax;
     this.#reader.payloadBytesMax = this.writer.frameBytesMax - frameOverheadBytes;
     this.#channelMax = method.channelMax === 0 ? channelMax : method.channelMax;
@@ -369,19 +415,19 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     channel.send({ kind: 'channel.open-ok', reserved1: Buffer.alloc(0) });
   }
 
-  ended(channel: Channel): void {
+  ended(channel: { readonly number: number }): void {
     if (this.#channels.get(channel.number) === channel) this.#channels.delete(channel.number);
     if (this.#current === channel) this.#current = undefined;
   }
 
-  confirmsPending(channel: Channel): void {
-    this.#withConfirms.push(channel);
+  confirmsPending(publishing: { flush(): void }): void {
+    this.#withConfirms.push(publishing);
     this.#host.wake();
   }
 
   /** Sends the collected confirms. */
   flush(): void {
-    for (let i = 0; i < this.#withConfirms.length; i++) this.#withConfirms[i]!.flushConfirms();
+    for (let i = 0; i < this.#withConfirms.length; i++) this.#withConfirms[i]!.flush();
     this.#withConfirms.length = 0;
   }
 
@@ -394,6 +440,15 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
 
   heldChanged(bytes: number): void {
     this.#heldBytes += bytes;
+    this.#service.assembly.changed(this, bytes);
+  }
+
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  hold(isHeld: boolean): void {
+    this.#host.setPaused('assembly', isHeld);
   }
 
   /** The socket drained: resumes deliveries, and methods that waited because too many replies did. */
@@ -445,14 +500,14 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     this.#setStage('closing', cause);
   }
 
-  /** After this answer the client may look for what the connection held: its messages are back in their queues, its exclusive queues are deleted. */
+  /** Answers the client once its messages are back in their queues and its exclusive queues are deleted, because the client may check that next. */
   #closedByClient(): void {
     this.#owesCloseOk = true;
     this.#setStage('closing');
     this.#leave(() => this.answerClose());
   }
 
-  /** Also called when the broker takes too long. */
+  /** Answers the client's connection.close. Also called when the broker takes too long to return messages and delete queues. */
   answerClose(): void {
     if (!this.#owesCloseOk || this.#stage === 'closed') return;
     this.#owesCloseOk = false;
@@ -491,7 +546,10 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   #setStage(stage: Stage, error: BrokerError | null = null): void {
     if (this.#stage === 'closed') return;
     this.#stage = stage;
-    if (stage === 'closed') this.#reader.stop();
+    if (stage === 'closed') {
+      this.#reader.stop();
+      this.#forgetLogin();
+    }
     this.#host.lifeChanged(lifeOf(stage), error);
   }
 

@@ -8,15 +8,19 @@
 import { BrokerError } from '../errors.ts';
 import { ByteReader, copyBytes, readU16, readU64, sameBytes } from '../message/bytes.ts';
 import { PropertyJudge } from '../message/traits.ts';
-import type { Publication, Traits } from '../message/types.ts';
+import type { Publication, PublishRequest, Traits } from '../message/types.ts';
 import { basicClass, contentHeaderFixedBytes, undecodable } from './frames.ts';
 
 /** Publications remembered per channel; a power of two. */
 const publicationsMax = 64;
 /** Bodies up to this size are passed on in a reused buffer, which is cheaper than a view of the chunk (measured). */
 const smallBytesMax = 48;
-/** Sizes of the buffers for kept bytes: the bytes to keep now, or as many as are held already, within these bounds and the rest of the message. */
+/**
+ * Smallest buffer for kept bytes. A buffer has room for the bytes to keep now, or for as many as are held already if these are more, but never for
+ * more than the rest of the message.
+ */
 const keptBytesMin = 4 * 1024;
+/** Largest buffer for kept bytes. */
 const keptBytesMax = 1024 * 1024;
 /** Larger bodies are passed on in buffers of their own. */
 const ownedBytesMin = 64 * 1024;
@@ -45,8 +49,11 @@ for (let length = 0; length <= smallBytesMax; length++) smallBuffers.push(Buffer
 const noBytes: Buffer = Buffer.alloc(0);
 const noPieces: readonly Buffer[] = [];
 
-export class Content {
-  publication: Publication | null = null;
+/** Stands for the publication between two messages. */
+const noPublication: Publication = { exchange: '', routingKey: '', key: noBytes, mandatory: false, route: null };
+
+export class Content implements PublishRequest {
+  publication: Publication = noPublication;
   /** The properties to pass on, mostly as received. */
   properties: Buffer = noBytes;
   traits: Traits | null = null;
@@ -55,17 +62,19 @@ export class Content {
   bodyBytes = 0;
   /** Bytes of the unfinished message that outlive their chunk. */
   heldBytes = 0;
-  /** Size of the buffers with those bytes: at most twice as much, except for small messages. */
+  /** Size of the buffers for the bytes that outlive their chunk: at most twice as much, except for small messages. */
   reservedBytes = 0;
   #expecting: Expecting = Expecting.method;
   #bytesReceived = 0;
   /** Nearly every body is one piece. Setting an array's length to 0 would free its memory, which costs more than all other work here. */
   readonly #onePiece: Buffer[] = [noBytes];
-  /** Kept pieces, then views of the chunk. */
+  /** The pieces of the body so far: first the kept ones, then views of the chunk. */
   #pieces: Buffer[] = [];
+  /** How many of `#pieces` are kept. */
   #keptPieces = 0;
-  /** The last buffer for kept bytes, and the bytes used in it. */
+  /** The last buffer for kept bytes. */
   #room: Buffer = noBytes;
+  /** Bytes used in `#room`. */
   #roomUsed = 0;
   #last: Known | null = null;
   #known: (Known | undefined)[] | null = null;
@@ -244,7 +253,7 @@ export class Content {
   /** The message was passed on or dropped. */
   reset(): void {
     this.#expecting = Expecting.method;
-    this.publication = null;
+    this.publication = noPublication;
     // A view must not keep its whole chunk in memory.
     if (this.bodyBytes > smallBytesMax) this.#onePiece[0] = noBytes;
     if (this.#pieces.length > 0) this.#pieces = [];
@@ -259,7 +268,7 @@ export class Content {
   }
 }
 
-/** `payload`: of basic.publish; the caller will not change it. */
+/** Reads a basic.publish from its payload, which the caller will not change. */
 function readPublication(payload: Buffer): Known | BrokerError {
   const reader = new ByteReader(payload, 6);
   const exchange = reader.shortString();

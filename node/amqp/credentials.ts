@@ -3,19 +3,27 @@
 //   PLAIN     response = [authorization id], 0, user, 0, password
 //   AMQPLAIN  response = the fields of a table without its length, LOGIN and PASSWORD among them
 //   EXTERNAL  the client's certificate has said it; the response counts for nothing
+//   ANONYMOUS every such client is the user of a setting; the response counts for nothing
 //
 // PURE. Error texts never contain credentials.
 
 import { ByteReader } from '../message/bytes.ts';
 import { readTableFields } from '../message/table.ts';
 
-const passwordMechanisms = ['PLAIN', 'AMQPLAIN'] as const;
-type PasswordMechanism = (typeof passwordMechanisms)[number];
-export type Mechanism = PasswordMechanism | 'EXTERNAL';
+/** The SASL mechanisms for a login by password, and by certificate. */
+export const mechanisms = ['PLAIN', 'AMQPLAIN', 'EXTERNAL'] as const;
+export type Mechanism = (typeof mechanisms)[number] | 'ANONYMOUS';
+type PasswordMechanism = Exclude<Mechanism, 'EXTERNAL' | 'ANONYMOUS'>;
 
-/** Returns the mechanisms that a client may use. */
-export const mechanismsFor = (isCertified: boolean): readonly Mechanism[] =>
-  isCertified ? [...passwordMechanisms, 'EXTERNAL'] : passwordMechanisms;
+/** Returns those of the allowed mechanisms that a client can use. `isOpen`: the client may also come without name and password. */
+export const mechanismsFor = (
+  isCertified: boolean,
+  allowed: readonly string[],
+  isOpen: boolean,
+): readonly Mechanism[] => [
+  ...mechanisms.filter((name) => allowed.includes(name) && (isCertified || name !== 'EXTERNAL')),
+  ...(isOpen ? (['ANONYMOUS'] as const) : []),
+];
 
 export interface Credentials {
   readonly user: string;

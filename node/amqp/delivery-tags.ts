@@ -24,7 +24,7 @@ export class DeliveryTags {
   takenConsumer = 0;
   takenOrdinal = 0;
 
-  /** Empty before the first delivery: most channels only publish. */
+  /** Chunks of tags; none before the first delivery, because most channels only publish. */
   #chunks: Chunk[] = [];
   /** The chunk in which `#find` found the tag. */
   #foundIn = 0;
@@ -169,8 +169,9 @@ class Chunk {
   readonly consumers: Float64Array;
   readonly ordinals: Float64Array;
   readonly states: Uint8Array;
-  /** Index of the first live entry, and the index after the last one. */
+  /** Index of the first live entry. */
   head = 0;
+  /** The index after the last entry. */
   tail = 0;
   live = 0;
 

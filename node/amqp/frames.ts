@@ -31,7 +31,7 @@ const olderProtocolHeader: Buffer = Buffer.from([0x41, 0x4d, 0x51, 0x50, 1, 1, 0
 export const heartbeatFrame: Buffer = Buffer.from([FrameType.heartbeat, 0, 0, 0, 0, 0, 0, frameEnd]);
 
 export interface FrameSink {
-  /** False: the first eight bytes were no supported protocol header; reading stops. */
+  /** The first eight bytes have arrived. False: they were no supported protocol header, and reading stops. */
   protocolHeader(matches: boolean): void;
   /** A whole frame. Its payload, bytes[start, end), is valid until the next `chunkDone`. */
   frame(type: number, channel: number, bytes: Buffer, start: number, end: number): void;

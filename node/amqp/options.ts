@@ -5,9 +5,9 @@ export interface AmqpOptions {
   readonly frameMax: number;
   /** Highest channel number, as the server proposes it. */
   readonly channelMax: number;
-  /** Proposed by the server; the client's answer counts, and 0 turns heartbeats off. */
+  /** The heartbeat interval that the server proposes; the client's answer counts, and 0 turns heartbeats off. */
   readonly heartbeatSeconds: number;
-  /** Timeout from the TCP connection to connection.open. */
+  /** Timeout from the TCP connection to connection.open, without the time in which the login is checked. */
   readonly handshakeMilliseconds: number;
   /** Timeout from our connection.close to the close of the socket. */
   readonly closeMilliseconds: number;
@@ -21,9 +21,11 @@ export interface AmqpOptions {
   readonly messageBytesMax: number;
   /** Bytes of a connection's unfinished messages, over all channels; beyond this the connection is closed with 506. */
   readonly assemblyBytesMax: number;
+  /** Bytes of unfinished messages of all connections; beyond this, large messages arrive one after another. */
+  readonly assemblyTotalBytesMax: number;
   /** While other clients are busy, reading pauses each time a connection with larger unfinished messages has sent this many bytes. */
   readonly largeBytesAtOnce: number;
-  /** Length of that pause; 0: none. */
+  /** Length of the pause after `largeBytesAtOnce`; 0: none. */
   readonly largeRestMilliseconds: number;
   /** Deliveries pause when this many bytes wait for the socket. Reading pauses when the same amount of replies waits on top. */
   readonly socketBufferBytesMax: number;
@@ -36,8 +38,12 @@ export interface AmqpOptions {
   readonly version: string;
   readonly platform: string;
   readonly clusterName: string;
+  /** How clients may log in, by names of SASL. */
+  readonly mechanisms: readonly string[];
   /** For clients that log in by certificate: the user is the certificate's common name, not its whole subject. */
   readonly loginsByCommonName: boolean;
+  /** The user of clients that log in with the mechanism ANONYMOUS; empty: they may not. */
+  readonly anonymousUser: string;
 }
 
 /**
@@ -60,6 +66,7 @@ export const defaultAmqpOptions: AmqpOptions = {
   preAuthBytesMax: 64 * 1024,
   messageBytesMax: 128 * 1024 * 1024,
   assemblyBytesMax: 256 * 1024 * 1024,
+  assemblyTotalBytesMax: 256 * 1024 * 1024,
   largeBytesAtOnce: 512 * 1024,
   largeRestMilliseconds: 3,
   socketBufferBytesMax: 1024 * 1024,
@@ -70,7 +77,9 @@ export const defaultAmqpOptions: AmqpOptions = {
   version: announcedVersion,
   platform: 'Warren',
   clusterName: 'warren',
+  mechanisms: ['PLAIN', 'AMQPLAIN', 'EXTERNAL'],
   loginsByCommonName: false,
+  anonymousUser: '',
 };
 
 /** Completes options with the defaults. */

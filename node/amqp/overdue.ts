@@ -37,9 +37,9 @@ interface Group {
   readonly looksLeft: Map<number, number>;
   /** The next delivery tag at each of the last checks, oldest first. */
   readonly marks: number[];
-  /** Unsettled tags below this one are overdue. */
+  /** Unsettled tags below `below` are overdue. */
   below: number;
-  /** Overdue tags below this one have been found already. */
+  /** Overdue tags below `from` have been found already. */
   from: number;
   timer: Timer | null;
 }
@@ -51,7 +51,7 @@ export class Overdue {
   readonly #expired: Expired;
   /** Consumers cancelled because of their timeout. */
   readonly ended = new Set<number>();
-  /** By timeout in milliseconds. */
+  /** Groups of consumers, by their timeout in milliseconds. */
   readonly #groups = new Map<number, Group>();
 
   constructor(host: OverdueHost, tags: DeliveryTags, nextTag: () => number, expired: Expired) {

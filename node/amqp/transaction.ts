@@ -3,7 +3,7 @@
 // PURE. State owned: copies of the publishes, and the delivery tags to settle, with their settlement. Invariant: a tag is here at most once, and
 // stays unsettled in its channel. So a rollback has nothing to restore, and the channel's prefetch counts the tag until the commit.
 
-import type { HeldPublish, Publication, Settlement, Traits } from '../broker/api.ts';
+import type { PublishRequest, Settlement } from '../broker/api.ts';
 import type { DeliveryTags } from './delivery-tags.ts';
 
 /** Approximate memory of a held publish beside its bytes. */
@@ -12,7 +12,7 @@ const publishBytes = 256;
 const settlementBytes = 64;
 
 export class Transaction {
-  #publishes: HeldPublish[] = [];
+  #publishes: PublishRequest[] = [];
   readonly #settled = new Map<number, Settlement>();
   heldBytes = 0;
 
@@ -23,13 +23,8 @@ export class Transaction {
     return this.#settled.size;
   }
 
-  publish(
-    publication: Publication,
-    properties: Buffer,
-    body: readonly Buffer[],
-    bodyBytes: number,
-    traits: Traits | null,
-  ): void {
+  /** Copies the request, which its channel reuses. */
+  publish({ publication, properties, body, bodyBytes, traits }: PublishRequest): void {
     const kept = { publication, properties: Buffer.from(properties), body: [Buffer.concat(body)], bodyBytes, traits };
     this.#publishes.push(kept);
     this.heldBytes += publishBytes + properties.length + bodyBytes;
@@ -57,7 +52,7 @@ export class Transaction {
   }
 
   /** Returns everything held and forgets it. */
-  take(): { readonly publishes: readonly HeldPublish[]; readonly settled: ReadonlyMap<number, Settlement> } {
+  take(): { readonly publishes: readonly PublishRequest[]; readonly settled: ReadonlyMap<number, Settlement> } {
     const taken = { publishes: this.#publishes, settled: new Map(this.#settled) };
     this.#publishes = [];
     this.#settled.clear();

@@ -29,8 +29,9 @@ const referencedBytesMin = 16 * 1024;
 export class FrameWriter {
   /** The negotiated frame size, including the overhead. */
   frameBytesMax = frameBytesMin;
-  /** Bytes since the last `take`, and the share of them that are deliveries: bytes that the client did not request one by one. */
+  /** Bytes since the last `take`. */
   bytes = 0;
+  /** Bytes of deliveries since the last `take`: the client did not request these one by one. */
   deliveryBytes = 0;
   /** Bytes that the socket still takes before deliveries pause; set by the session. */
   room = Number.POSITIVE_INFINITY;

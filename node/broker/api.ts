@@ -7,11 +7,13 @@
 // properties on as bytes. Other doors write them as fields (`message/outgoing.ts`) and read them on demand (`message/stored.ts`). Doors that handle
 // single requests, such as HTTP, use the promises of `client.ts`.
 
-import type { Arguments, ArgumentValue, ExchangeType } from '../../cluster/index.ts';
+import type { Arguments, ArgumentValue, ExchangeType, StreamStart } from '../../cluster/index.ts';
 import type { BrokerError } from '../errors.ts';
-import type { Publication, StoredMessage, Traits } from '../message/types.ts';
+import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
+import type { BrokerTopics } from './topics/api.ts';
+import type { GroupStore } from './topics/groups-api.ts';
 
-export type { Arguments, ArgumentValue, ExchangeType, Publication, StoredMessage, Traits };
+export type { Arguments, ArgumentValue, ExchangeType, Publication, PublishRequest, StoredMessage, StreamStart, Traits };
 
 export type Outcome<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: BrokerError };
 export type Reply<T> = (outcome: Outcome<T>) => void;
@@ -23,14 +25,77 @@ export interface Principal {
   readonly uid: number | null;
   /** `administrator`, `management` and the like. */
   readonly tags: readonly string[];
+  /** What a token allows its user, instead of the cluster's permissions. Absent: the user logged in without one. */
+  readonly grant?: Grant;
+}
+
+/** What a token allows. */
+export interface Grant {
+  /** Differs between tokens that allow different things, or end at different times. */
+  readonly id: string;
+  /** What the token says, for copies of the grant. */
+  readonly scopes: readonly string[];
+  /** Milliseconds since 1970. From then on the token allows nothing. */
+  readonly expiresAt: number;
+  entersVhost(vhost: string): boolean;
+  allows(right: 'configure' | 'write' | 'read', vhost: string, name: string): boolean;
+  /** For the routing keys of a topic exchange, besides `allows`. */
+  allowsTopic(right: 'write' | 'read', vhost: string, exchange: string, routingKey: string): boolean;
+}
+
+/** An entry of the audit log. */
+export interface AuditEntry {
+  readonly event: string;
+  readonly user: string;
+  readonly remoteAddress: string;
+  readonly vhost?: string;
+  /** The queue, exchange or other thing. */
+  readonly object?: string;
+  /** `ok`, or why it was refused. */
+  readonly result: string;
+  readonly details?: { readonly [name: string]: unknown };
+}
+
+export type ScramDigest = 'sha256' | 'sha512';
+export interface ScramChallenge {
+  /** In base64. */
+  readonly salt: string;
+  readonly rounds: number;
+}
+export interface ScramProof {
+  readonly user: string;
+  readonly digest: ScramDigest;
+  /** The messages of both sides, as RFC 5802 joins them. */
+  readonly messages: string;
+  readonly proof: Buffer;
 }
 
 export interface BrokerApi {
+  /** Where consumer groups of Kafka's clients are kept. */
+  readonly consumerGroups: GroupStore;
   /**
-   * `password` null: a certificate has proven the identity. The remote address decides whether a loopback-only user may log in. The reason of a
-   * refusal is for the log, not for the client.
+   * `password` null: none is needed, as a certificate has proven the identity. The remote address decides whether a loopback-only user may log in.
+   * The reason of a refusal is for the log, not for the client. `isStaleEnough`: the users that this node knew last decide, if the metadata has no
+   * majority. A login may wait for minutes while many others are checked; call the returned function when the client has gone: then `reply` is not
+   * called.
    */
-  login(user: string, password: string | null, remoteAddress: string, reply: Reply<Principal>): void;
+  login(
+    user: string,
+    password: string | null,
+    remoteAddress: string,
+    reply: Reply<Principal>,
+    isStaleEnough?: boolean,
+  ): () => void;
+  /** True if the cluster has a user of this name. */
+  hasUser(name: string): boolean;
+  /** What a client needs to prove that it knows the password of this user. Unknown users get an answer too, so that nobody can search for names. */
+  scramChallenge(user: string, digest: ScramDigest): ScramChallenge;
+  /** Logs in a client that has proven so. Replies with the signature that proves the node to the client, too. */
+  loginByProof(
+    proof: ScramProof,
+    remoteAddress: string,
+    reply: Reply<{ principal: Principal; signature: Buffer }>,
+  ): void;
   /** `not-allowed` (530) for a vhost that does not exist. */
   openSession(info: SessionInfo, events: SessionEvents): Outcome<BrokerSession>;
 }
@@ -38,10 +103,10 @@ export interface BrokerApi {
 export interface SessionInfo {
   readonly principal: Principal;
   readonly vhost: string;
-  /** For management tools and logs, for example `AMQP 0-9-1`. */
+  /** The protocol's name for management tools and logs, for example `AMQP 0-9-1`. */
   readonly protocol: string;
   readonly remoteAddress: string;
-  /** As sent by the client; for management tools and logs. */
+  /** The client's properties as it sent them, for management tools and logs. */
   readonly clientProperties: Arguments;
 }
 
@@ -57,16 +122,22 @@ export interface SessionEvents {
 }
 
 export interface BrokerSession {
+  /** The client has logged in again, with a new token. Returns the reason of a refusal, or null. */
+  renew(principal: Principal): BrokerError | null;
   /** Bytes have arrived and will be read now. Requests until the next call come from these or earlier bytes. */
   received(): void;
   /** Other clients wait for this node: a client that sends much at once should pause now and then. */
   readonly isBusy: boolean;
+  /** Streams as the topics of Kafka's clients. */
+  readonly topics: BrokerTopics;
   openChannel(events: ChannelEvents): BrokerChannel;
   /**
    * Leases messages for a time, and not to this session: replies with the first ready ones, at most `count`, or with none after the wait. Returns a
    * function that gives up, for a client that hung up: then no reply follows, and its messages return as if never delivered.
    */
   receive(request: ReceiveRequest, reply: Reply<readonly LeasedMessage[]>): () => void;
+  /** Reads records of a stream, which stay there: replies with at most `count`, or with none after the wait. Returns a function that gives up. */
+  readRecords(request: ReadRequest, reply: Reply<ReadRecords>): () => void;
   /** Calls in one turn of the event loop, for one queue, cost one log entry together. */
   settleLease(lease: LeaseName, settlement: LeaseSettlement, reply: Reply<LeaseOutcome>): void;
   /** Makes a lease end this long from now; 0: it ends now, like one that expired. */
@@ -104,8 +175,11 @@ export interface ChannelEvents {
   readonly canDeliver: boolean;
   /** Deliveries that the channel-wide limit still allows; infinite without a limit. After it was 0, the channel calls `deliveriesResumed`. */
   readonly room: number;
-  /** The consumer's queue was deleted. */
-  cancelled(consumer: number): void;
+  /**
+   * The consumer gets no further messages, because its queue was deleted. If there is a `reason`, the queue still exists, and the client can settle
+   * what it has; the channel must close if the client cannot be told, or if records are lost.
+   */
+  cancelled(consumer: number, reason?: BrokerError): void;
 }
 
 /** A place in a shard's log: `index` of the entry, `ordinal` within it. Later messages of a queue have higher places. */
@@ -118,14 +192,36 @@ export interface Place {
 
 export interface ReceiveRequest {
   readonly queue: string;
-  /** From 1 to `receivedMax` (`leases.ts`). */
+  /** The most messages to receive, from 1 to `receivedMax` (`leases.ts`). */
   readonly count: number;
   /** Once the bodies have this size together, the messages after them return as if never delivered. */
   readonly bytesMax: number;
   /** Longest wait for the first message; 0: none. */
   readonly waitMilliseconds: number;
-  /** At least 1, and at most `leaseMillisecondsMax` (`leases.ts`). */
+  /** How long the messages are leased: at least 1, and at most `leaseMillisecondsMax` (`leases.ts`). */
   readonly leaseMilliseconds: number;
+}
+export interface ReadRequest {
+  /** The name of the stream. */
+  readonly queue: string;
+  readonly from: StreamStart;
+  /** From 1 on. */
+  readonly count: number;
+  /** Once the bodies have this size together, the next request gets the records after them. */
+  readonly bytesMax: number;
+  /** Longest wait for the first record; 0: none. */
+  readonly waitMilliseconds: number;
+}
+export interface ReadRecord {
+  readonly offset: number;
+  /** When it was stored, in milliseconds since 1970. */
+  readonly time: number;
+  readonly message: StoredMessage;
+}
+export interface ReadRecords {
+  readonly records: readonly ReadRecord[];
+  /** The offset to continue at. */
+  readonly next: number;
 }
 /** A message leased for a time. Its lease belongs to no connection and no node: it outlives both. */
 export interface LeasedMessage {
@@ -135,14 +231,15 @@ export interface LeasedMessage {
   readonly place: Pick<Place, 'index' | 'ordinal'>;
   readonly message: StoredMessage;
   readonly redelivered: boolean;
-  /** Failed deliveries, expired leases included; then how often the message was received, this time included. */
+  /** Failed deliveries, expired leases included. */
   readonly failures: number;
+  /** How often the message was received, this time included. */
   readonly receives: number;
 }
 export type RenewedLease = Pick<LeasedMessage, 'handle' | 'place' | 'message' | 'receives'>;
 export interface LeaseName {
   readonly queue: string;
-  /** `precondition-failed` if it is none, or of another queue. */
+  /** The handle of a receive. The error is `precondition-failed` if it is malformed, or of another queue. */
   readonly handle: string;
   /** The handle of an earlier receive counts too, even if the message waits in its queue or was received again, as on Amazon's standard queues. */
   readonly isAnyReceive?: boolean;
@@ -155,15 +252,6 @@ export type LeaseSettlement = Settlement | 'release';
  */
 export type LeaseOutcome = 'done' | 'lost' | 'gone';
 
-/** A publish that a transaction holds until the commit. */
-export interface HeldPublish {
-  readonly publication: Publication;
-  readonly properties: Buffer;
-  /** These bytes never change. */
-  readonly body: readonly Buffer[];
-  readonly bodyBytes: number;
-  readonly traits: Traits | null;
-}
 /** Leases [first, first + count) of a consumer. */
 export interface HeldSettlement {
   readonly settlement: Settlement;
@@ -171,6 +259,18 @@ export interface HeldSettlement {
   readonly first: number;
   readonly count: number;
 }
+
+/** A leased message, and its publish to the queue that it moves to. */
+export interface Move {
+  readonly publish: PublishRequest;
+  readonly consumer: number;
+  readonly leaseOrdinal: number;
+}
+/**
+ * `divided`: no single commit can do it, because of its size, of a queue that is not durable, or of a node that runs an older release. For other
+ * outcomes than `moved` nothing has happened. `gone`: the messages have left their queue.
+ */
+export type MoveOutcome = 'moved' | 'no queue' | 'full' | 'gone' | 'divided';
 
 export interface ExchangeDeclaration {
   readonly name: string;
@@ -181,12 +281,16 @@ export interface ExchangeDeclaration {
   readonly arguments: Arguments;
 }
 export interface QueueDeclaration {
-  /** Empty: the broker generates a name (amq.gen-…). */
+  /** The queue's name. Empty: the broker generates one (amq.gen-…). */
   readonly name: string;
   readonly durable: boolean;
   readonly exclusive: boolean;
   readonly autoDelete: boolean;
   readonly arguments: Arguments;
+  /** True for a queue from a backup: its name may be one that a broker generated. */
+  readonly isRestored?: boolean;
+  /** True for a part of something larger, whose parts are spread over all groups. Otherwise the queue lies near this node if possible. */
+  readonly isPartition?: boolean;
 }
 export interface QueueState {
   readonly name: string;
@@ -201,11 +305,11 @@ export interface Binding {
 }
 export interface ConsumeRequest {
   readonly queue: string;
-  /** Never empty: the door generates a tag if the client gave none. */
+  /** The consumer tag. Never empty: the door generates one if the client gave none. */
   readonly tag: string;
   readonly noAck: boolean;
   readonly exclusive: boolean;
-  /** 0: no limit. */
+  /** The consumer's limit of unsettled messages; 0: no limit. */
   readonly prefetch: number;
   readonly arguments: Arguments;
 }
@@ -221,9 +325,9 @@ export interface Got {
   readonly leaseOrdinal: number;
   readonly message: StoredMessage;
   readonly redelivered: boolean;
-  /** As for `deliver`. */
+  /** The counts that the client is told, encoded as for `deliver`. */
   readonly deliveryCount: number;
-  /** As for a consumer. */
+  /** Longest time that the client may keep the message; 0: no limit. */
   readonly timeoutMilliseconds: number;
   /** Messages that are still ready. */
   readonly remaining: number;
@@ -240,6 +344,8 @@ export interface ConsumerFigures {
   readonly held: number;
   /** Acknowledgements a second, between the last two samples. */
   readonly ackRate: number;
+  /** For a reader of a stream: it has acknowledged all records before this offset. Null: the stream has not told yet where it begins. */
+  readonly acknowledgedTo?: number | null;
 }
 export type Settlement = 'accept' | 'requeue' | 'reject' | 'discard';
 
@@ -264,26 +370,24 @@ export interface BrokerChannel {
   bind(binding: Binding, reply: Reply<void>): void;
   unbind(binding: Binding, reply: Reply<void>): void;
   /**
-   * Publishes a whole message. `properties`: the property flags and list of the content header, byte for byte. `confirmTag`: the publish sequence
-   * number on the channel, 0 without confirms. The pieces are copied before the call returns, except those of a body over 64 KiB, which never change
-   * and may be kept. Returns `routed`: a confirm or an event with the result will follow. `unroutable`: no event follows; the channel returns a
-   * mandatory message and confirms it. `traits`: null or omitted: none.
+   * Publishes a whole message. `confirmTag`: the publish sequence number on the channel, 0 without confirms. The caller may reuse the request, and
+   * all its bytes except those of a body over 64 KiB, which must never change. Returns `routed`: a confirm or an event with the result will follow.
+   * `unroutable`: no event follows; the channel returns a mandatory message and confirms it.
    */
-  publish(
-    publication: Publication,
-    properties: Buffer,
-    body: readonly Buffer[],
-    bodyBytes: number,
-    confirmTag: number,
-    traits?: Traits | null,
-  ): 'routed' | 'unroutable' | BrokerError;
+  publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError;
   /** Returns the reason why this publication is impossible, or null: a transaction checks it before it holds a message. */
   checkPublication(publication: Publication): BrokerError | null;
   /**
-   * Commits a transaction: each shard applies its part of publishes and settlements as one, within the bounds of a batch. Mandatory messages without
-   * a queue come back by `returned` before the reply. The reply comes when everything is on a majority's disks.
+   * Commits a transaction: each shard applies its part of publishes and settlements as one, within the bounds of a batch. The requests and their
+   * bytes must never change. Mandatory messages without a queue come back by `returned` before the reply. The reply comes when everything is on a
+   * majority's disks.
    */
-  commit(publishes: readonly HeldPublish[], settlements: readonly HeldSettlement[], reply: Reply<void>): void;
+  commit(publishes: readonly PublishRequest[], settlements: readonly HeldSettlement[], reply: Reply<void>): void;
+  /**
+   * Moves messages of one queue to others, all or none: each is in one queue, whatever happens meanwhile. Replies when they have arrived, or wait for
+   * a full queue of another shard. If a queue is deleted meanwhile, its messages return to where they were.
+   */
+  move(moves: readonly Move[], reply: Reply<MoveOutcome>): void;
   /** Replies with the consumer's number; deliveries start after the reply. */
   consume(request: ConsumeRequest, reply: Reply<Consuming>): void;
   /** Deliveries end with the reply. Unsettled messages stay with the consumer until they are settled or the channel ends. */
@@ -293,7 +397,7 @@ export interface BrokerChannel {
    * Settles leases [first, first + count) of a consumer. `reject` counts as a failed delivery and returns the message; `discard` removes it for good.
    */
   settle(settlement: Settlement, consumer: number, first: number, count: number): void;
-  /** Null: the consumer's queue was deleted. */
+  /** Returns how fast a consumer works. Null: its queue was deleted. */
   figuresOf(consumer: number): ConsumerFigures | null;
   /** Limits the unsettled deliveries of the whole channel, existing consumers included; 0: no limit. */
   limit(unsettledMax: number): void;

@@ -8,20 +8,37 @@ import {
   type Cluster,
   type ConnectionId,
   type Feed,
+  type NewLease,
   type Random,
   SettleOperation,
 } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
-import { deliveryCounts } from '../message/properties.ts';
-import type { BrokerApi, BrokerSession, Outcome, Principal, Reply, SessionEvents, SessionInfo } from './api.ts';
+import type {
+  AuditEntry,
+  BrokerApi,
+  BrokerSession,
+  Outcome,
+  Principal,
+  Reply,
+  ScramChallenge,
+  ScramDigest,
+  ScramProof,
+  SessionEvents,
+  SessionInfo,
+} from './api.ts';
 import { ConnectionCounts } from './connection-counts.ts';
-import type { BrokerContext, BrokerOptions, ChannelContext, Consumer } from './context.ts';
-import { type Logins, SettingsUser } from './logins.ts';
+import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } from './context.ts';
+import { type Logins, refusedLogin, SettingsUser } from './logins.ts';
+import { PublishRates } from './publish-rates.ts';
 import { Receivers } from './receivers.ts';
 import { Removals } from './removals.ts';
+import { Reserves } from './reserves.ts';
 import { ClientSession } from './session.ts';
 import { Tallies } from './tallies.ts';
 import { Tickets } from './tickets.ts';
+import { ClusterGroupStore } from './topics/group-store.ts';
+import { ProducerIds } from './topics/producer-ids.ts';
+import { TopicTable } from './topics/table.ts';
 import { metadataUnavailable } from './unavailable.ts';
 
 /** The system's functions that the broker uses. */
@@ -32,17 +49,26 @@ export interface BrokerPorts {
 
 export type { BrokerOptions } from './context.ts';
 
+/** Longest name that the audit log keeps of a client without a login. */
+const userLengthMax = 255;
+
 export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly cluster: Cluster;
   readonly options: BrokerOptions;
   readonly clock: Clock;
   readonly random: Random;
   readonly consumers = new Map<number, Consumer>();
+  readonly streamReaders = new Set<Reading>();
   readonly removals: Removals;
   readonly tickets: Tickets;
   readonly receivers = new Receivers(this);
+  readonly reserves: Reserves;
   readonly tallies = new Tallies();
   readonly counts: ConnectionCounts;
+  readonly rates: PublishRates;
+  readonly topics: TopicTable;
+  readonly producerIds: ProducerIds;
+  readonly consumerGroups: ClusterGroupStore;
   /** Publishes that found no queue in this node's metadata. */
   unroutable = 0;
   readonly #sessions = new Set<ClientSession>();
@@ -68,21 +94,66 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.random = random;
     this.options = options;
     this.#logins = logins;
+    this.reserves = new Reserves(this);
     const { removalMilliseconds, lockedMilliseconds } = options;
     const isConnected = (id: ConnectionId) => this.#isConnected(id);
     this.removals = new Removals({ cluster, clock, removalMilliseconds, lockedMilliseconds, isConnected });
     this.tickets = new Tickets(clock, options.lettersMilliseconds);
     this.counts = new ConnectionCounts(cluster, clock);
+    this.rates = new PublishRates(cluster, clock);
+    this.topics = new TopicTable(cluster);
+    this.producerIds = new ProducerIds(cluster);
+    this.consumerGroups = new ClusterGroupStore(cluster, () => clock.wall());
     cluster.setFeed(this);
   }
 
   // -- BrokerApi ----------------------------------------------------------------------------------------------------------------
 
-  login(user: string, password: string | null, remoteAddress: string, reply: Reply<Principal>): void {
-    const run = () => this.#logins.login(user, password, remoteAddress, reply);
+  login(
+    user: string,
+    password: string | null,
+    remoteAddress: string,
+    reply: Reply<Principal>,
+    isStaleEnough = false,
+  ): () => void {
+    // The check may last longer than the client stays: then it must not keep the client's connection in memory.
+    const client: { reply: Reply<Principal> | null } = { reply };
+    const answer: Reply<Principal> = (outcome) => {
+      if (!outcome.ok) this.#noteLogin(user, remoteAddress, outcome.error.detail);
+      client.reply?.(outcome);
+    };
+    const run = () => this.#logins.login(user, password, remoteAddress, answer);
     // A deleted user must not log in with this node's old metadata.
-    if (this.cluster.isFresh) run();
-    else this.#waitingLogins.push({ run, refuse: () => reply({ ok: false, error: metadataUnavailable() }) });
+    if (this.cluster.isFresh || isStaleEnough) run();
+    else this.#waitingLogins.push({ run, refuse: () => answer({ ok: false, error: metadataUnavailable() }) });
+    return () => {
+      client.reply = null;
+    };
+  }
+
+  #noteLogin(user: string, remoteAddress: string, result: string, more: Partial<AuditEntry> = {}): void {
+    this.options.note?.({ event: 'login', user: user.slice(0, userLengthMax), remoteAddress, result, ...more });
+  }
+
+  hasUser(name: string): boolean {
+    return this.cluster.metadata.access.user(name) !== undefined;
+  }
+  scramChallenge(user: string, digest: ScramDigest): ScramChallenge {
+    return this.#logins.scramChallenge?.(user, digest) ?? { salt: '', rounds: 1 };
+  }
+  loginByProof(
+    proof: ScramProof,
+    remoteAddress: string,
+    reply: Reply<{ readonly principal: Principal; readonly signature: Buffer }>,
+  ): void {
+    // A deleted user must not log in with this node's old metadata.
+    if (!this.cluster.isFresh) return reply({ ok: false, error: metadataUnavailable() });
+    if (this.#logins.loginByProof === undefined) reply(refusedLogin('nobody has keys for SCRAM'));
+    else
+      this.#logins.loginByProof(proof, remoteAddress, (outcome) => {
+        if (!outcome.ok) this.#noteLogin(proof.user, remoteAddress, outcome.error.detail);
+        reply(outcome);
+      });
   }
 
   openSession(info: SessionInfo, events: SessionEvents): Outcome<BrokerSession> {
@@ -94,9 +165,18 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     const id = { node: this.cluster.node, incarnation: this.cluster.incarnation, connection: this.#nextConnection++ };
     const session = new ClientSession(this, id, vhost.uid, info, events);
     const refused = session.rights.vhostRefusal() ?? this.counts.refusal(info.principal.user, info.vhost);
+    // Requests by HTTP share sessions, and say nothing about logins.
+    if (info.protocol !== 'HTTP') {
+      const details = { protocol: info.protocol };
+      this.#noteLogin(info.principal.user, info.remoteAddress, refused?.detail ?? 'ok', { vhost: info.vhost, details });
+    }
     if (refused !== null) return { ok: false, error: refused };
+    const { user, grant } = info.principal;
+    if (grant !== undefined && grant.expiresAt <= this.clock.wall())
+      return { ok: false, error: new BrokerError('not-allowed', `the token of user '${user}' has expired`) };
     this.#sessions.add(session);
     this.#countSession(session, 1);
+    session.followExpiry();
     // The first requests may have come with the bytes that opened the session.
     session.received();
     return { ok: true, value: session };
@@ -104,28 +184,16 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   // -- Feed -----------------------------------------------------------------------------------------------------------------------
 
-  lease(
-    shard: number,
-    number: number,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    failures: number,
-    returns: number,
-  ): void {
+  lease(shard: number, lease: NewLease): void {
+    const { consumer: number, leaseOrdinal } = lease;
     const consumer = this.consumers.get(number);
-    if (consumer === undefined) {
-      // If it is no receiver, it was cancelled since: the cancel, later in the same pipe, returns the lease.
-      const receives = returns + 1;
-      return this.receivers.leased(number, leaseOrdinal, { entryIndex, ordinal, redelivered, failures, receives });
-    }
+    // A number that belongs to no receiver either is that of a cancelled consumer: the cancel, later in the same pipe, returns the lease.
+    if (consumer === undefined) return this.receivers.leased(lease);
+    // The lease has returned to its queue meanwhile (`returnRest`).
+    if (leaseOrdinal < consumer.nextLease) return;
     consumer.nextLease = leaseOrdinal + 1;
     if (consumer.cancelling) this.cluster.pipe(shard).settle(SettleOperation.release, 0, number, leaseOrdinal, 1);
-    else {
-      const count = consumer.tellsFailures ? deliveryCounts(failures, returns) : 0;
-      consumer.channel.leased(consumer, leaseOrdinal, entryIndex, ordinal, redelivered, count);
-    }
+    else consumer.channel.leased(consumer, lease);
   }
 
   consumerCancelled(_shard: number, number: number): void {
@@ -171,17 +239,20 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.counts.count('vhosts', info.vhost, change);
   }
 
-  /** Ends the sessions of deleted users and virtual hosts. */
+  /** Ends the sessions of deleted users and virtual hosts, and what users receive without the permission. */
   #endWithoutAccess(): void {
     const { metadata } = this.cluster;
     this.#accessVersion = metadata.access.version;
     this.counts.followLimits();
+    this.rates.followLimits();
     for (const session of [...this.#sessions]) {
+      session.followLimits();
       const { principal, vhost } = session.info;
       const isUserGone = session.rights.followUser();
       const what = isUserGone ? `user '${principal.user}'` : `vhost '${vhost}'`;
       if (isUserGone || metadata.vhost(vhost)?.uid !== session.vhostUid)
         session.events.shutdown(new BrokerError('connection-forced', `${what} is deleted`));
+      else if (session.rights.followPermission()) session.followPermission();
     }
   }
 
@@ -209,6 +280,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     const error = new BrokerError('connection-forced', 'this node was away for too long; its sessions were ended');
     this.consumers.clear();
     this.receivers.clear();
+    this.reserves.clear();
     this.tickets.clear();
     for (const session of [...this.#sessions]) {
       session.abandon();
@@ -218,7 +290,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   /** Consumers that clients know of; excludes those made for `get`. */
   get consumerCount(): number {
-    let count = 0;
+    let count = this.streamReaders.size;
     for (const { getter, cancelling } of this.consumers.values()) if (!getter && !cancelling) count++;
     return count;
   }

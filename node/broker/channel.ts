@@ -5,6 +5,8 @@
 
 import {
   ConsumeFlag,
+  isStream,
+  type NewLease,
   type QueueRecord,
   RemoveFlag,
   ResultCode,
@@ -23,29 +25,36 @@ import type {
   Consuming,
   ExchangeDeclaration,
   Got,
-  HeldPublish,
   HeldSettlement,
+  Move,
+  MoveOutcome,
   Peeked,
   Publication,
+  PublishRequest,
   QueueDeclaration,
   QueueState,
   Reply,
   Settlement,
   Traits,
 } from './api.ts';
+import { noted } from './auditing.ts';
 import { Confirms } from './confirms.ts';
-import { dropConsumer, hasRoomToSpare } from './consumer.ts';
+import { dropConsumer, hasRoomToSpare, returnRest } from './consumer.ts';
 import { consumerTerms, queueTimeout } from './consumer-arguments.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
 import { DeadLetters } from './dead-letters.ts';
+import type { Deliveries } from './deliveries.ts';
+import { toldCounts } from './deliveries.ts';
 import { Delivering } from './delivering.ts';
-import { extrasOf } from './extras.ts';
 import { whenFresh } from './fresh.ts';
 import { shownMessage } from './hidden-headers.ts';
+import { move } from './moves.ts';
 import { peek } from './peek.ts';
-import { expirationOf, flagsOf, priorityOf, routeTo, storedProperties } from './publishing.ts';
+import { delayRefusal, isPostponed, newMessage, routeTo, targetsOf } from './publishing.ts';
 import { cancelRedrive, redriveQueue } from './redrive.ts';
 import { declareReplyQueue } from './replies.ts';
+import { StreamReaders } from './streams/readers.ts';
+import { streamRefusal } from './streams/refusals.ts';
 import type { RouteTally } from './tallies.ts';
 import * as topology from './topology.ts';
 import { commit } from './transactions.ts';
@@ -57,7 +66,7 @@ const noMetadata = () => ({ ok: false, error: metadataUnavailable() }) as const;
 /** The route that is cached on a `Publication`. */
 interface CachedRoute {
   readonly topologyVersion: number;
-  /** 0: the user has no limits. */
+  /** The version of the rights by which the user may take the route; 0: the user has no limits. */
   readonly accessVersion: number;
   readonly tally: RouteTally;
 }
@@ -71,17 +80,15 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   readonly #delivering: Delivering;
   readonly #windows: Windows;
   readonly #confirms: Confirms;
-  /** Created at the first rejection. */
+  /** Dead letters in flight after rejections. Created at the first one. */
   #deadLetters: DeadLetters | null = null;
+  /** Created for the first consumer of a stream. */
+  #readers: StreamReaders | null = null;
   /** The lease of a pending `get`. */
-  #got: {
-    leaseOrdinal: number;
-    entryIndex: number;
-    ordinal: number;
-    redelivered: boolean;
-    deliveryCount: number;
-  } | null = null;
+  #got: NewLease | null = null;
   #closed = false;
+  /** The channel's transactions settle messages before the settlement is committed, so the consumers have no reserves. */
+  #transacts = false;
   /** A publish that had waited for the metadata failed. */
   #heldFailed = false;
   #hasPublished = false;
@@ -98,16 +105,20 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   // -- topology -------------------------------------------------------------------------------------------------------------------
 
   declareExchange(declaration: ExchangeDeclaration, reply: Reply<void>): void {
-    this.#whenKnown(reply, (answer) => topology.declareExchange(this.session, declaration, answer));
+    this.#whenKnown(noted(this.session, 'declareExchange', declaration.name, reply), (answer) =>
+      topology.declareExchange(this.session, declaration, answer),
+    );
   }
   checkExchange(name: string, reply: Reply<void>): void {
     this.#whenKnown(reply, (answer) => topology.checkExchange(this.session, name, answer));
   }
   deleteExchange(name: string, ifUnused: boolean, reply: Reply<void>): void {
-    this.#whenKnown(reply, (answer) => topology.deleteExchange(this.session, name, ifUnused, answer));
+    this.#whenKnown(noted(this.session, 'deleteExchange', name, reply), (answer) =>
+      topology.deleteExchange(this.session, name, ifUnused, answer),
+    );
   }
   declareQueue(declaration: QueueDeclaration, reply: Reply<QueueState>): void {
-    this.#whenKnown(reply, (answer) => {
+    this.#whenKnown(noted(this.session, 'declareQueue', declaration.name, reply), (answer) => {
       this.broker.tallies.queuesDeclared++;
       topology.declareQueue(this.session, declaration, answer);
     });
@@ -117,21 +128,27 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#whenKnown(reply, (answer) => topology.checkQueue(this.session, name, answer));
   }
   deleteQueue(name: string, ifUnused: boolean, ifEmpty: boolean, reply: Reply<{ readonly messages: number }>): void {
-    this.#whenKnown(reply, (answer) => topology.deleteQueue(this.session, name, ifUnused, ifEmpty, answer));
+    const answer = noted(this.session, 'deleteQueue', name, reply);
+    this.#whenKnown(answer, (known) => topology.deleteQueue(this.session, name, ifUnused, ifEmpty, known));
   }
   purgeQueue(name: string, reply: Reply<{ readonly messages: number }>, takesReceived = false): void {
-    this.#whenFresh(reply, () => topology.purgeQueue(this.session, name, reply, takesReceived));
+    const answer = noted(this.session, 'purgeQueue', name, reply);
+    this.#whenFresh(answer, () => topology.purgeQueue(this.session, name, answer, takesReceived));
   }
   redriveQueue(name: string, to: string | null, perSecond: number, reply: Reply<void>): void {
-    this.#whenFresh(reply, () => redriveQueue(this.session, name, to, perSecond, reply));
+    const answer = noted(this.session, 'moveMessages', name, reply);
+    this.#whenFresh(answer, () => redriveQueue(this.session, name, to, perSecond, answer));
   }
   cancelRedrive(name: string, reply: Reply<void>): void {
     this.#whenFresh(reply, () => cancelRedrive(this.session, name, reply));
   }
-  peekQueue(name: string, count: number, bytesMax: number, reply: Reply<readonly Peeked[]>): void {
+  peekQueue(name: string, count: number, bytesMax: number, done: Reply<readonly Peeked[]>): void {
+    const reply = noted(this.session, 'readMessages', name, done);
     this.#whenFresh(reply, () => {
-      const queue = topology.readableQueue(this.session, name);
+      const queue = topology.queueFor(this.session, 'look at waiting messages', name);
       if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
+      const refused = streamRefusal(this.broker.cluster.metadata, queue, 'looking at waiting messages');
+      if (refused !== null) return reply({ ok: false, error: refused });
       peek(this.broker.cluster, queue, count, bytesMax).then(
         (value) => reply({ ok: true, value }),
         (error: BrokerError) => reply({ ok: false, error }),
@@ -139,10 +156,17 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     });
   }
   bind(binding: Binding, reply: Reply<void>): void {
-    this.#whenKnown(reply, (answer) => topology.bind(this.session, binding, answer));
+    this.#whenKnown(this.#notedBinding('bind', binding, reply), (answer) =>
+      topology.bind(this.session, binding, answer),
+    );
   }
   unbind(binding: Binding, reply: Reply<void>): void {
-    this.#whenKnown(reply, (answer) => topology.unbind(this.session, binding, answer));
+    this.#whenKnown(this.#notedBinding('unbind', binding, reply), (answer) =>
+      topology.unbind(this.session, binding, answer),
+    );
+  }
+  #notedBinding(event: string, { source, destination, routingKey }: Binding, reply: Reply<void>): Reply<void> {
+    return noted(this.session, event, source, reply, { [destination.kind]: destination.name, routingKey });
   }
 
   /** Delays an answer from the metadata until every routing node has that metadata: the client may use the queue through any node. */
@@ -170,22 +194,20 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   // -- publishing -----------------------------------------------------------------------------------------------------------------
 
-  publish(
-    publication: Publication,
-    properties: Buffer,
-    body: readonly Buffer[],
-    bodyBytes: number,
-    confirmTag: number,
-    traits: Traits | null = null,
-  ): 'routed' | 'unroutable' | BrokerError {
-    if (this.session.gate.isShut) return this.#hold(publication, properties, body, confirmTag, traits);
+  publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError {
+    return this.session.spend(1, request.bodyBytes) ?? this.#publish(request, confirmTag);
+  }
+
+  #publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError {
+    if (this.session.gate.isShut) return this.#hold(request, confirmTag);
     const { cluster, tallies } = this.broker;
-    const tally = this.route(publication, properties, traits);
+    const { publication, traits } = request;
+    const tally = this.route(publication, request.properties, traits);
     if (tally instanceof BrokerError) return tally;
     if (tally.publishes++ === 0) tallies.listRoute(tally);
-    const { shards } = tally.route;
+    const shards = targetsOf(cluster.metadata, this.session.vhost, publication, traits, tally.route);
     if (shards.length === 0) {
-      // The door confirms it by itself.
+      // The door confirms the publish by itself.
       if (confirmTag > 0) tallies.confirmed++;
       this.countUnroutable(publication);
       return 'unroutable';
@@ -193,12 +215,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const target = shards.length === 1 ? this.#confirms.one : this.#confirms.several(confirmTag, shards.length);
     // Without confirms only the publisher of a mandatory message is told.
     const told = confirmTag > 0 || publication.mandatory ? target : null;
-    const { machineVersion } = cluster.metadata;
-    const flags = flagsOf(publication, traits, machineVersion);
-    const priority = priorityOf(traits);
-    const expiration = expirationOf(traits);
-    const stored = storedProperties(properties, traits, machineVersion);
-    const extras = extrasOf(traits, machineVersion);
+    const keptIn = isPostponed(shards) ? this.session.vhostUid : 0;
+    const message = newMessage(request, cluster.metadata.machineVersion, keptIn);
     for (let i = 0; i < shards.length; i++) {
       const { shard, queues } = shards[i]!;
       const pipe = cluster.pipe(shard);
@@ -207,20 +225,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         this.#confirms.refuse(target, confirmTag);
         this.broker.channelDirty(this);
       } else {
-        pipe.publish(
-          this.session,
-          queues,
-          flags,
-          priority,
-          expiration,
-          publication.key,
-          stored,
-          body,
-          bodyBytes,
-          told,
-          confirmTag,
-          extras,
-        );
+        pipe.publish(this.session, queues, message, told, confirmTag);
         this.session.published(pipe);
       }
     }
@@ -234,16 +239,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   /** This node may not route now: publish later, with copies of what belongs to the caller. */
-  #hold(
-    publication: Publication,
-    properties: Buffer,
-    body: readonly Buffer[],
-    confirmTag: number,
-    traits: Traits | null,
-  ): 'routed' {
-    const [keptProperties, keptBody] = [Buffer.from(properties), Buffer.concat(body)];
+  #hold({ publication, properties, body, bodyBytes, traits }: PublishRequest, confirmTag: number): 'routed' {
+    const kept = { publication, properties: Buffer.from(properties), body: [Buffer.concat(body)], bodyBytes, traits };
     this.session.hold({
-      run: () => this.#publishHeld(publication, keptProperties, keptBody, confirmTag, traits),
+      run: () => this.#publishHeld(kept, confirmTag),
       refuse: () => {
         if (confirmTag > 0) this.#events.confirmed(confirmTag, confirmTag, false);
         return confirmTag > 0;
@@ -253,23 +252,18 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   /** Events report what `publish` would have returned. */
-  #publishHeld(
-    publication: Publication,
-    properties: Buffer,
-    body: Buffer,
-    confirmTag: number,
-    traits: Traits | null,
-  ): void {
+  #publishHeld(request: PublishRequest, confirmTag: number): void {
     // The failure of an earlier publish has ended the channel.
     if (this.#heldFailed) return;
-    const outcome = this.publish(publication, properties, [body], body.length, confirmTag, traits);
+    const outcome = this.#publish(request, confirmTag);
     if (outcome === 'routed') return;
     if (outcome !== 'unroutable') {
       this.#heldFailed = true;
       this.#events.publishFailed(outcome, confirmTag);
       return;
     }
-    if (publication.mandatory) this.returnUnroutable(publication, properties, [body], confirmTag);
+    const { publication, properties, body } = request;
+    if (publication.mandatory) this.returnUnroutable(publication, properties, body, confirmTag);
     if (confirmTag > 0) this.#events.confirmed(confirmTag, confirmTag, true);
   }
 
@@ -287,6 +281,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { metadata } = this.broker.cluster;
     const { topologyVersion } = metadata;
     const { vhost, rights } = this.session;
+    const delayProblem = traits === null ? null : delayRefusal(metadata, vhost, publication, traits);
+    if (delayProblem !== null) return delayProblem;
     const accessVersion = rights.areUnlimited ? 0 : metadata.access.version;
     const cached = publication.route as CachedRoute | null;
     const hasMoreKeys = traits !== null && traits.moreKeys.length > 0;
@@ -309,7 +305,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   checkPublication({ exchange: name, routingKey }: Publication, moreKeys: readonly string[] = []): BrokerError | null {
     const { vhost, rights } = this.session;
-    const refused = rights.refusal('write', 'exchange', name);
+    const refused = rights.refusal('publish messages', 'exchange', name);
     if (refused !== null || name === '') return refused;
     const exchange = this.broker.cluster.metadata.exchange(vhost, name);
     if (exchange === undefined) return new BrokerError('not-found', `no exchange '${name}' in vhost '${vhost}'`);
@@ -323,8 +319,21 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     return null;
   }
 
-  commit(publishes: readonly HeldPublish[], settlements: readonly HeldSettlement[], reply: Reply<void>): void {
-    this.#whenFresh(reply, () => commit(this, this.#events, publishes, settlements, reply));
+  commit(publishes: readonly PublishRequest[], settlements: readonly HeldSettlement[], reply: Reply<void>): void {
+    this.#transacts = true;
+    this.#endReserves();
+    const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
+    const refused = publishes.length === 0 ? null : this.session.spend(publishes.length, bytes);
+    if (refused !== null) return reply({ ok: false, error: refused });
+    this.#whenFresh(reply, () => {
+      // Streams lease nothing, so their settlements need no commit.
+      const leased = this.#readers?.settleOwn(settlements) ?? settlements;
+      commit(this, this.#events, publishes, leased, reply);
+    });
+  }
+
+  move(moves: readonly Move[], reply: Reply<MoveOutcome>): void {
+    this.#whenFresh(reply, () => move(this, this.#events, moves, reply));
   }
 
   // -- consuming ------------------------------------------------------------------------------------------------------------------
@@ -348,8 +357,12 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   #consume(request: ConsumeRequest, reply: Reply<Consuming>): void {
-    const queue = topology.readableQueue(this.session, request.queue);
+    const queue = topology.queueFor(this.session, 'receive messages', request.queue);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
+    if (isStream(this.broker.cluster.metadata, queue.shard)) {
+      this.#readers ??= new StreamReaders(this.session, this.#events);
+      return this.#readers.consume(queue, request, this.#windows.limit, reply);
+    }
     const terms = consumerTerms(this.broker, queue, request.arguments);
     if (terms instanceof BrokerError) return reply({ ok: false, error: terms });
     const { priority, timeoutMilliseconds } = terms;
@@ -362,7 +375,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         this.session,
         { consumer: number, queue: queue.uid, unsettledMax, grantedTo, priority, flags, tag: request.tag },
         (result) => {
-          if (result?.code === ResultCode.ok) {
+          // The user may have lost the right since.
+          const refused = this.session.rights.refusal('receive messages', 'queue', queue.name);
+          if (result?.code === ResultCode.ok && refused === null) {
             consumer.attached = true;
             this.broker.channelDirty(this);
             return reply({ ok: true, value: { consumer: number, timeoutMilliseconds } });
@@ -370,11 +385,24 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
           this.#forget(consumer);
           consumer.cancelling = true;
           this.broker.channelDirty(this);
-          // The result is unknown: if the machine attaches the consumer after all, its messages must return.
-          if (result === null) dropConsumer(this.broker, consumer);
-          reply({ ok: false, error: this.#consumeError(result?.code ?? null, queue) });
+          // If the result is unknown, the machine may attach the consumer after all: its messages must return.
+          if (result === null || result.code === ResultCode.ok) dropConsumer(this.broker, consumer);
+          reply({ ok: false, error: refused ?? this.#consumeError(result?.code ?? null, queue) });
         },
       );
+  }
+
+  /** Cancels the consumers whose user may not read their queue any more. */
+  followPermission(): void {
+    this.#readers?.followPermission();
+    const { metadata } = this.broker.cluster;
+    for (const { number, queue: uid, attached, cancelling } of [...this.#consumers]) {
+      const queue = attached && !cancelling ? metadata.queueByUid(uid) : undefined;
+      const refused = queue && this.session.rights.refusal('receive messages', 'queue', queue.name);
+      if (refused == null) continue;
+      this.cancel(number, () => {});
+      this.#events.cancelled(number, refused);
+    }
   }
 
   #consumeError(code: ResultCode | null, queue: QueueRecord): BrokerError {
@@ -386,8 +414,12 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   cancel(number: number, reply: Reply<void>): void {
     const consumer = this.broker.consumers.get(number);
-    if (consumer === undefined || consumer.channel !== this) return reply({ ok: true, value: undefined });
+    if (consumer === undefined || consumer.channel !== this) {
+      this.#readers?.cancel(number);
+      return reply({ ok: true, value: undefined });
+    }
     consumer.cancelling = true;
+    this.broker.reserves.release(consumer);
     this.broker.cluster.pipe(consumer.shard).cancel(this.session, number, 0, () => {
       consumer.cancelled = true;
       this.#dropWhenSettled(consumer);
@@ -410,15 +442,19 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     });
   }
 
-  get(name: string, noAck: boolean, reply: Reply<Got | null>): void {
+  get(name: string, noAck: boolean, done: Reply<Got | null>): void {
+    // People read by the management API, programs by their protocols.
+    const reply = this.session.info.protocol === 'HTTP' ? noted(this.session, 'readMessages', name, done) : done;
     this.#whenFresh(reply, () => this.#get(name, noAck, reply));
   }
 
   #get(name: string, noAck: boolean, reply: Reply<Got | null>): void {
-    const queue = topology.readableQueue(this.session, name);
+    const queue = topology.queueFor(this.session, 'receive messages', name);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
     let getter = this.#getters.get(queue.uid);
     if (getter === undefined) {
+      const refused = streamRefusal(this.broker.cluster.metadata, queue, 'basic.get');
+      if (refused !== null) return reply({ ok: false, error: refused });
       getter = this.#newConsumer(queue, false, 0, true);
       this.#getters.set(queue.uid, getter);
     }
@@ -442,7 +478,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       this.#got = null;
       if (result?.code !== ResultCode.leased || got === null)
         return reply({ ok: false, error: topology.unavailable(queue) });
-      const { leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount } = got;
+      const { leaseOrdinal, entryIndex, ordinal, redelivered } = got;
       // The channel has closed: no client has seen the message, and it returns with its consumer.
       const isWanted = () => !this.#closed;
       if (!isWanted()) return;
@@ -456,7 +492,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         getter.outstanding++;
         this.broker.tallies.got(queue.uid, { noAck, redelivered });
         if (noAck) {
-          // No client will acknowledge it.
+          // No client will acknowledge the message.
           getter.tally.acknowledged--;
           this.settle('accept', number, leaseOrdinal, 1);
         }
@@ -469,7 +505,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
             leaseOrdinal,
             message,
             redelivered,
-            deliveryCount,
+            deliveryCount: toldCounts(getter, got),
             timeoutMilliseconds,
             remaining,
           },
@@ -479,6 +515,31 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   settle(settlement: Settlement, number: number, first: number, count: number): void {
+    const consumer = this.broker.consumers.get(number);
+    // The consumer reads a stream, or its queue was deleted.
+    if (consumer === undefined) return this.#readers?.settle(number, first, count);
+    const returns = settlement === 'requeue' || settlement === 'reject';
+    // The message comes back before those that its worker has not seen.
+    if (returns) this.broker.reserves.release(consumer);
+    this.settleHeld(settlement, number, first, count);
+    if (!returns && this.#mayReserve) this.broker.reserves.settled(consumer, count);
+    this.endSettled(number);
+  }
+
+  get #mayReserve(): boolean {
+    return this.#windows.limit === 0 && !this.#transacts;
+  }
+
+  #endReserves(): void {
+    for (const consumer of this.#consumers) this.broker.reserves.release(consumer);
+  }
+
+  endSettled(number: number): void {
+    const consumer = this.broker.consumers.get(number);
+    if (consumer?.cancelled) this.#dropWhenSettled(consumer);
+  }
+
+  settleHeld(settlement: Settlement, number: number, first: number, count: number): void {
     const consumer = this.broker.consumers.get(number);
     if (consumer === undefined) return; // its queue was deleted
     const pipe = this.broker.cluster.pipe(consumer.shard);
@@ -507,7 +568,6 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       default:
         settlement satisfies never;
     }
-    if (consumer.cancelled) this.#dropWhenSettled(consumer);
     if (this.#windows.limit === 0) return;
     // The consumer that settled gets the free room with the settlement; the others get theirs at the end of the turn.
     this.#windows.grant(consumer);
@@ -516,11 +576,13 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   figuresOf(number: number): ConsumerFigures | null {
     const consumer = this.broker.consumers.get(number);
-    return consumer === undefined ? null : { held: consumer.outstanding, ackRate: consumer.tally.ackRate };
+    if (consumer === undefined) return this.#readers?.figuresOf(number) ?? null;
+    return { held: consumer.outstanding, ackRate: consumer.tally.ackRate };
   }
 
   limit(unsettledMax: number): void {
     this.#windows.limit = unsettledMax;
+    if (unsettledMax > 0) this.#endReserves();
     this.pump();
   }
 
@@ -533,6 +595,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#closed = true;
     if (this.#hasPublished) this.broker.tallies.publishers--;
     this.#windows.close();
+    this.#readers?.close();
     this.#deadLetters?.close();
     const unwritten = this.#delivering.close();
     this.session.channelClosed(this);
@@ -543,7 +606,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     for (const consumer of this.#consumers) {
       if (!this.broker.consumers.has(consumer.number)) continue;
       pending++;
-      this.#end(consumer, unwritten.get(consumer) ?? [], oneIsDone);
+      const reserved = this.broker.reserves.take(consumer);
+      const waiting = unwritten.get(consumer) ?? [];
+      this.#end(consumer, reserved === null ? waiting : [...waiting, reserved], oneIsDone);
     }
     this.#consumers.clear();
     this.#getters.clear();
@@ -560,14 +625,14 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     done: () => void,
   ): void {
     const { broker } = this;
-    const { shard, number, getter, unseen, prefetch, outstanding } = consumer;
+    const { shard, number, getter, unseen, prefetch, outstanding, reserve } = consumer;
     const drop = () => {
       if (!broker.consumers.has(number)) return done();
       this.#delivering.release(consumer, unwritten);
       if (unseen > 0) this.#delivering.release(consumer, [{ first: unseen, count: 1 }]);
       dropConsumer(broker, consumer, done);
     };
-    const mayBeLeasedMore = getter ? consumer.polling : prefetch === 0 || outstanding < prefetch;
+    const mayBeLeasedMore = getter ? consumer.polling : prefetch === 0 || outstanding < prefetch || reserve !== null;
     consumer.cancelling = true;
     if (consumer.cancelled || !mayBeLeasedMore) drop();
     else broker.cluster.pipe(shard).cancel(this.session, number, 0, drop);
@@ -578,6 +643,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (this.#hasPublished && !this.#closed) this.broker.tallies.publishers--;
     this.#closed = true;
     this.#windows.close();
+    this.#readers?.close();
     this.#deadLetters?.close();
     this.#delivering.close();
     this.#consumers.clear();
@@ -586,19 +652,24 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   // -- what the broker brings -----------------------------------------------------------------------------------------------------
 
-  leased(
-    consumer: Consumer,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    deliveryCount: number,
-  ): void {
+  leased(consumer: Consumer, lease: NewLease): void {
     if (consumer.getter) {
-      this.#got = { leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount };
+      this.#got = { ...lease };
       return;
     }
-    this.#delivering.leased(consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount);
+    const { limit } = this.#windows;
+    const isReserved = consumer.prefetch > 0 && limit === 0 && this.broker.reserves.keep(consumer, lease);
+    if (isReserved) this.#delivering.reserved(consumer, lease);
+    else this.#delivering.leased(consumer, lease);
+    this.broker.channelDirty(this);
+  }
+
+  reserveReturned(): void {
+    this.#delivering.reserveReturned();
+  }
+
+  deliverFirst(reserve: Deliveries<Consumer>): void {
+    this.#delivering.leasedEarlier(reserve);
     this.broker.channelDirty(this);
   }
 
@@ -614,6 +685,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#confirms.flush();
     if (this.#closed) return;
     this.#delivering.pump();
+    this.#readers?.pump();
     for (const consumer of this.#consumers) {
       if (consumer.autoSettleCount > 0) this.#autoSettle(consumer);
       this.#windows.grant(consumer);
@@ -646,11 +718,14 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       noAck,
       prefetch,
       unsettledMax,
+      reserveMax: 0,
+      reserve: null,
       getter,
       tally: this.broker.tallies.newConsumer(queue.uid, noAck),
       nextLease: 0,
       grantedTo: getter ? Number.MAX_SAFE_INTEGER : grantedTo,
       deliveredTo: 0,
+      lined: 0,
       outstanding: 0,
       accepted: 0,
       acceptedIn: 0,
@@ -672,13 +747,14 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (consumer.outstanding > 0 || this.#closed || !this.broker.consumers.has(consumer.number)) return;
     this.#consumers.delete(consumer);
     // No client has seen the messages that wait for the socket.
-    const { deliveredTo, nextLease } = consumer;
-    if (nextLease > deliveredTo + 1)
+    const { deliveredTo, nextLease, reserve } = consumer;
+    if (reserve !== null) returnRest(this.broker, consumer, deliveredTo + 1);
+    else if (nextLease > deliveredTo + 1)
       this.#delivering.release(consumer, [{ first: deliveredTo + 1, count: nextLease - deliveredTo - 1 }]);
     dropConsumer(this.broker, consumer);
   }
 
-  /** Messages that it may still be leased return; the next `get` creates a new one. */
+  /** Messages that the getter may still be leased return; the next `get` creates a new getter. */
   #abandonGetter(getter: Consumer): void {
     this.#getters.delete(getter.queue);
     getter.cancelling = true;

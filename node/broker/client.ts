@@ -6,8 +6,8 @@
 // Calls made in one turn of the event loop share a log entry: start them together, and then wait.
 
 import { BrokerError } from '../errors.ts';
-import { type ComposedMessage, composeMessage, type OutgoingMessage } from '../message/outgoing.ts';
-import { bodyBytesOf, readStored } from '../message/stored.ts';
+import { composeMessage, composeMove, type OutgoingMessage } from '../message/outgoing.ts';
+import { bodyBytesOf } from '../message/stored.ts';
 import type { StoredMessage } from '../message/types.ts';
 import type {
   BrokerApi,
@@ -18,7 +18,11 @@ import type {
   LeaseName,
   LeaseOutcome,
   LeaseSettlement,
+  MoveOutcome,
   Place,
+  PublishRequest,
+  ReadRecords,
+  ReadRequest,
   ReceiveRequest,
   RenewedLease,
   Reply,
@@ -26,19 +30,31 @@ import type {
   SessionInfo,
   Settlement,
 } from './api.ts';
+import type { BrokerTopics } from './topics/api.ts';
 import { notStored } from './unavailable.ts';
 
 /** Messages that a move passes over before it gives up. */
 const keptMax = 10_000;
+/** Maximum of messages that one commit moves. */
+const movedTogetherMax = 100;
+/** Maximum of the messages' bodies that one commit moves, if these are more than one message. */
+const movedBytesMax = 256 * 1024;
+
+/** A message that this client holds, and its publish to another queue. */
+interface Moving {
+  readonly got: Got;
+  readonly target: string;
+  readonly publish: PublishRequest;
+}
 
 /** Channels that get messages at the same time; their calls of one turn share a log entry. */
 const gettersMax = 32;
 
 /** What became of a publish. */
 export interface Published {
-  /** False: no queue took the message. */
+  /** True if a queue took the message. */
   readonly isRouted: boolean;
-  /** Null: the message went to queues of several shards, or to none, or some node does not run this release yet. */
+  /** Where the message is stored. Null: it went to queues of several shards, or to none, or some node does not run this release yet. */
   readonly place: Place | null;
 }
 
@@ -49,7 +65,7 @@ interface Publishing {
   readonly reject: (error: BrokerError) => void;
 }
 
-/** When publishes have to wait. */
+/** Told when publishes have to wait, and when they may continue. */
 export type PublishPressure = Pick<SessionEvents, 'pause' | 'resume' | 'blocked'>;
 const noPressure: PublishPressure = { pause: () => {}, resume: () => {}, blocked: () => {} };
 
@@ -57,9 +73,9 @@ export class RequestClient {
   readonly #session: BrokerSession;
   readonly #channel: BrokerChannel;
   readonly #user: string;
-  /** Rejects each pending promise. */
+  /** Functions that reject the pending promises. */
   readonly #waiting = new Set<(error: BrokerError) => void>();
-  /** By the tags of their publishes, which ascend. */
+  /** Publishes without a result, by their tags, which ascend. */
   readonly #publishing = new Map<number, Publishing>();
   readonly #getters: BrokerChannel[];
   #lastTag = 0;
@@ -67,8 +83,8 @@ export class RequestClient {
   #ended: BrokerError | null = null;
 
   /**
-   * Throws a `BrokerError` if the vhost does not exist, or the node does not serve clients. `pressure`: for a client with more messages to publish than
-   * those of one request.
+   * Throws a `BrokerError` if the vhost does not exist, or the node does not serve clients. `pressure`: for a client with more messages to publish
+   * than those of one request.
    */
   constructor(broker: BrokerApi, info: SessionInfo, pressure: PublishPressure = noPressure) {
     const opened = broker.openSession(info, {
@@ -96,7 +112,7 @@ export class RequestClient {
         const publishing = this.#publishing.get(tag);
         if (publishing !== undefined) publishing.place = place;
       },
-      // The later ones will not be answered. Earlier ones are still confirmed.
+      // Publishes after the failed one will not be answered. Earlier ones are still confirmed.
       publishFailed: (error, failed) => {
         this.#ended ??= error;
         for (const [tag, { reject }] of this.#publishing) {
@@ -113,6 +129,11 @@ export class RequestClient {
   /** The node has ended the session, or would drop further publishes: every further call rejects. */
   get isEnded(): boolean {
     return this.#ended !== null;
+  }
+
+  /** Streams as topics, with the rights of this client's user. */
+  get topics(): BrokerTopics {
+    return this.#session.topics;
   }
 
   /** Makes one call of the broker. Rejects with its `BrokerError`. */
@@ -155,7 +176,7 @@ export class RequestClient {
     return (await this.#compose({ ...message, mandatory: true })).isRouted;
   }
 
-  /** The same, and tells where the message is stored. */
+  /** Publishes like `publish`, and also tells where the message is stored. */
   publishPlaced(message: OutgoingMessage): Promise<Published> {
     return this.#compose({ ...message, mandatory: true, tellsPlace: true });
   }
@@ -166,13 +187,13 @@ export class RequestClient {
     return this.#publish(composed);
   }
 
-  async #publish({ publication, properties, body, bodyBytes, traits }: ComposedMessage): Promise<Published> {
+  async #publish(request: PublishRequest): Promise<Published> {
     const tag = ++this.#lastTag;
     let publishing: Publishing | null = null;
     await this.#wait<void>((resolve, reject) => {
       publishing = { isReturned: false, place: null, resolve, reject };
       this.#publishing.set(tag, publishing);
-      const result = this.#channel.publish(publication, properties, body, bodyBytes, tag, traits);
+      const result = this.#channel.publish(request, tag);
       if (result === 'routed') return;
       this.#publishing.delete(tag);
       publishing.isReturned = true;
@@ -185,22 +206,47 @@ export class RequestClient {
 
   /**
    * Leases messages for a time: resolves with the first that are there, at most `count`, or with none after the wait. `signal`: the client has hung
-   * up, so its messages return as if never delivered; then it resolves with none.
+   * up, so its messages return as if never delivered; then it resolves with none. The end of its connection may have come together with the messages,
+   * so they count as delivered only once the process has read its sockets again.
    */
   receive(request: ReceiveRequest, signal?: AbortSignal): Promise<readonly LeasedMessage[]> {
     if (signal?.aborted) return Promise.resolve([]);
     return this.#wait<readonly LeasedMessage[]>((resolve, reject) => {
       let giveUp: (() => void) | null = null;
+      let messages: readonly LeasedMessage[] = [];
       const hungUp = () => {
         giveUp?.();
+        for (const { handle } of messages)
+          this.settleLease({ queue: request.queue, handle }, 'release').catch(() => {});
         resolve([]);
+      };
+      const answer = () => {
+        if (signal?.aborted) return;
+        signal?.removeEventListener('abort', hungUp);
+        resolve(messages);
       };
       signal?.addEventListener('abort', hungUp, { once: true });
       giveUp = this.#session.receive(request, (outcome) => {
-        signal?.removeEventListener('abort', hungUp);
-        if (outcome.ok) resolve(outcome.value);
-        else reject(outcome.error);
+        if (!outcome.ok) return reject(outcome.error);
+        messages = outcome.value;
+        if (signal === undefined || messages.length === 0) answer();
+        else setImmediate(answer);
       });
+    });
+  }
+
+  /** Reads records of a stream. `signal`: the client has hung up; then it resolves with none. */
+  readRecords(request: ReadRequest, signal: AbortSignal): Promise<ReadRecords> {
+    return this.#wait<ReadRecords>((resolve, reject) => {
+      const giveUp = this.#session.readRecords(request, (outcome) =>
+        outcome.ok ? resolve(outcome.value) : reject(outcome.error),
+      );
+      const hungUp = () => {
+        giveUp();
+        resolve({ records: [], next: 0 });
+      };
+      if (signal.aborted) hungUp();
+      else signal.addEventListener('abort', hungUp, { once: true });
     });
   }
 
@@ -221,10 +267,17 @@ export class RequestClient {
 
   /** Gets at most `count` messages of a queue, and stops after `bytesMax`. `settlement`: how they are settled. */
   async get(queue: string, count: number, bytesMax: number, settlement: Settlement): Promise<Got[]> {
+    const got = await this.#take(queue, count, bytesMax);
+    for (const { consumer, leaseOrdinal } of got) this.#channel.settle(settlement, consumer, leaseOrdinal, 1);
+    return got;
+  }
+
+  /** Gets messages like `get`, and leaves it to the caller to settle them. */
+  async #take(queue: string, count: number, bytesMax: number): Promise<Got[]> {
     const got: Got[] = [];
     let [bytes, remaining] = [0, 1];
     while (got.length < count && bytes < bytesMax) {
-      // As many as are likely to be there, and to fit.
+      // Asks for as many messages as are likely to be there, and to fit.
       const fitting = got.length === 0 ? 1 : ((bytesMax - bytes) * got.length) / Math.max(1, bytes);
       const wanted = Math.max(1, Math.floor(Math.min(count - got.length, remaining, fitting, gettersMax)));
       const next = await Promise.all(
@@ -238,11 +291,10 @@ export class RequestClient {
       }
       if (next.includes(null)) break;
     }
-    for (const { consumer, leaseOrdinal } of got) this.#channel.settle(settlement, consumer, leaseOrdinal, 1);
     return got;
   }
 
-  /** A channel gets one message at a time. */
+  /** Returns channels for the messages, because a channel gets one message at a time. */
   #gettersFor(count: number): readonly BrokerChannel[] {
     const nothing = () => {};
     const events = { confirmed: nothing, returned: nothing, publishFailed: nothing, ...withoutConsumers };
@@ -251,41 +303,60 @@ export class RequestClient {
   }
 
   /**
-   * Moves at most `count` messages, each to the queue that `targetOf` names; null: it stays. A message leaves its queue when the other one has it on a majority's
-   * disks: a failure in between leaves two, never none. Rejects if a target does not exist.
+   * Moves at most `count` messages, each to the queue that `targetOf` names; null: it stays. Each message is in one queue, whatever happens
+   * meanwhile. Only those that no single commit can move (`MoveOutcome`) may be in both after a failure. Rejects at the first one whose target does
+   * not exist or is full.
    */
   async move(queue: string, count: number, targetOf: (message: StoredMessage) => string | null): Promise<number> {
-    const kept: Got[] = [];
+    const held = new Set<Got>();
     let moved = 0;
     try {
-      while (moved < count && kept.length < keptMax) {
-        const got = await this.ask<Got | null>((channel, reply) => channel.get(queue, false, reply));
-        if (got === null) break;
-        const target = targetOf(got.message);
-        if (target !== null && (await this.#forward(got, target))) {
-          moved++;
-          continue;
+      while (moved < count && held.size < keptMax) {
+        const taken = await this.#take(queue, Math.min(count - moved, movedTogetherMax), movedBytesMax);
+        if (taken.length === 0) break;
+        for (const got of taken) held.add(got);
+        const chosen: Moving[] = [];
+        for (const got of taken) {
+          const target = targetOf(got.message);
+          if (target !== null) chosen.push(this.#movingTo(target, got));
         }
-        kept.push(got);
-        if (target !== null)
-          throw new BrokerError('not-found', `no queue '${target}': name another one; ${moved} messages were moved`);
+        const areMoved = chosen.length > 1 && (await this.#tryMove(chosen)) === 'moved';
+        for (const moving of chosen) {
+          const isMoved = areMoved || (await this.#moveAlone(moving, moved));
+          held.delete(moving.got);
+          if (isMoved) moved++;
+        }
       }
     } finally {
-      for (const { consumer, leaseOrdinal } of kept) this.#channel.settle('requeue', consumer, leaseOrdinal, 1);
+      for (const { consumer, leaseOrdinal } of held) this.#channel.settle('requeue', consumer, leaseOrdinal, 1);
     }
     return moved;
   }
 
-  /** Returns false if there is no such queue; the message must still be settled. */
-  async #forward({ consumer, leaseOrdinal, message }: Got, queue: string): Promise<boolean> {
-    const { properties, body } = readStored(message);
-    // The user id was checked when the message was published.
-    const sender = properties.userId ?? this.#user;
-    const outgoing = composeMessage({ exchange: '', routingKey: queue, mandatory: true, properties, body }, sender);
-    if (outgoing instanceof BrokerError) throw outgoing;
-    if (!(await this.#publish(outgoing)).isRouted) return false;
-    this.#channel.settle('accept', consumer, leaseOrdinal, 1);
-    return true;
+  #movingTo(target: string, got: Got): Moving {
+    const publish = composeMove(got.message, target, this.#user);
+    if (publish instanceof BrokerError) throw publish;
+    return { got, target, publish };
+  }
+
+  #tryMove(all: readonly Moving[]): Promise<MoveOutcome> {
+    const moves = all.map(({ got: { consumer, leaseOrdinal }, publish }) => ({ publish, consumer, leaseOrdinal }));
+    return this.ask<MoveOutcome>((channel, reply) => channel.move(moves, reply));
+  }
+
+  /** Returns false if the message has left its queue meanwhile. `moved`: how many were moved before it, for the error. */
+  async #moveAlone(moving: Moving, moved: number): Promise<boolean> {
+    const { got, target, publish } = moving;
+    let outcome = await this.#tryMove([moving]);
+    if (outcome === 'divided') {
+      outcome = (await this.#publish(publish)).isRouted ? 'moved' : 'no queue';
+      if (outcome === 'moved') this.#channel.settle('accept', got.consumer, got.leaseOrdinal, 1);
+    }
+    if (outcome === 'no queue')
+      throw new BrokerError('not-found', `no queue '${target}': name another one; ${moved} messages were moved`);
+    if (outcome === 'full')
+      throw new BrokerError('resource-error', `queue '${target}' is full; ${moved} messages were moved`);
+    return outcome === 'moved';
   }
 
   /** Resolves when every node sees the results. */

@@ -34,7 +34,7 @@ export class Confirms {
       confirmed: (first, last, ok) => {
         for (let tag = first; tag <= last; tag++) this.#confirmPart(tag, ok);
       },
-      // It found a queue in another shard; or its queues were deleted while it was in flight, and it counts as routed.
+      // The message found a queue in another shard; or its queues were deleted while it was in flight, and it counts as routed.
       unroutable: () => {},
     };
   }

@@ -2,12 +2,13 @@
 
 import type { Arguments, ArgumentValue, QueueRecord } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
-import { checkCount, checkInteger, misplacedArgument } from './arguments.ts';
+import { checkCount, checkInteger } from './argument-values.ts';
+import { misplacedArgument } from './arguments.ts';
 import type { BrokerContext } from './context.ts';
 
 export interface ConsumerTerms {
   readonly priority: number;
-  /** Longest time that it may keep a message; 0: no limit. */
+  /** Longest time that the consumer may keep a message; 0: no limit. */
   readonly timeoutMilliseconds: number;
 }
 

@@ -1,17 +1,40 @@
 // What consumers have in common with getters: room for more, and their end.
 
-import { CancelFlag } from '../../cluster/index.ts';
+import { CancelFlag, restOrdinals, SettleOperation, settleRest } from '../../cluster/index.ts';
 import type { BrokerContext, Consumer } from './context.ts';
 
 /**
- * Records that it has accepted `count` messages. Returns true if at least half of its limit is still free, so that the acknowledgement may reach the
- * machine a little later.
+ * Records that a consumer has accepted `count` messages. Returns true if at least half of the consumer's limit is still free, so that the
+ * acknowledgement may reach the machine a little later.
  */
 export function hasRoomToSpare(consumer: Consumer, count: number, openNumber: number): boolean {
   consumer.accepted = consumer.acceptedIn === openNumber ? consumer.accepted + count : count;
   consumer.acceptedIn = openNumber;
   const { unsettledMax, outstanding, accepted } = consumer;
   return unsettledMax === 0 || (outstanding + accepted) * 2 <= unsettledMax;
+}
+
+/** Tells the shard how many messages the consumer may be leased. */
+export function tellCredit({ cluster }: Pick<BrokerContext, 'cluster'>, consumer: Consumer): void {
+  const { shard, number, unsettledMax, grantedTo, reserveMax } = consumer;
+  cluster.pipe(shard).credit(number, unsettledMax, grantedTo, reserveMax);
+}
+
+/**
+ * Returns all leases of a consumer from `first` on as if they had never been made, also those that are still on their way here, and ends its reserve.
+ * Its next lease has a higher ordinal than any of them.
+ */
+export function returnRest(
+  broker: Pick<BrokerContext, 'cluster' | 'options'>,
+  consumer: Consumer,
+  first: number,
+): void {
+  const { shard, number } = consumer;
+  broker.cluster.pipe(shard).settle(SettleOperation.release, settleRest, number, first, 1);
+  consumer.nextLease = first + restOrdinals;
+  consumer.grantedTo = consumer.nextLease + broker.options.consumerWindow;
+  consumer.reserveMax = 0;
+  tellCredit(broker, consumer);
 }
 
 /** Ends a consumer in the machine, which returns its messages. */

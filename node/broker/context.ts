@@ -1,26 +1,47 @@
 // The interfaces between the parts of the broker: a channel's view of its session, a session's view of the broker. Types only, so that no file has to
 // import its owner.
 
-import type { Clock, Cluster, ConnectionId, Pipe, QueueRecord, Random } from '../../cluster/index.ts';
+import type { Clock, Cluster, ConnectionId, NewLease, Pipe, QueueRecord, Random } from '../../cluster/index.ts';
 import type { BrokerError } from '../errors.ts';
-import type { LeasedMessage, Publication, ReceiveRequest, Reply, SessionInfo, Settlement, Traits } from './api.ts';
+import type {
+  AuditEntry,
+  LeasedMessage,
+  Publication,
+  ReceiveRequest,
+  Reply,
+  SessionInfo,
+  Settlement,
+  Traits,
+} from './api.ts';
 import type { ConnectionCounts } from './connection-counts.ts';
+import type { Deliveries } from './deliveries.ts';
 import type { Gate, Held } from './gate.ts';
 import type { SettingsUserOptions } from './logins.ts';
+import type { PublishRates } from './publish-rates.ts';
 import type { Removals } from './removals.ts';
 import type { Rights } from './rights.ts';
 import type { ConsumerTally, RouteTally, Tallies } from './tallies.ts';
 import type { Tickets } from './tickets.ts';
+import type { ProducerIds } from './topics/producer-ids.ts';
+import type { TopicTable } from './topics/table.ts';
 
 export interface BrokerOptions extends SettingsUserOptions {
+  /** Keeps an entry of the audit log. Absent: there is none. */
+  readonly note?: ((entry: AuditEntry) => void) | undefined;
   /** Messages leased ahead to a consumer without a limit of its own, beyond those that its socket has taken. */
   readonly consumerWindow: number;
-  /** While other clients are busy, such a consumer pauses as long as its last deliveries took, at most this time. */
+  /** Messages leased ahead to a quick consumer beyond its own limit, at most; 0: none. */
+  readonly reserveMax: number;
+  /** Messages leased beyond a consumer's limit return to their queue if it takes longer than this for its present one. Slower consumers get none. */
+  readonly reserveMilliseconds: number;
+  /** While other clients are busy, deliveries to a consumer pause as long as the last ones took, at most this time. */
   readonly consumerRestMillisecondsMax: number;
   /** A message that exceeds the channel-wide limit returns to its queue after this time. */
   readonly parkedMilliseconds: number;
   /** After rejections, an empty result waits up to this time for dead letters in flight. */
   readonly lettersMilliseconds: number;
+  /** Batches of Kafka's producers that are larger than this when unpacked reach readers of AMQP and HTTP as they are. */
+  readonly unpackedBytesMax: number;
   /** Largest arguments of a queue, exchange or binding. */
   readonly argumentsBytesMax: number;
   /** Longest time that a consumer of a durable queue may keep a message, unless an argument sets another; 0: no limit. */
@@ -37,6 +58,42 @@ export interface LeaseReceivers {
   receive(queue: QueueRecord, request: ReceiveRequest, reply: Reply<readonly LeasedMessage[]>): () => void;
 }
 
+/** What this node knows of a worker with a prefetch, and the messages that wait until it has room. */
+export interface Reserve {
+  readonly waiting: Deliveries<Consumer>;
+  /** Time of one job, smoothed: a longer job counts at once, shorter ones slowly. */
+  jobMilliseconds: number;
+  /** When the client last settled a message, or got one after it had none. */
+  movedAt: number;
+}
+
+/** Leases [first, first + count). */
+export interface LeaseRange {
+  readonly first: number;
+  readonly count: number;
+}
+
+/** Leases messages ahead to quick workers. `reserves.ts` implements it. */
+export interface WorkerReserves {
+  /** Takes a new lease, unless the client has room for it: then this returns false. */
+  keep(consumer: Consumer, lease: NewLease): boolean;
+  /** The client has settled `count` messages, and gets the next ones. */
+  settled(consumer: Consumer, count: number): void;
+  /** Returns the consumer's reserve to the queue, in its place and uncounted, also what is still on its way. It stays empty until the next `settled`. */
+  release(consumer: Consumer): void;
+  /** Empties the reserve. Returns its leases; null: there are none. */
+  take(consumer: Consumer): LeaseRange | null;
+}
+
+/** A consumer of a stream. */
+export interface Reading {
+  readonly queue: QueueRecord;
+  /** Everything before this offset is acknowledged; null: the stream has not told yet where the reader begins. */
+  readonly acknowledgedTo: number | null;
+  /** The name under which the stream keeps its place; null: none. */
+  readonly name: string | null;
+}
+
 /** The broker, as its sessions and channels see it. */
 export interface BrokerContext {
   readonly cluster: Cluster;
@@ -45,11 +102,17 @@ export interface BrokerContext {
   readonly random: Random;
   /** This node's consumers by number. */
   readonly consumers: Map<number, Consumer>;
+  /** This node's consumers of streams, which lease nothing. */
+  readonly streamReaders: Set<Reading>;
   readonly removals: Removals;
   readonly receivers: LeaseReceivers;
+  readonly reserves: WorkerReserves;
   readonly tickets: Tickets;
   readonly tallies: Tallies;
   readonly counts: ConnectionCounts;
+  readonly rates: PublishRates;
+  readonly topics: TopicTable;
+  readonly producerIds: ProducerIds;
   /** Publishes that found no queue in this node's metadata. */
   unroutable: number;
   newConsumerNumber(): number;
@@ -72,6 +135,10 @@ export interface SessionContext {
   ownsQueues: boolean;
   /** Holds an operation that needs the metadata, while the gate is shut. */
   hold(operation: Held): void;
+  /** Milliseconds until the limits of the user and the virtual host allow the next publish; 0: now. */
+  readonly waitMilliseconds: number;
+  /** Counts what the client publishes against the limits. Beyond them the session pauses; a request by HTTP gets the error. */
+  spend(messages: number, bytes: number): BrokerError | null;
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
   channelClosed(channel: ChannelContext): void;
@@ -81,14 +148,12 @@ export interface SessionContext {
 export interface ChannelContext {
   readonly session: SessionContext;
   pump(): void;
-  leased(
-    consumer: Consumer,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    deliveryCount: number,
-  ): void;
+  /** `lease` is valid until the call returns. */
+  leased(consumer: Consumer, lease: NewLease): void;
+  /** Delivers the first lease of a consumer's reserve. */
+  deliverFirst(reserve: Deliveries<Consumer>): void;
+  /** A reserve of one of its consumers has returned to its queue. */
+  reserveReturned(): void;
   consumerCancelled(consumer: Consumer): void;
 }
 
@@ -105,10 +170,14 @@ export interface Consumer {
   readonly tellsFailures: boolean;
   readonly channel: ChannelContext;
   readonly noAck: boolean;
-  /** Its own limit of unsettled messages; 0: none. */
+  /** The consumer's own limit of unsettled messages; 0: none. */
   readonly prefetch: number;
   /** The limit that the machine knows: lower under a channel-wide limit. */
   unsettledMax: number;
+  /** Messages that the machine may lease to the consumer beyond `unsettledMax`. */
+  reserveMax: number;
+  /** The messages that came beyond `unsettledMax`, and the consumer's pace; null: it has shown none yet. */
+  reserve: Reserve | null;
   readonly getter: boolean;
   readonly tally: ConsumerTally;
   /** Lowest lease ordinal that has not arrived yet. */
@@ -117,20 +186,24 @@ export interface Consumer {
   grantedTo: number;
   /** Highest lease ordinal that was written to the socket, or returned for lack of room: no lease up to it waits. */
   deliveredTo: number;
-  /** Without acknowledgements: leases [first, first + count) were written and must be settled. */
+  /** For a consumer without acknowledgements: the first lease that was written to the socket and must be settled. */
   autoSettleFirst: number;
+  /** Number of leases from `autoSettleFirst` on that must be settled. */
   autoSettleCount: number;
+  /** Messages that wait for the socket. */
+  lined: number;
   /** Messages delivered to the client and not settled. */
   outstanding: number;
   /** Messages accepted since the pipe's batch `acceptedIn` was opened: the machine may not know of these acknowledgements yet. */
   accepted: number;
   acceptedIn: number;
-  /** For a getter: a `get` is pending; and the lease that it got, while its message is being read (0: none). */
+  /** True while a `get` of this getter is pending. */
   polling: boolean;
+  /** The lease that a getter got, while the message is being read; 0: none. */
   unseen: number;
   /** The machine has confirmed the consumer. For a getter, which is created by its first message, this is never confirmed. */
   attached: boolean;
-  /** Its cancel is pending or done: leases that still arrive return at once. */
+  /** The consumer's cancel is pending or done: leases that still arrive return at once. */
   cancelling: boolean;
   cancelled: boolean;
 }
@@ -141,7 +214,11 @@ export interface CommitContext extends ChannelContext {
   route(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError;
   countUnroutable(publication: Publication): void;
   returnUnroutable(publication: Publication, properties: Buffer, body: readonly Buffer[]): void;
-  /** Undefined: the consumer's queue was deleted. */
+  /** Returns the shard of a consumer's queue. Undefined: the queue was deleted. */
   shardOf(consumer: number): number | undefined;
   settle(settlement: Settlement, consumer: number, first: number, count: number): void;
+  /** Settles messages, and leaves a cancelled consumer in place: `endSettled` must follow once the commit was sent. */
+  settleHeld(settlement: Settlement, consumer: number, first: number, count: number): void;
+  /** Ends a cancelled consumer whose last message was settled. */
+  endSettled(consumer: number): void;
 }

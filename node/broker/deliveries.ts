@@ -1,11 +1,22 @@
 // A FIFO of leases that wait for their channel's socket: four numbers for each in one ring buffer, without an object per message.
 
-import type { Consumer } from './context.ts';
+import type { NewLease } from '../../cluster/index.ts';
+import { deliveryCounts } from '../message/properties.ts';
 
 const fields = 4;
 const flagRedelivered = 1;
 
-export class Deliveries {
+/** What a delivery needs to know of its consumer. */
+interface Told {
+  /** The consumer is told how often a message has failed. */
+  readonly tellsFailures: boolean;
+}
+
+/** The counts that deliveries of this lease tell their client, encoded by `deliveryCounts`; 0: none. */
+export const toldCounts = ({ tellsFailures }: Told, { deliveryCount, acquiredCount }: NewLease): number =>
+  tellsFailures ? deliveryCounts(deliveryCount, acquiredCount) : 0;
+
+export class Deliveries<Consumer extends Told> {
   #numbers = new Float64Array(fields * 64);
   #consumers: (Consumer | null)[] = new Array(64).fill(null);
   #capacity = 64;
@@ -16,22 +27,15 @@ export class Deliveries {
     return this.#length;
   }
 
-  push(
-    consumer: Consumer,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    deliveryCount: number,
-  ): void {
+  push(consumer: Consumer, lease: NewLease): void {
     if (this.#length === this.#capacity) this.#grow();
     const slot = (this.#head + this.#length++) & (this.#capacity - 1);
     const at = slot * fields;
     this.#consumers[slot] = consumer;
-    this.#numbers[at] = leaseOrdinal;
-    this.#numbers[at + 1] = entryIndex;
-    this.#numbers[at + 2] = ordinal;
-    this.#numbers[at + 3] = deliveryCount * 2 + (redelivered ? flagRedelivered : 0);
+    this.#numbers[at] = lease.leaseOrdinal;
+    this.#numbers[at + 1] = lease.entryIndex;
+    this.#numbers[at + 2] = lease.ordinal;
+    this.#numbers[at + 3] = toldCounts(consumer, lease) * 2 + (lease.redelivered ? flagRedelivered : 0);
   }
 
   /** Parts of the first lease. Valid while `length` > 0. */
@@ -50,11 +54,12 @@ export class Deliveries {
   get redelivered(): boolean {
     return this.#numbers[this.#head * fields + 3]! % 2 === 1;
   }
+  /** The delivery counts of the first delivery, as `toldCounts` encodes them. */
   get deliveryCount(): number {
     return Math.floor(this.#numbers[this.#head * fields + 3]! / 2);
   }
 
-  /** Parts of the lease at an index from 0, below `length`. */
+  /** The consumer of the lease at this place, from 0 on. */
   consumerAt(place: number): Consumer {
     return this.#consumers[this.#slot(place)]!;
   }
@@ -63,6 +68,22 @@ export class Deliveries {
   }
   ordinalAt(place: number): number {
     return this.#numbers[this.#slot(place) * fields + 2]!;
+  }
+
+  moveFirstToEnd(): void {
+    this.passFirst(this);
+  }
+
+  /** Moves the first lease to the end of another line. */
+  passFirst(to: Deliveries<Consumer>): void {
+    if (to !== this && to.#length === to.#capacity) to.#grow();
+    const end = to.#slot(to.#length);
+    const { consumer } = this;
+    const from = this.#head * fields;
+    for (let i = 0; i < fields; i++) to.#numbers[end * fields + i] = this.#numbers[from + i]!;
+    this.shift();
+    to.#consumers[end] = consumer;
+    to.#length++;
   }
 
   shift(): void {

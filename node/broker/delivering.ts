@@ -8,10 +8,18 @@
 //
 // Invariants: each lease is delivered or returned, or its message is deleted. A consumer that is being cancelled gets no delivery.
 
-import { type MessageView, type MessageViews, PublishFlag, SettleOperation, viewMessage } from '../../cluster/index.ts';
+import {
+  type MessageView,
+  type MessageViews,
+  type NewLease,
+  PublishFlag,
+  SettleOperation,
+  viewMessage,
+} from '../../cluster/index.ts';
 import type { ChannelEvents } from './api.ts';
 import type { BrokerContext, Consumer } from './context.ts';
 import { Deliveries } from './deliveries.ts';
+import { EarlyReads } from './early-reads.ts';
 import { hasHiddenHeaders, shownMessage } from './hidden-headers.ts';
 
 const readsMax = 2;
@@ -22,7 +30,7 @@ interface Read {
   readonly shard: number;
   readonly entryIndex: number;
   readonly ordinals: readonly number[];
-  /** Null: the read is pending. */
+  /** The messages that were read. Null: the read is pending. */
   views: MessageViews | null;
   /** Index of the first message that was not delivered yet. */
   next: number;
@@ -42,12 +50,13 @@ export class Delivering {
   readonly #events: ChannelEvents;
   /** Called when `pump` may continue: a read is done, or the next turn has come. */
   readonly #goOn: () => void;
-  readonly #deliveries = new Deliveries();
-  /** The entry of the last delivery: the next message usually comes from the same one. */
+  readonly #deliveries = new Deliveries<Consumer>();
+  /** Shard of the entry that the last delivery came from: the next message usually comes from the same entry. */
   #entryShard = 0;
   #entryIndex = -1;
   #entryPayload: Buffer | null = null;
   #reads: Read[] = [];
+  readonly #early: EarlyReads;
   #closed = false;
   /** The limit of this turn is reached. */
   #isPaused = false;
@@ -60,22 +69,34 @@ export class Delivering {
     this.#broker = broker;
     this.#events = events;
     this.#goOn = goOn;
+    this.#early = new EarlyReads(broker.cluster, goOn);
   }
 
-  leased(
-    consumer: Consumer,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    deliveryCount: number,
-  ): void {
-    this.#deliveries.push(consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount);
+  leased(consumer: Consumer, lease: NewLease): void {
+    this.#deliveries.push(consumer, lease);
+    consumer.lined++;
     if (!consumer.noAck) this.windowed++;
+  }
+
+  reserveReturned(): void {
+    this.#early.clear();
+  }
+
+  /** Takes the first lease of a reserve. */
+  leasedEarlier(reserve: Deliveries<Consumer>): void {
+    reserve.consumer.lined++;
+    this.windowed++;
+    reserve.passFirst(this.#deliveries);
+  }
+
+  /** A lease that will come by `leasedEarlier`. */
+  reserved({ shard }: Consumer, { entryIndex, ordinal }: NewLease): void {
+    this.#early.want(shard, entryIndex, ordinal);
   }
 
   /** Delivers waiting messages as far as the socket takes them, over several turns if there are many. */
   pump(): void {
+    this.#early.begin();
     if (this.#isPaused || this.#deliveries.length === 0) return;
     const { clock } = this.#broker;
     const began = clock.now();
@@ -119,10 +140,13 @@ export class Delivering {
     const taken = new Map<Consumer, Range[]>();
     // One round through the ring keeps the order of the remaining leases.
     for (let left = deliveries.length; left > 0; left--) {
-      const { consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount } = deliveries;
+      const { consumer, leaseOrdinal } = deliveries;
+      if (consumer.noAck) {
+        deliveries.moveFirstToEnd();
+        continue;
+      }
       this.#removeFirst();
-      if (consumer.noAck) deliveries.push(consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount);
-      else if (this.#broker.consumers.has(consumer.number)) addTo(taken, consumer, leaseOrdinal);
+      if (this.#broker.consumers.has(consumer.number)) addTo(taken, consumer, leaseOrdinal);
     }
     return taken;
   }
@@ -133,13 +157,16 @@ export class Delivering {
     const unwritten = new Map<Consumer, Range[]>();
     for (; deliveries.length > 0; this.#removeFirst()) addTo(unwritten, deliveries.consumer, deliveries.leaseOrdinal);
     this.#closed = true;
+    this.#early.clear();
     this.#reads = [];
     this.#entryPayload = null;
     return unwritten;
   }
 
   #removeFirst(): void {
-    if (!this.#deliveries.consumer.noAck) this.windowed--;
+    const { consumer } = this.#deliveries;
+    consumer.lined--;
+    if (!consumer.noAck) this.windowed--;
     this.#deliveries.shift();
   }
 
@@ -161,8 +188,10 @@ export class Delivering {
     if (redelivered) tally.redelivered++;
     if (!tally.isListed) this.#broker.tallies.listConsumer(tally);
     consumer.deliveredTo = leaseOrdinal;
-    if (!consumer.noAck) consumer.outstanding++;
-    else if (consumer.autoSettleCount === 0) {
+    if (!consumer.noAck) {
+      if (consumer.outstanding++ === 0 && consumer.reserve !== null)
+        consumer.reserve.movedAt = this.#broker.clock.now();
+    } else if (consumer.autoSettleCount === 0) {
       consumer.autoSettleFirst = leaseOrdinal;
       consumer.autoSettleCount = 1;
     } else consumer.autoSettleCount = leaseOrdinal - consumer.autoSettleFirst + 1;
@@ -174,7 +203,10 @@ export class Delivering {
     const { shard } = consumer;
     if (this.#entryPayload === null || shard !== this.#entryShard || entryIndex !== this.#entryIndex) {
       const payload = this.#broker.cluster.payload(shard, entryIndex);
-      if (payload === null) return this.#read(shard, entryIndex, ordinal);
+      if (payload === null)
+        return this.#early.has(shard, entryIndex, ordinal)
+          ? this.#early.take(shard, entryIndex, ordinal)
+          : this.#read(shard, entryIndex, ordinal);
       this.#entryShard = shard;
       this.#entryIndex = entryIndex;
       this.#entryPayload = payload;

@@ -4,21 +4,22 @@ import { hash } from 'node:crypto';
 import { type Extras, isInForce, Memo, repeatKeyBytes } from '../../cluster/index.ts';
 import type { Traits } from './api.ts';
 
-/** Null before all nodes know the extras: the message is then stored as by earlier versions, which ignore its headers. */
-export function extrasOf(traits: Traits | null, machineVersion: number): Extras | null {
+/** Null before all nodes know the extras: the message is then stored as by earlier versions, which ignore its headers. `keptIn`: as in `Extras`. */
+export function extrasOf(traits: Traits | null, machineVersion: number, keptIn = 0): Extras | null {
   if (traits === null || traits.wishes === null || !isInForce('workFeatures', machineVersion)) return null;
-  const { delay, repeatId, group, tellsPlace } = traits.wishes;
+  const { delay, repeatId, repeatServed, group, tellsPlace } = traits.wishes;
   return {
     delay,
-    repeatKey: repeatId === null ? null : repeatKeyOf(repeatId),
+    repeatKey: repeatId === null ? null : repeatKeyOf(repeatServed <= 0 ? repeatId : `${repeatId}\n${repeatServed}`),
     group: group === null ? 0 : groupOf(group),
     tellsPlace,
+    keptIn,
   };
 }
 
 /**
- * Returns the hash by which queues know a deduplication id: a cryptographic one, because whoever found another id with the same hash could have
- * somebody's message taken for a repeat. The digest is read as text: a buffer for each would be an allocation outside of the heap.
+ * Returns the hash by which queues identify a deduplication id. It is cryptographic: an attacker who finds another id with the same hash could make a queue
+ * drop messages of others as repeats. The digest is read as text, because a buffer for each would be an allocation outside of the heap.
  */
 export function repeatKeyOf(id: string): Buffer {
   const digest = hash('sha256', id, 'binary');

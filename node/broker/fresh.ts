@@ -4,7 +4,7 @@ import type { Reply } from './api.ts';
 import type { SessionContext } from './context.ts';
 import { metadataUnavailable } from './unavailable.ts';
 
-/** Runs an operation now, or when the copy is fresh again. If that takes too long, `reply` gets an error. */
+/** Runs an operation now, or when the copy of the metadata is fresh again. If that takes too long, `reply` gets an error. */
 export function whenFresh<T>(session: SessionContext, reply: Reply<T>, run: () => void): void {
   if (!session.gate.isShut) return run();
   session.hold({

@@ -16,7 +16,7 @@ export interface Held {
 }
 
 export class Gate {
-  /** Read for every publish. */
+  /** True while publishes must wait. A plain field, because every publish reads it. */
   isShut = false;
   #held: Held[] = [];
 

@@ -8,8 +8,9 @@ import { crc32 } from 'node:zlib';
 export interface Handle {
   /** Uid of the queue. */
   readonly queue: number;
-  /** The message: its entry, and the ordinal there. */
+  /** Index of the message's entry. */
   readonly index: number;
+  /** Ordinal of the message in its entry. */
   readonly ordinal: number;
   /** How often the message was received, this time included. */
   readonly receives: number;
@@ -29,7 +30,7 @@ export function writeHandle({ queue, index, ordinal, receives }: Handle): string
   return bytes.toString('base64url');
 }
 
-/** Null: this is no handle, or it is damaged. */
+/** Reads a handle. Null: the text is none, or it is damaged. */
 export function readHandle(handle: string): Handle | null {
   if (!text.test(handle)) return null;
   const bytes = Buffer.from(handle, 'base64url');

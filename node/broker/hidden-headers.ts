@@ -3,7 +3,7 @@
 import { hiddenHeaders, type MessageView, PublishFlag } from '../../cluster/index.ts';
 import { withHeaders } from '../message/properties.ts';
 
-/** Flag of a message with such headers. */
+/** Flag of a message with headers that are hidden from clients. */
 export const hasHiddenHeaders = PublishFlag.hiddenKeys | PublishFlag.notedDeaths;
 
 /** Returns the message as clients see it. Copies its last piece only if it has something to hide. */

@@ -9,6 +9,7 @@ import {
   ResultCode,
   SettleOperation,
 } from '../../cluster/index.ts';
+import type { QueueOperation } from '../access/operations.ts';
 import { BrokerError } from '../errors.ts';
 import type {
   LeasedMessage,
@@ -23,7 +24,7 @@ import type { SessionContext } from './context.ts';
 import { whenFresh } from './fresh.ts';
 import { type Handle, readHandle } from './handles.ts';
 import { shownMessage } from './hidden-headers.ts';
-import { noQueue, readableQueue, unavailable } from './topology.ts';
+import { noQueue, queueFor, unavailable } from './topology.ts';
 
 /** Messages that one request can receive. */
 export const receivedMax = 1_000;
@@ -84,7 +85,7 @@ function receivableQueue(session: SessionContext, request: ReceiveRequest): Queu
       'precondition-failed',
       `cannot lease messages for ${leaseMilliseconds} ms: 1 to ${leaseMillisecondsMax} ms are possible`,
     );
-  const queue = leasingQueue(session, request.queue);
+  const queue = leasingQueue(session, 'receive messages', request.queue);
   if (queue instanceof BrokerError || queue.arguments['x-single-active-consumer'] !== true) return queue;
   const where = `queue '${queue.name}' in vhost '${queue.vhost}'`;
   return new BrokerError('resource-locked', `${where} has a single active consumer, which a receive cannot be`);
@@ -92,11 +93,12 @@ function receivableQueue(session: SessionContext, request: ReceiveRequest): Queu
 
 const isWithin = (value: number, max: number): boolean => Number.isInteger(value) && value >= 1 && value <= max;
 
-function leasingQueue(session: SessionContext, name: string): QueueRecord | BrokerError {
-  const queue = readableQueue(session, name);
-  if (queue instanceof BrokerError || isInForce('workFeatures', session.broker.cluster.metadata.machineVersion))
-    return queue;
-  return new BrokerError('precondition-failed', notYetInForce('workFeatures', 'receiving messages for a time'));
+function leasingQueue(session: SessionContext, operation: QueueOperation, name: string): QueueRecord | BrokerError {
+  const queue = queueFor(session, operation, name);
+  const { metadata } = session.broker.cluster;
+  if (queue instanceof BrokerError || isInForce('workFeatures', metadata.machineVersion)) return queue;
+  const what = 'receiving messages for a time';
+  return new BrokerError('precondition-failed', notYetInForce('workFeatures', what, metadata));
 }
 
 const operations = {
@@ -147,7 +149,7 @@ export function renewLease(
     if (outcome.value !== 'done') return reply({ ok: true, value: outcome.value });
     const { handle } = lease;
     const { index, ordinal, receives } = readHandle(handle)!;
-    const queue = readableQueue(session, lease.queue);
+    const queue = queueFor(session, 'settle received messages', lease.queue);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
     const isWanted = () => true;
     session.broker.cluster.readMessages(queue.shard, index, [ordinal], isWanted, ([view]) => {
@@ -171,7 +173,7 @@ function change(
   reply: (outcome: Parameters<Reply<LeaseOutcome>>[0], queue?: QueueRecord) => void,
 ): void {
   whenFresh(session, reply, () => {
-    const queue = leasingQueue(session, lease.queue);
+    const queue = leasingQueue(session, 'settle received messages', lease.queue);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
     const handle = handleOf(lease, queue);
     if (handle instanceof BrokerError) return reply({ ok: false, error: handle });

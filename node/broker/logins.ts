@@ -1,11 +1,18 @@
 // The user of the settings, who may log in while the cluster has no users of its own.
 
 import { BrokerError } from '../errors.ts';
-import type { Principal, Reply } from './api.ts';
+import type { Principal, Reply, ScramChallenge, ScramDigest, ScramProof } from './api.ts';
 
 /** Checks logins. The metadata must be fresh. An error's detail is for the log, not for the client. */
 export interface Logins {
   login(user: string, password: string | null, remoteAddress: string, reply: Reply<Principal>): void;
+  /** As `BrokerApi` has them. Without them nobody can log in by SCRAM. */
+  scramChallenge?(user: string, digest: ScramDigest): ScramChallenge;
+  loginByProof?(
+    proof: ScramProof,
+    remoteAddress: string,
+    reply: Reply<{ readonly principal: Principal; readonly signature: Buffer }>,
+  ): void;
 }
 
 export interface SettingsUserOptions {
@@ -33,11 +40,24 @@ export class SettingsUser implements Logins {
 
   /** The password was right: checks the other conditions. */
   welcome(principal: Principal, remoteAddress: string, reply: Reply<Principal>): void {
-    if (this.#options.loopbackUsers.includes(principal.user) && !isLoopback(remoteAddress))
-      reply(refusedLogin('this user may connect from this machine only (loopback.users)'));
-    else reply({ ok: true, value: principal });
+    const error = loopbackRefusal(principal.user, remoteAddress, this.#options.loopbackUsers);
+    reply(error === null ? { ok: true, value: principal } : { ok: false, error });
   }
 }
+
+/** A text that two principals share only if they may do the same. */
+export const identityOf = ({ user, uid, grant }: Principal): string =>
+  grant === undefined || uid === null ? `${uid} ${user}` : `token ${user} ${grant.id}`;
+
+/** Returns null if the user may connect from this address. */
+export const loopbackRefusal = (
+  user: string,
+  remoteAddress: string,
+  loopbackUsers: readonly string[],
+): BrokerError | null =>
+  !loopbackUsers.includes(user) || isLoopback(remoteAddress)
+    ? null
+    : new BrokerError('login-refused', 'this user may connect from this machine only (loopback.users)');
 
 export const refusedLogin = (reason: string) =>
   ({ ok: false, error: new BrokerError('login-refused', reason) }) as const;

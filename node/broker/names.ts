@@ -6,7 +6,7 @@ import type { ExchangeType } from '../../cluster/index.ts';
 export const withoutLineBreaks = (name: string): string =>
   name.includes('\n') || name.includes('\r') ? name.replace(/[\r\n]/g, '') : name;
 
-/** Types that clients may declare. The compiler asks for each that the cluster has. */
+/** Exchange types that clients may declare. The compiler reports a type of the cluster that is missing here. */
 const declarable: Readonly<Record<ExchangeType, true>> = {
   direct: true,
   fanout: true,

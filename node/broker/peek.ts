@@ -1,6 +1,6 @@
 // Reads the first messages of a queue and leaves them there: order, depth and the redelivered flag do not change.
 //
-//   where they lie: the queue's leader, or else another replica ──► the messages: from this node's log, or another one's
+//   ask the queue's leader, or else another replica, where the messages are stored ──► read them from this node's log, or from another node's
 //
 // Stateless.
 

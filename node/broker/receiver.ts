@@ -7,20 +7,28 @@
 // A receive that was granted for a request without an answer stays granted for the next one, so that clients that ask again and again write no
 // entry each time. If messages come and no request waits, they return at once, as if never delivered, and the shard is granted less.
 //
-// State owned: the waiting requests, and those whose messages are being read. Invariants: each request is answered once, unless it gives up; each message
-// is given to one request, or released.
+// State owned: the waiting requests, and those whose messages are being read. Invariants: each request is answered once, unless it gives up; each
+// message is given to one request, or released.
 
-import { ConsumeFlag, type QueueRecord, ResultCode, SettleOperation, type Timer } from '../../cluster/index.ts';
+import {
+  ConsumeFlag,
+  type NewLease,
+  type QueueRecord,
+  ResultCode,
+  SettleOperation,
+  type Timer,
+} from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
 import { bodyBytesOf } from '../message/stored.ts';
 import type { LeasedMessage, Reply } from './api.ts';
 import type { BrokerContext } from './context.ts';
 import { writeHandle } from './handles.ts';
 import { shownMessage } from './hidden-headers.ts';
+import { notReceived } from './streams/refusals.ts';
 import { noQueue, unavailable } from './topology.ts';
 
 /** A message that the shard has leased, by its place in the log. */
-export interface ReceivedLease {
+interface ReceivedLease {
   readonly entryIndex: number;
   readonly ordinal: number;
   readonly redelivered: boolean;
@@ -32,15 +40,16 @@ export interface ReceivedLease {
 export interface Receive {
   readonly bytesMax: number;
   readonly reply: Reply<readonly LeasedMessage[]>;
-  /** Empty while it waits. */
+  /** The leased messages; empty while the request waits. */
   readonly leases: ReceivedLease[];
   readonly messages: LeasedMessage[];
-  /** Number of leases that were read; then the bytes of their bodies. */
+  /** Number of leases whose messages were read. */
   read: number;
+  /** Bytes of the bodies that were read. */
   bytes: number;
-  /** Ends the wait. */
+  /** Ends the request's wait for messages. */
   timer: Timer | null;
-  /** Answered, or given up. */
+  /** True once the request was answered, or its client gave up. */
   isOver: boolean;
 }
 
@@ -63,7 +72,7 @@ export class Receiver {
   readonly queue: QueueRecord;
   /** Ordinal of the next lease that this node has not heard of. */
   nextLease = 1;
-  /** It takes no more requests. */
+  /** True once this receiver takes no more requests. */
   isEnding = false;
   readonly #broker: BrokerContext;
   readonly #perReceive: number;
@@ -74,12 +83,14 @@ export class Receiver {
   #grantedTo = 0;
   #isBegun = false;
   #isAttached = false;
-  /** Requests so far; then whether the timer of `#watchIdle` is set. */
+  /** Number of requests so far. */
   #requests = 0;
+  /** True while the timer of `#watchIdle` is set. */
   #isIdling = false;
   #waiting: Receive[] = [];
-  /** Requests that got messages in this turn; the last one takes leases up to this ordinal. */
+  /** Requests that got messages in this turn. */
   #got: Receive[] = [];
+  /** The last request in `#got` takes leases up to this ordinal. */
   #gotTo = 0;
   /** Messages of this turn that no request waited for. */
   #unwanted: ReceivedLease[] = [];
@@ -99,7 +110,7 @@ export class Receiver {
     this.#ended = ended;
   }
 
-  /** Adds a request. `waitMilliseconds` 0: it gets what is there now. */
+  /** Adds a request. `waitMilliseconds` 0: it gets only messages that are ready now. */
   add(receive: Receive, waitMilliseconds: number): void {
     this.#waiting.push(receive);
     this.#requests++;
@@ -127,7 +138,8 @@ export class Receiver {
   // -- what the broker brings -----------------------------------------------------------------------------------------------------
 
   /** The shard has leased a message: an entry's messages up to the end of a receive go to one request. */
-  leased(leaseOrdinal: number, lease: ReceivedLease): void {
+  leased({ leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount, acquiredCount }: NewLease): void {
+    const lease = { entryIndex, ordinal, redelivered, failures: deliveryCount, receives: acquiredCount + 1 };
     this.nextLease = leaseOrdinal + 1;
     const current = this.#got.at(-1);
     if (current !== undefined && leaseOrdinal <= this.#gotTo && !current.isOver) {
@@ -150,7 +162,7 @@ export class Receiver {
     this.#got = [];
     this.#unwanted = [];
     if (unwanted.length > 0) {
-      // First, or the shard would lease them to this receiver again.
+      // The grant is lowered first, or the shard would lease the returned messages to this receiver again.
       this.#tellGrant();
       this.#release(unwanted);
     } else this.#grant();
@@ -173,7 +185,7 @@ export class Receiver {
     this.#ended();
   }
 
-  /** The node's sessions have ended, so nobody waits for an answer. */
+  /** Drops all requests, because the node's sessions have ended. */
   abandon(): void {
     this.isEnding = true;
     for (const receive of [...this.#waiting, ...this.#got]) {
@@ -190,7 +202,7 @@ export class Receiver {
     return this.#broker.cluster.pipe(this.queue.shard);
   }
 
-  /** Receives that have ended, as far as this node knows. */
+  /** Number of receives that have ended, as far as this node knows. */
   get #heard(): number {
     return Math.ceil((this.nextLease - 1) / this.#perReceive);
   }
@@ -218,6 +230,7 @@ export class Receiver {
   #attachError(code: ResultCode | null): BrokerError {
     const { vhost, name } = this.queue;
     if (code === ResultCode.noQueue) return noQueue(vhost, name);
+    if (code === ResultCode.refused) return notReceived(this.queue);
     if (code === ResultCode.exclusive)
       return new BrokerError('access-refused', `queue '${name}' in vhost '${vhost}' in exclusive use`);
     return unavailable(this.queue);
@@ -258,7 +271,7 @@ export class Receiver {
       if (this.#waiting.length > 0 || this.isEnding) return;
       if (this.#requests > before) return this.#watchIdle();
       this.isEnding = true;
-      // What was leased until then is heard, and returns, before the shard forgets the receiver.
+      // Messages that are leased until then arrive and return before the shard forgets the receiver.
       this.#tellGrant();
       this.#pipe.whenApplied(this, () => this.#pipe.cancel(this, this.number, 0, () => this.#ended()));
     });

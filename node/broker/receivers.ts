@@ -2,15 +2,15 @@
 //
 // State owned: the receivers, by their consumer numbers. The shards' events about them come through here.
 
-import type { QueueRecord } from '../../cluster/index.ts';
+import type { NewLease, QueueRecord } from '../../cluster/index.ts';
 import type { LeasedMessage, ReceiveRequest, Reply } from './api.ts';
 import type { BrokerContext, LeaseReceivers } from './context.ts';
-import { newReceive, type ReceivedLease, Receiver } from './receiver.ts';
+import { newReceive, Receiver } from './receiver.ts';
 
 export class Receivers implements LeaseReceivers {
   readonly #broker: BrokerContext;
   readonly #receivers = new Map<number, Receiver>();
-  /** By what they receive; ending ones may be replaced. */
+  /** Receivers by queue, count and lease time. A new one replaces a receiver that is ending. */
   readonly #byTerms = new Map<string, Receiver>();
   /** Receivers with messages of this turn. */
   readonly #dirty = new Set<Receiver>();
@@ -37,14 +37,14 @@ export class Receivers implements LeaseReceivers {
     return () => receiver.giveUp(receive);
   }
 
-  leased(number: number, leaseOrdinal: number, lease: ReceivedLease): void {
-    const receiver = this.#receivers.get(number);
+  leased(lease: NewLease): void {
+    const receiver = this.#receivers.get(lease.consumer);
     if (receiver === undefined) return;
-    receiver.leased(leaseOrdinal, lease);
+    receiver.leased(lease);
     this.#dirty.add(receiver);
   }
 
-  /** Undefined: not a receiver. */
+  /** The lowest lease ordinal that has not arrived. Undefined: the consumer is no receiver. */
   nextLease(number: number): number | undefined {
     return this.#receivers.get(number)?.nextLease;
   }

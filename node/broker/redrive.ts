@@ -5,7 +5,8 @@ import { isInForce, notYetInForce, type QueueRecord, ResultCode } from '../../cl
 import { BrokerError } from '../errors.ts';
 import type { Reply } from './api.ts';
 import type { SessionContext } from './context.ts';
-import { noQueue, readableQueue, unavailable } from './topology.ts';
+import { streamRefusal } from './streams/refusals.ts';
+import { noQueue, queueFor, unavailable } from './topology.ts';
 
 export function redriveQueue(
   session: SessionContext,
@@ -17,11 +18,13 @@ export function redriveQueue(
   const { cluster } = session.broker;
   const { metadata } = cluster;
   const fail = (error: BrokerError) => reply({ ok: false, error });
-  const queue = readableQueue(session, name);
+  const queue = queueFor(session, 'move messages to other queues', name);
   if (queue instanceof BrokerError) return fail(queue);
+  const unsuited = streamRefusal(metadata, queue, 'a redrive');
+  if (unsuited !== null) return fail(unsuited);
   if (!isInForce('workFeatures', metadata.machineVersion))
-    return fail(new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a redrive')));
-  const refused = session.rights.refusal('write', 'exchange', '');
+    return fail(new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a redrive', metadata)));
+  const refused = session.rights.refusal('move messages to other queues', 'target', '');
   if (refused !== null) return fail(refused);
   if (to === name) return fail(new BrokerError('precondition-failed', `the messages are in queue '${name}' already`));
   if (to !== null && metadata.queue(session.vhost, to) === undefined) return fail(noQueue(session.vhost, to));
@@ -29,7 +32,7 @@ export function redriveQueue(
 }
 
 export function cancelRedrive(session: SessionContext, name: string, reply: Reply<void>): void {
-  const queue = readableQueue(session, name);
+  const queue = queueFor(session, 'stop moving messages', name);
   if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
   ask(session, queue, { queue: queue.uid }, reply);
 }

@@ -74,7 +74,7 @@ export class Removals {
     look();
   }
 
-  /** `isSealed`: its shard has sealed the queue. `done` may run before this returns. */
+  /** Waits until it is decided whether a queue goes. `isSealed`: its shard has sealed the queue. `done` may run before this returns. */
   when(queue: QueueRecord, isSealed: boolean, done: (decision: Decision) => void): void {
     const until = this.#context.clock.now() + this.#context.removalMilliseconds;
     const waiting = { queue, isSealed, until, livesSince: null, done };

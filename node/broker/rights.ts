@@ -1,22 +1,18 @@
-// Permissions of a session's user, by RabbitMQ's rules. Operations of every door are checked here.
+// Permissions of a session's user, by RabbitMQ's rules. Operations of every door are checked here; which permission each takes stands in
+// `access/operations.ts`. Topic exchanges have further permissions, for routing keys: to publish (write) and to bind (read).
 //
-//   operation                                   configure     write              read
-//   declare or delete a queue or exchange       it
-//     with a dead-letter or alternate exchange                that exchange      the new queue or exchange
-//   ask for one that exists (passive)           any one of the three rights on it
-//   bind, unbind                                              the destination    the source, and its topic
-//   publish                                                   the exchange, and its topic
-//   get, consume, purge                                                          the queue
+// A user who has logged in by a token has what the token allows (`Grant`), and nothing of what the cluster has for a user of the same name.
 //
 // State owned: cached decisions, until the cluster's users, permissions or virtual hosts change; the session's user.
 
 import { type AccessView, Memo, matches, type PermissionRecord } from '../../cluster/index.ts';
+import { type OperationName, operations, type Right, type Thing, type ThingOf } from '../access/operations.ts';
 import { BrokerError } from '../errors.ts';
-import type { Principal } from './api.ts';
+import type { Grant, Principal } from './api.ts';
 
-export type Right = 'configure' | 'write' | 'read';
 export type Resource = 'queue' | 'exchange';
 
+const rights = ['read', 'write', 'configure'] as const;
 /** Cached decisions; a full cache is emptied. */
 const decisionsMax = 4_096;
 /** Name of the default exchange in permission patterns. */
@@ -24,14 +20,16 @@ const defaultExchange = 'amq.default';
 
 export class Rights {
   readonly #access: () => AccessView;
-  readonly #principal: Principal;
+  #principal: Principal;
   readonly #vhost: string;
-  /** Null: everything is allowed. */
+  /** The user's uid. Null: everything is allowed. */
   #uid: number | null;
   /** The session began before the cluster had users. */
   readonly #isEarly: boolean;
   #version = -1;
   #permission: PermissionRecord | undefined;
+  /** The permission at the start of the session, or at the last call of `followPermission`. */
+  #followed: PermissionRecord | undefined;
   #hasTopicRules = false;
   readonly #decisions = new Memo<string, boolean>(decisionsMax);
 
@@ -41,9 +39,21 @@ export class Rights {
     this.#vhost = vhost;
     this.#uid = principal.uid;
     this.#isEarly = principal.uid === null && !access().hadUsers;
+    this.#followed = this.#current();
   }
 
-  /** For the user of the settings while the cluster has no users, and for imports of administrators. */
+  /** Null: the user's permissions are those of the cluster. */
+  get #grant(): Grant | null {
+    return this.#uid === null ? null : (this.#principal.grant ?? null);
+  }
+
+  /** The user has a new token. */
+  renew(principal: Principal): void {
+    this.#principal = principal;
+    this.#decisions.clear();
+  }
+
+  /** True for the user of the settings while the cluster has no users, and for imports by administrators. */
   get areUnlimited(): boolean {
     return this.#uid === null;
   }
@@ -53,39 +63,55 @@ export class Rights {
    * user of the same name as soon as there is one: an upgrade ends no connection, and leaves none without a user.
    */
   followUser(): boolean {
+    if (this.#grant !== null) return false;
     const uid = this.#access().user(this.#principal.user)?.uid;
     if (this.#isEarly) this.#uid ??= uid ?? null;
     return this.#uid !== null && this.#uid !== uid;
   }
 
+  /** Call this when users have changed. Returns whether the session's permissions are others than at the last call. */
+  followPermission(): boolean {
+    if (this.areUnlimited || this.#grant !== null) return false;
+    const known = this.#followed;
+    this.#followed = this.#current();
+    return this.#followed !== known;
+  }
+
   /** Returns the reason why the user may not open this session, or null. */
   vhostRefusal(): BrokerError | null {
-    if (this.areUnlimited || this.#current() !== undefined) return null;
+    const mayEnter = this.#grant?.entersVhost(this.#vhost) ?? (this.areUnlimited || this.#current() !== undefined);
+    if (mayEnter) return null;
     const text = `access to vhost '${this.#vhost}' refused for user '${this.#principal.user}'`;
     return new BrokerError('not-allowed', text);
   }
 
-  /** Null: the operation is allowed. */
-  refusal(right: Right, resource: Resource, name: string): BrokerError | null {
-    if (this.areUnlimited || this.#hasRight(right, resource, name)) return null;
-    return this.#refuse(`${right} access to ${resource} '${shown(resource, name)}' in vhost '${this.#vhost}'`);
+  /** Returns the error if the user lacks the permission, else null. `resource`: the kind of object, if the operation works with several kinds. */
+  refusal<O extends OperationName>(
+    operation: O,
+    thing: ThingOf<O> & Thing,
+    name: string,
+    resource: Resource = thing === 'queue' ? 'queue' : 'exchange',
+  ): BrokerError | null {
+    const on: { readonly [T in Thing]?: Right | 'any' } = operations[operation].on;
+    const right = on[thing]!;
+    if (this.has(right, resource, name)) return null;
+    const what = `access to ${resource} '${shown(resource, name)}' in vhost '${this.#vhost}'`;
+    return this.#refuse(right === 'any' ? what : `${right} ${what}`);
   }
 
-  /** Any permission on a resource is enough to learn that it exists. */
-  lookRefusal(resource: Resource, name: string): BrokerError | null {
-    if (
-      this.areUnlimited ||
-      (['read', 'write', 'configure'] as const).some((right) => this.#hasRight(right, resource, name))
-    )
-      return null;
-    return this.#refuse(`access to ${resource} '${shown(resource, name)}' in vhost '${this.#vhost}'`);
+  has(right: Right | 'any', resource: Resource, name: string): boolean {
+    if (this.areUnlimited) return true;
+    if (right === 'any') return rights.some((one) => this.#hasRight(one, resource, name));
+    return this.#hasRight(right, resource, name);
   }
 
-  /** For the routing keys of a topic exchange. */
+  /** Checks the permission for a routing key of a topic exchange. */
   topicRefusal(right: 'write' | 'read', exchange: string, routingKey: string): BrokerError | null {
     if (this.areUnlimited) return null;
     this.#current();
-    if (!this.#hasTopicRules || this.#mayUseTopic(right, exchange, routingKey)) return null;
+    const grant = this.#grant;
+    const isOpen = grant?.allowsTopic(right, this.#vhost, exchange, routingKey) ?? !this.#hasTopicRules;
+    if (isOpen || (grant === null && this.#mayUseTopic(right, exchange, routingKey))) return null;
     return this.#refuse(`${right} access to topic '${routingKey}' in exchange '${exchange}' in vhost '${this.#vhost}'`);
   }
 
@@ -95,8 +121,10 @@ export class Rights {
 
   #hasRight(right: Right, resource: Resource, name: string): boolean {
     const permission = this.#current();
-    if (permission === undefined) return false;
     const key = shown(resource, name);
+    const grant = this.#grant;
+    if (grant !== null) return this.#decisions.get(`${right}\0${key}`, () => grant.allows(right, this.#vhost, key));
+    if (permission === undefined) return false;
     return this.#decisions.get(`${right}\0${key}`, () => isAllowed(permission[right], key));
   }
 

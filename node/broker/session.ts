@@ -3,7 +3,8 @@
 // State owned: the channels, the pipes that were too full, operations that wait for the metadata (`gate.ts`). Invariant: a closed session sends
 // nothing except its end.
 
-import type { ConnectionId, Pipe } from '../../cluster/index.ts';
+import type { ConnectionId, Pipe, Timer } from '../../cluster/index.ts';
+import { BrokerError } from '../errors.ts';
 import type {
   BrokerChannel,
   BrokerSession,
@@ -12,6 +13,9 @@ import type {
   LeaseName,
   LeaseOutcome,
   LeaseSettlement,
+  Principal,
+  ReadRecords,
+  ReadRequest,
   ReceiveRequest,
   RenewedLease,
   Reply,
@@ -22,13 +26,22 @@ import { ClientChannel } from './channel.ts';
 import type { BrokerContext, ChannelContext, SessionContext } from './context.ts';
 import { Gate, type Held } from './gate.ts';
 import { extendLease, receive, renewLease, settleLease } from './leases.ts';
+import type { RateShare } from './publish-rates.ts';
 import { Rights } from './rights.ts';
+import { readRecords } from './streams/reading.ts';
+import type { BrokerTopics } from './topics/api.ts';
+import { SessionTopics } from './topics/topics.ts';
+
+/** Timers cannot be longer than some 24 days. */
+const expiryMillisecondsMax = 86_400_000;
+/** A session beyond its limits looks again after this time, because the limits may have changed. */
+const restMillisecondsMax = 1_000;
 
 export class ClientSession implements BrokerSession, SessionContext {
   readonly broker: BrokerContext;
   readonly id: ConnectionId;
   readonly vhostUid: number;
-  readonly info: SessionInfo;
+  info: SessionInfo;
   readonly vhost: string;
   readonly events: SessionEvents;
   readonly rights: Rights;
@@ -36,12 +49,20 @@ export class ClientSession implements BrokerSession, SessionContext {
   ownsQueues = false;
   readonly gate = new Gate();
   readonly #channels = new Set<ClientChannel>();
-  /** Calls of `receive` without an answer yet. */
-  readonly #receives = new Set<{ giveUp(): void }>();
+  /** Calls of `receive` and `readRecords` without an answer yet. */
+  readonly #receives = new Set<{ readonly queue: string; giveUp(): void; refuse(error: BrokerError): void }>();
   /** Pipes that this connection published to and that were too full. */
   readonly #congested = new Set<Pipe>();
+  /** Made for the first request of a client of Kafka. */
+  #topics: SessionTopics | null = null;
   #paused = false;
   #closed = false;
+  /** What the client's publishes are taken from. Empty without limits, so that these cost nothing. */
+  #shares: readonly RateShare[];
+  /** Runs while the client is beyond its limits. */
+  #rest: Timer | null = null;
+  /** Ends the session with the token of its user. */
+  #expiry: Timer | null = null;
 
   constructor(broker: BrokerContext, id: ConnectionId, vhostUid: number, info: SessionInfo, events: SessionEvents) {
     this.broker = broker;
@@ -51,6 +72,39 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.vhost = info.vhost;
     this.events = events;
     this.rights = new Rights(() => broker.cluster.metadata.access, info.principal, info.vhost);
+    this.#shares = broker.rates.sharesOf(info.principal.user, info.vhost);
+  }
+
+  renew(principal: Principal): BrokerError | null {
+    const { user } = this.info.principal;
+    if (principal.grant === undefined) return new BrokerError('not-allowed', 'the new secret is no token');
+    if (principal.user !== user)
+      return new BrokerError('not-allowed', `the new token is that of user '${principal.user}', not of '${user}'`);
+    this.info = { ...this.info, principal };
+    this.rights.renew(principal);
+    const refused = this.rights.vhostRefusal();
+    if (refused !== null) return refused;
+    this.followExpiry();
+    this.followPermission();
+    return null;
+  }
+
+  /** Ends the session when the token of its user expires. Call this when the session is open. */
+  followExpiry(): void {
+    this.#expiry?.cancel();
+    this.#expiry = null;
+    const { user, grant } = this.info.principal;
+    if (grant === undefined || this.#closed) return;
+    const { clock } = this.broker;
+    const rest = grant.expiresAt - clock.wall();
+    if (rest <= 0)
+      this.events.shutdown(new BrokerError('connection-forced', `the token of user '${user}' has expired`));
+    else this.#expiry = clock.after(Math.min(rest, expiryMillisecondsMax), () => this.followExpiry());
+  }
+
+  get topics(): BrokerTopics {
+    this.#topics ??= new SessionTopics(this);
+    return this.#topics;
   }
 
   openChannel(events: ChannelEvents): BrokerChannel {
@@ -66,9 +120,17 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   receive(request: ReceiveRequest, reply: Reply<readonly LeasedMessage[]>): () => void {
-    const open = { giveUp: () => {} };
+    return this.#open(request.queue, reply, (answer) => receive(this, request, answer));
+  }
+  readRecords(request: ReadRequest, reply: Reply<ReadRecords>): () => void {
+    return this.#open(request.queue, reply, (answer) => readRecords(this, request, answer));
+  }
+
+  /** `begin` returns a function that gives up. */
+  #open<T>(queue: string, reply: Reply<T>, begin: (answer: Reply<T>) => () => void): () => void {
+    const open = { queue, giveUp: () => {}, refuse: (error: BrokerError) => reply({ ok: false, error }) };
     this.#receives.add(open);
-    open.giveUp = receive(this, request, (outcome) => {
+    open.giveUp = begin((outcome) => {
       this.#receives.delete(open);
       reply(outcome);
     });
@@ -87,6 +149,18 @@ export class ClientSession implements BrokerSession, SessionContext {
     renewLease(this, lease, milliseconds, reply);
   }
 
+  /** The user's permissions have changed: ends consumers and requests that may no longer get messages. */
+  followPermission(): void {
+    for (const channel of this.#channels) channel.followPermission();
+    for (const open of [...this.#receives]) {
+      const refused = this.rights.refusal('receive messages', 'queue', open.queue);
+      if (refused === null) continue;
+      this.#receives.delete(open);
+      open.giveUp();
+      open.refuse(refused);
+    }
+  }
+
   channelClosed(channel: ChannelContext): void {
     if (this.#channels.delete(channel as ClientChannel))
       this.broker.counts.count('channels', this.info.principal.user, -1);
@@ -100,6 +174,47 @@ export class ClientSession implements BrokerSession, SessionContext {
     const isCongested = pipe.isCongestedFor(this);
     if (isCongested) this.#congested.add(pipe);
     if (!this.#paused && (isCongested || this.broker.cluster.alarm !== null)) this.#pause();
+  }
+
+  /** The limits of users or virtual hosts have changed. */
+  followLimits(): void {
+    this.#shares = this.broker.rates.sharesOf(this.info.principal.user, this.vhost);
+  }
+
+  get waitMilliseconds(): number {
+    const now = this.broker.clock.now();
+    return this.#shares.reduce((longest, share) => Math.max(longest, share.waitAt(now)), 0);
+  }
+
+  spend(messages: number, bytes: number): BrokerError | null {
+    return this.#shares.length === 0 ? null : this.#spend(messages, bytes);
+  }
+
+  #spend(messages: number, bytes: number): BrokerError | null {
+    const now = this.broker.clock.now();
+    // Requests share this session, so a pause would hold up other clients.
+    const isRequest = this.info.protocol === 'HTTP';
+    const reached = isRequest ? this.#shares.find((share) => share.waitAt(now) > 0) : undefined;
+    if (reached !== undefined) {
+      const seconds = Math.ceil(reached.waitAt(now) / 1_000);
+      const text = `${reached.owner} may publish ${reached.limit} ${reached.unit} a second: try again in ${seconds} s`;
+      return new BrokerError('too-many-requests', text);
+    }
+    for (const share of this.#shares) share.spend(share.unit === 'messages' ? messages : bytes, now);
+    if (!isRequest && this.#rest === null && !this.#closed) this.#restIfNeeded();
+    return null;
+  }
+
+  /** Returns whether the publishers rest. */
+  #restIfNeeded(): boolean {
+    const wait = this.waitMilliseconds;
+    if (wait === 0) return false;
+    this.#rest = this.broker.clock.after(Math.min(wait, restMillisecondsMax), () => {
+      this.#rest = null;
+      if (!this.#restIfNeeded()) this.resume();
+    });
+    if (!this.#paused) this.#pause();
+    return true;
   }
 
   #pause(): void {
@@ -116,7 +231,7 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   /** Resumes the publishers, unless another reason still pauses them. */
   resume(): void {
-    if (!this.#paused || !this.gate.isEmpty || this.broker.cluster.alarm !== null) return;
+    if (!this.#paused || this.#rest !== null || !this.gate.isEmpty || this.broker.cluster.alarm !== null) return;
     for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
     this.#congested.clear();
     this.#paused = false;
@@ -154,6 +269,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** This incarnation has ended: none of its operations may be sent any more. */
   abandon(): void {
     this.#closed = true;
+    this.#expiry?.cancel();
+    this.#rest?.cancel();
     this.gate.clear();
     for (const channel of this.#channels) {
       channel.abandon();
@@ -165,6 +282,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   close(done: () => void = () => {}): void {
     if (this.#closed) return done();
     this.#closed = true;
+    this.#expiry?.cancel();
+    this.#rest?.cancel();
     for (const open of this.#receives) open.giveUp();
     this.#receives.clear();
     let pending = 1;
@@ -176,7 +295,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       channel.close(oneIsDone);
     }
     this.broker.sessionClosed(this, !this.gate.isEmpty);
-    // Sent once: the command stays in its pipe until it is applied. If this incarnation ends before that, its queues end with it.
+    // The command is sent once, and stays in its pipe until it is applied. If this incarnation ends before that, its queues end with it.
     const { cluster } = this.broker;
     if (this.ownsQueues && cluster.incarnation === this.id.incarnation) {
       pending++;

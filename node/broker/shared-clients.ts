@@ -10,6 +10,7 @@ import type { BrokerError } from '../errors.ts';
 import type { OutgoingMessage } from '../message/outgoing.ts';
 import type { BrokerApi, Principal } from './api.ts';
 import { type Published, RequestClient } from './client.ts';
+import { identityOf } from './logins.ts';
 import { alarmed, notStored } from './unavailable.ts';
 
 export interface SharedClientOptions {
@@ -58,7 +59,7 @@ export class SharedClients {
 
   #clientFor(principal: Principal, vhost: string, queue: string): SharedClient {
     const shard = this.#cluster.metadata.queue(vhost, queue)?.shard ?? 0;
-    const key = `${shard} ${principal.uid} ${principal.user}\0${vhost}`;
+    const key = `${shard} ${identityOf(principal)}\0${vhost}`;
     const known = this.#clients.get(key);
     if (known !== undefined && !known.isEnded) return known;
     void known?.close();
@@ -153,7 +154,7 @@ class SharedClient {
   }
 
   close(): Promise<void> {
-    // If the session has ended, they are told why.
+    // If the session has ended, the waiting requests fail with its error.
     for (const waiting of this.#waiting.splice(0)) this.#send(waiting);
     return this.#client.close();
   }

@@ -40,7 +40,7 @@ export interface Sums<Id = number | ExchangeId> {
   readonly counts: number[];
   /** `counts` at the last sample. */
   readonly sampled: number[];
-  /** Per second, between the last two samples. */
+  /** Rates per second, between the last two samples. */
   readonly rates: number[];
 }
 
@@ -61,12 +61,13 @@ export interface ConsumerTally {
   readonly queue: Sums<number>;
   readonly noAck: boolean;
   isListed: boolean;
-  /** Since the last `collect`. */
+  /** Counts since the last `collect`. */
   delivered: number;
   redelivered: number;
   acknowledged: number;
-  /** All its acknowledgements up to the last `collect`, and up to the last sample. */
+  /** Acknowledgements of the consumer up to the last `collect`. */
   acknowledgedBefore: number;
+  /** Acknowledgements of the consumer up to the last sample. */
   acknowledgedSampled: number;
   /** Acknowledgements per second, between the last two samples. */
   ackRate: number;
@@ -89,10 +90,13 @@ export class Tallies {
   /** Counts of all queues together, including deleted ones. */
   readonly ofQueues: number[] = new Array(queueCounts.length).fill(0);
   #exchangesMade = 0;
-  /** Publishes that were confirmed, returned, or dropped; copies that went to queues. */
+  /** Confirmed publishes. */
   confirmed = 0;
+  /** Messages returned to their publishers. */
   returned = 0;
+  /** Messages dropped because they had no queue. */
   dropped = 0;
+  /** Copies of messages that went to queues. */
   routed = 0;
   publishes = 0;
   /** Channels that have published. */
@@ -155,7 +159,7 @@ export class Tallies {
     }
   }
 
-  /** A message that a `get` or the like brought was acknowledged by its handle. */
+  /** Counts a message that was received with a handle, and acknowledged by it. */
   settledByName(queue: number): void {
     this.#add(this.#queue(queue), ack, 1);
   }

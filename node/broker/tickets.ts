@@ -1,5 +1,5 @@
-// Transactions whose relayed messages are on their way. A cluster knows each by a number among this node's consumers, and reports its end like that of a
-// consumer.
+// Transactions whose relayed messages are on their way. A cluster knows each by a number among this node's consumers, and reports its end like that
+// of a consumer.
 //
 // State owned: the open tickets. Invariant: `done` is called once, unless the ticket is dropped or the node's sessions end.
 
@@ -34,7 +34,7 @@ export class Tickets {
     this.#clock.after(this.#patience, () => this.ended(number));
   }
 
-  /** All its messages have arrived. */
+  /** All messages of the transaction have arrived, or the time for that is over. */
   ended(number: number): void {
     const ticket = this.#tickets.get(number);
     this.#tickets.delete(number);
@@ -45,7 +45,7 @@ export class Tickets {
     this.#tickets.delete(number);
   }
 
-  /** The shard's state was read anew: tickets that it does not know are done. */
+  /** Called after the shard's state was read again. Tickets that it does not know are done. */
   reconciled(shard: number, isKnown: (number: number) => boolean): void {
     for (const [number, ticket] of [...this.#tickets])
       if (ticket.shard === shard && ticket.isCommitted && !isKnown(number)) this.ended(number);

@@ -11,7 +11,9 @@ import {
   exchangeDifference,
   isHeadersBinding,
   isInForce,
+  isStream,
   justMade,
+  type MetadataView,
   notYetInForce,
   PurgeFlag,
   type QueueRecord,
@@ -23,8 +25,10 @@ import {
   refusalText,
   routingTypeOf,
 } from '../../cluster/index.ts';
+import type { QueueOperation } from '../access/operations.ts';
 import { BrokerError } from '../errors.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration, QueueState, Reply } from './api.ts';
+import { textOf, typeOf } from './argument-values.ts';
 import {
   differenceHere,
   invalidArgument,
@@ -32,13 +36,14 @@ import {
   invalidProperty,
   notExchange,
   plain,
-  textOf,
   tooLarge,
-  typeOf,
 } from './arguments.ts';
 import type { BrokerOptions, SessionContext } from './context.ts';
 import { checkReplyName, isReplyName } from './replies.ts';
 import type { Resource } from './rights.ts';
+import { whenDeletable } from './streams/deleting.ts';
+import { streamRefusal } from './streams/refusals.ts';
+import { keepsGroups } from './topics/group-store.ts';
 import { metadataUnavailable } from './unavailable.ts';
 
 type ArgumentLimits = Pick<BrokerOptions, 'argumentsBytesMax'>;
@@ -64,9 +69,9 @@ function succeed(reply: Reply<void>): void {
 
 // -- queues -----------------------------------------------------------------------------------------------------------------------
 
-/** Returns the queue if it exists and this session's user may consume from it. */
-export const readableQueue = (session: SessionContext, name: string): QueueRecord | BrokerError =>
-  session.rights.refusal('read', 'queue', name) ?? accessibleQueue(session, name);
+/** Returns the queue if it exists and this session's user may do this with it. */
+export const queueFor = (session: SessionContext, operation: QueueOperation, name: string): QueueRecord | BrokerError =>
+  session.rights.refusal(operation, 'queue', name) ?? accessibleQueue(session, name);
 
 /** Returns the queue if it exists and is not another connection's exclusive queue. */
 export function accessibleQueue(session: SessionContext, name: string): QueueRecord | BrokerError {
@@ -122,7 +127,7 @@ function countUse(session: SessionContext, { shard, uid, autoDelete, arguments: 
   const { broker } = session;
   const { cluster } = broker;
   const terms = cluster.metadata.effectiveArguments(uid) ?? declared;
-  // A queue that is deleted with its last consumer would be deleted by this one; its consumers have kept it in use anyway.
+  // Cancelling this consumer would delete a queue that is deleted with its last consumer. The consumers of such a queue have kept it in use anyway.
   if (terms['x-expires'] === undefined || autoDelete) return;
   const consumer = broker.newConsumerNumber();
   const nothing = { unsettledMax: 1, grantedTo: 0, priority: 0, flags: 0, tag: '' };
@@ -199,11 +204,11 @@ export function invalidQueue(
   name: string,
   wanted: QueueDeclaration,
   { argumentsBytesMax }: ArgumentLimits,
-  machineVersion: number,
+  metadata: MetadataView,
 ): BrokerError | null {
   return (
     tooLarge(wanted.arguments, argumentsBytesMax, `queue '${name}' in vhost '${vhost}'`) ??
-    invalidArgument(vhost, name, wanted.arguments, machineVersion) ??
+    invalidArgument(vhost, name, wanted.arguments, metadata) ??
     invalidProperty(vhost, name, wanted)
   );
 }
@@ -241,7 +246,11 @@ function forwardingRefusal(
   target: ArgumentValue | undefined,
 ): BrokerError | null {
   if (typeof target !== 'string') return null;
-  return rights.refusal('read', resource, name) ?? rights.refusal('write', 'exchange', target);
+  return resource === 'queue'
+    ? (rights.refusal('declare a queue with a dead-letter exchange', 'queue', name) ??
+        rights.refusal('declare a queue with a dead-letter exchange', 'target', target))
+    : (rights.refusal('declare an exchange with an alternate exchange', 'exchange', name) ??
+        rights.refusal('declare an exchange with an alternate exchange', 'target', target));
 }
 
 export function declareQueue(session: SessionContext, asked: QueueDeclaration, reply: Reply<QueueState>): void {
@@ -252,14 +261,14 @@ export function declareQueue(session: SessionContext, asked: QueueDeclaration, r
   const { vhost } = session;
   if (isReplyName(wanted.name)) return checkReplyName(session, wanted.name, reply);
   const name = wanted.name === '' ? `amq.gen-${random.bytes(16).toString('base64url')}` : wanted.name;
-  const refused = session.rights.refusal('configure', 'queue', name);
+  const refused = session.rights.refusal('declare and delete queues', 'queue', name);
   if (refused !== null) return fail(reply, refused);
   const existing = cluster.metadata.queue(vhost, name);
   if (existing !== undefined) return answerDeclared(session, existing, wanted, reply);
-  if (wanted.name.startsWith('amq.'))
+  if (wanted.name.startsWith('amq.') && wanted.isRestored !== true)
     return fail(reply, new BrokerError('access-refused', `queue name '${name}' contains reserved prefix 'amq.*'`));
   const invalid =
-    invalidQueue(vhost, name, wanted, session.broker.options, cluster.metadata.machineVersion) ??
+    invalidQueue(vhost, name, wanted, session.broker.options, cluster.metadata) ??
     forwardingRefusal(session, 'queue', name, wanted.arguments['x-dead-letter-exchange']);
   if (invalid !== null) return fail(reply, invalid);
   const exclusive = wanted.exclusive ? session.id : null;
@@ -276,14 +285,14 @@ export function declareQueue(session: SessionContext, asked: QueueDeclaration, r
       exclusive,
       arguments: plain(wanted.arguments),
       home,
-      near: cluster.ledShards(),
+      near: wanted.isPartition === true ? [] : cluster.ledShards(),
     },
     (result) => {
       const queue = cluster.metadata.queue(vhost, name);
       if (result === null) return fail(reply, metadataUnavailable());
       if (result.code === ResultCode.refused)
         return fail(reply, refusedDeclaration(`queue '${name}' in vhost '${vhost}'`, result.value));
-      // A new queue is empty. Or it may have been deleted since.
+      // The queue is new, so it is empty; or it was deleted since.
       if (queue === undefined || (result.extra === justMade && result.value === queue.uid)) {
         session.broker.tallies.queueCreated(wanted.exclusive ? session : null);
         return reply({ ok: true, value: { name, messages: 0, consumers: 0 } });
@@ -295,7 +304,7 @@ export function declareQueue(session: SessionContext, asked: QueueDeclaration, r
 
 export function checkQueue(session: SessionContext, name: string, reply: Reply<QueueState>): void {
   if (isReplyName(name)) return checkReplyName(session, name, reply);
-  const refused = session.rights.lookRefusal('queue', name);
+  const refused = session.rights.refusal('ask for one queue', 'queue', name);
   if (refused !== null) return fail(reply, refused);
   const { cluster, removals } = session.broker;
   const again = (answer: Reply<QueueState>) => checkQueue(session, name, answer);
@@ -317,11 +326,21 @@ export function deleteQueue(
 ): void {
   const { cluster } = session.broker;
   const { vhost } = session;
-  const refused = session.rights.refusal('configure', 'queue', name);
+  const refused = session.rights.refusal('declare and delete queues', 'queue', name);
   if (refused !== null) return fail(reply, refused);
   const queue = cluster.metadata.queue(vhost, name);
   if (queue === undefined) return reply({ ok: true, value: { messages: 0 } });
   if (isForeign(session, queue)) return fail(reply, locked(queue));
+  if (keepsGroups({ name }))
+    return fail(
+      reply,
+      new BrokerError('access-refused', `stream '${name}' keeps the consumer groups of Kafka's clients`),
+    );
+  if (isStream(cluster.metadata, queue.shard))
+    return whenDeletable(session.broker, queue, ifUnused, ifEmpty, (outcome) => {
+      if (outcome.ok) deleteRecord(session, queue, outcome.value, reply);
+      else reply(outcome);
+    });
   const flags = (ifUnused ? RemoveFlag.ifUnused : 0) | (ifEmpty ? RemoveFlag.ifEmpty : 0);
   // The shard seals the queue. From then on the deletion is certain, whichever node completes it.
   cluster.pipe(queue.shard).remove(session, queue.uid, flags, (result) => {
@@ -330,18 +349,25 @@ export function deleteQueue(
       return fail(reply, new BrokerError('precondition-failed', `queue '${name}' in vhost '${vhost}' in use`));
     if (result.code === ResultCode.notEmpty)
       return fail(reply, new BrokerError('precondition-failed', `queue '${name}' in vhost '${vhost}' not empty`));
-    cluster.changeMetadata({ kind: 'deleteQueue', uid: queue.uid }, (deleted) => {
-      if (deleted === null) return fail(reply, metadataUnavailable());
-      session.broker.tallies.queueDeleted(queue.exclusive === null ? null : session);
-      reply({ ok: true, value: { messages: result.value } });
-    });
+    deleteRecord(session, queue, result.value, reply);
+  });
+}
+
+function deleteRecord(session: SessionContext, queue: QueueRecord, messages: number, reply: Reply<Count>): void {
+  const { cluster, tallies } = session.broker;
+  cluster.changeMetadata({ kind: 'deleteQueue', uid: queue.uid }, (deleted) => {
+    if (deleted === null) return fail(reply, metadataUnavailable());
+    tallies.queueDeleted(queue.exclusive === null ? null : session);
+    reply({ ok: true, value: { messages } });
   });
 }
 
 export function purgeQueue(session: SessionContext, name: string, reply: Reply<Count>, takesReceived: boolean): void {
-  const queue = readableQueue(session, name);
+  const queue = queueFor(session, 'delete waiting messages', name);
   if (queue instanceof BrokerError) return fail(reply, queue);
   const { cluster } = session.broker;
+  const unsuited = streamRefusal(cluster.metadata, queue, 'queue.purge');
+  if (unsuited !== null) return fail(reply, unsuited);
   const flags = takesReceived && isInForce('workFeatures', cluster.metadata.machineVersion) ? PurgeFlag.received : 0;
   cluster.pipe(queue.shard).purge(session, queue.uid, flags, (result) => {
     if (result === null) fail(reply, unavailable(queue));
@@ -416,7 +442,7 @@ export function declareExchange(session: SessionContext, wanted: ExchangeDeclara
   const { vhost } = session;
   const { name, type, durable, autoDelete, internal, arguments: args } = wanted;
   if (name === '') return fail(reply, defaultExchangeRefused());
-  const refused = session.rights.refusal('configure', 'exchange', name);
+  const refused = session.rights.refusal('declare and delete exchanges', 'exchange', name);
   if (refused !== null) return fail(reply, refused);
   const existing = cluster.metadata.exchange(vhost, name);
   if (existing !== undefined) return answerExchange(existing, wanted, reply);
@@ -428,7 +454,10 @@ export function declareExchange(session: SessionContext, wanted: ExchangeDeclara
   if (invalid !== null) return fail(reply, invalid);
   const novelty = noveltyOf(type);
   if (novelty !== null && !isInForce(novelty, cluster.metadata.machineVersion))
-    return fail(reply, new BrokerError('precondition-failed', notYetInForce(novelty, `exchange type '${type}'`)));
+    return fail(
+      reply,
+      new BrokerError('precondition-failed', notYetInForce(novelty, `exchange type '${type}'`, cluster.metadata)),
+    );
   cluster.changeMetadata(
     { kind: 'declareExchange', vhost, name, type, durable, autoDelete, internal, arguments: plain(args) },
     (result) => {
@@ -444,7 +473,7 @@ export function declareExchange(session: SessionContext, wanted: ExchangeDeclara
 
 export function checkExchange(session: SessionContext, name: string, reply: Reply<void>): void {
   const { vhost } = session;
-  const refused = session.rights.lookRefusal('exchange', name);
+  const refused = session.rights.refusal('ask for one exchange', 'exchange', name);
   if (refused !== null) fail(reply, refused);
   else if (name !== '' && session.broker.cluster.metadata.exchange(vhost, name) === undefined)
     fail(reply, noExchange(vhost, name));
@@ -460,7 +489,7 @@ export function deleteExchange(session: SessionContext, name: string, ifUnused: 
       reply,
       new BrokerError('access-refused', `deletion of system exchange '${name}' in vhost '${vhost}' not allowed`),
     );
-  const refused = session.rights.refusal('configure', 'exchange', name);
+  const refused = session.rights.refusal('declare and delete exchanges', 'exchange', name);
   if (refused !== null) return fail(reply, refused);
   if (cluster.metadata.exchange(vhost, name) === undefined) return succeed(reply);
   cluster.changeMetadata({ kind: 'deleteExchange', vhost, name, ifUnused }, (result) => {
@@ -536,7 +565,8 @@ function bindingRefusal(session: SessionContext, binding: Binding): BrokerError 
   const { rights } = session;
   const { source, destination, routingKey } = binding;
   const refused =
-    rights.refusal('write', destination.kind, destination.name) ?? rights.refusal('read', 'exchange', source);
+    rights.refusal('bind and unbind', 'destination', destination.name, destination.kind) ??
+    rights.refusal('bind and unbind', 'source', source);
   if (refused !== null || routingTypeIn(session, source) !== 'topic') return refused;
   return rights.topicRefusal('read', source, routingKey);
 }

@@ -3,40 +3,42 @@
 // Nothing is sent before every message is routed, and a shard without a majority refuses the whole transaction first. The answer waits for all
 // shards: then everything is on a majority's disks. If a part was refused (a full queue) or its result is unknown, the client gets an error.
 
-import { type ConfirmTarget, PublishFlag, type Route } from '../../cluster/index.ts';
+import { type ConfirmTarget, PublishFlag, ResultCode, relayedTo } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
-import type { ChannelEvents, HeldPublish, HeldSettlement, Reply } from './api.ts';
+import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from './api.ts';
 import type { CommitContext } from './context.ts';
-import { extrasOf } from './extras.ts';
 import { shownMessage } from './hidden-headers.ts';
-import { expirationOf, flagsOf, priorityOf, storedProperties } from './publishing.ts';
+import { newMessage, targetsOf } from './publishing.ts';
 import type { RouteTally } from './tallies.ts';
 import { metadataUnavailable } from './unavailable.ts';
-import { commitWhole, homeOf } from './whole-commits.ts';
+import { commitWhole, homeOf, type RoutedPublish } from './whole-commits.ts';
 
-/** The part of one shard. */
+/** The part of a transaction that concerns one shard. */
 interface Share {
-  readonly publishes: { readonly held: HeldPublish; readonly queues: readonly number[] }[];
+  readonly publishes: { readonly held: PublishRequest; readonly queues: readonly number[] }[];
   readonly settlements: HeldSettlement[];
 }
 
 export function commit(
   channel: CommitContext,
   events: ChannelEvents,
-  publishes: readonly HeldPublish[],
+  publishes: readonly PublishRequest[],
   settlements: readonly HeldSettlement[],
   reply: Reply<void>,
 ): void {
   const { cluster } = channel.broker;
   const shares = new Map<number, Share>();
-  const unroutable: HeldPublish[] = [];
+  const unroutable: PublishRequest[] = [];
   const tallies: RouteTally[] = [];
+  const routed: RoutedPublish[] = [];
   for (const held of publishes) {
     const tally = channel.route(held.publication, held.properties, held.traits);
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
     tallies.push(tally);
-    if (tally.route.shards.length === 0) unroutable.push(held);
-    addPublish(shares, held, tally.route);
+    const shards = targetsOf(cluster.metadata, channel.session.vhost, held.publication, held.traits, tally.route);
+    if (shards.length === 0) unroutable.push(held);
+    else routed.push({ held, shards });
+    for (const { shard, queues } of shards) shareOf(shares, shard).publishes.push({ held, queues });
   }
   const settled = new Set<number>();
   for (const settlement of settlements) {
@@ -52,13 +54,28 @@ export function commit(
     channel.countUnroutable(publication);
     if (publication.mandatory) channel.returnUnroutable(publication, properties, body);
   }
-  const routed = publishes.flatMap((held, i) => {
-    const { shards } = tallies[i]!.route;
-    return shards.length === 0 ? [] : [{ held, shards }];
-  });
   const home = homeOf(channel, routed, settlements, settled);
   if (home === null) send(channel, events, shares, reply);
-  else commitWhole(channel, events, home, routed, settlements, reply);
+  else {
+    const settle = () => {
+      for (const { settlement, consumer, first, count } of settlements)
+        channel.settleHeld(settlement, consumer, first, count);
+    };
+    commitWhole(channel, events, { home, flags: 0, publishes: routed, settle }, (code) =>
+      reply(code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: problemOf(code) }),
+    );
+    // The end of a consumer is sent after the commit. Before, it would return the messages that the commit settles.
+    for (const { consumer } of settlements) channel.endSettled(consumer);
+  }
+}
+
+function problemOf(code: ResultCode | undefined): BrokerError {
+  if (code === undefined) return new BrokerError('precondition-failed', 'partial tx completion');
+  const reason =
+    code === ResultCode.rejected
+      ? 'a queue is full and refuses a message'
+      : 'a queue with messages to acknowledge was deleted';
+  return new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
 }
 
 function send(
@@ -69,7 +86,7 @@ function send(
 ): void {
   const { machineVersion } = channel.broker.cluster.metadata;
   let isWhole = true;
-  // Counts each shard, each publish in each shard, and this function itself.
+  // Number of missing answers: one for each shard, one for each publish in each shard, and one for this function itself.
   let waiting = 1;
   const answered = (count: number, ok: boolean) => {
     isWhole &&= ok;
@@ -94,21 +111,8 @@ function send(
         for (const { settlement, consumer, first, count } of settlements)
           channel.settle(settlement, consumer, first, count);
         for (const { held, queues } of publishes) {
-          const { publication, properties, body, bodyBytes, traits } = held;
-          pipe.publish(
-            channel.session,
-            queues,
-            flagsOf(publication, traits, machineVersion),
-            priorityOf(traits),
-            expirationOf(traits),
-            publication.key,
-            storedProperties(properties, traits, machineVersion),
-            body,
-            bodyBytes,
-            target,
-            ++tag,
-            extrasOf(traits, machineVersion),
-          );
+          const keptIn = queues === relayedTo ? channel.session.vhostUid : 0;
+          pipe.publish(channel.session, queues, newMessage(held, machineVersion, keptIn), target, ++tag);
         }
       },
       (result) => answered(1, result !== null),
@@ -116,10 +120,6 @@ function send(
     channel.session.published(pipe);
   }
   answered(1, true);
-}
-
-function addPublish(shares: Map<number, Share>, held: HeldPublish, { shards }: Route): void {
-  for (const { shard, queues } of shards) shareOf(shares, shard).publishes.push({ held, queues });
 }
 
 function shareOf(shares: Map<number, Share>, shard: number): Share {

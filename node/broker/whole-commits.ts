@@ -6,41 +6,43 @@
 import {
   type ConfirmTarget,
   isInForce,
+  isStream,
   isVolatileGroup,
   PublishFlag,
   partBytesMax,
   ResultCode,
   relayedTo,
 } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
-import type { ChannelEvents, HeldPublish, HeldSettlement, Reply } from './api.ts';
+import type { ChannelEvents, HeldSettlement, PublishRequest } from './api.ts';
 import type { CommitContext } from './context.ts';
-import { extrasOf } from './extras.ts';
 import { shownMessage } from './hidden-headers.ts';
-import { expirationOf, flagsOf, priorityOf, storedProperties } from './publishing.ts';
+import { isPostponed, newMessage, type Targets } from './publishing.ts';
 
 /** Most bytes of a publish beside its key, properties and body. */
 const publishBytes = 64;
-/** Bytes of a settlement; then how many an entry may have. */
+/** Bytes of a settlement. */
 const settlementBytes = 24;
+/** Maximum of settlements in one entry. */
 const settlementsMax = 65_536;
 
 export interface RoutedPublish {
-  readonly held: HeldPublish;
-  /** The queues by shard; several shards, or one. */
-  readonly shards: readonly { readonly shard: number; readonly queues: readonly number[] }[];
+  readonly held: PublishRequest;
+  readonly shards: Targets;
 }
 
 /** Returns the shard that can take the whole transaction, or null. */
 export function homeOf(
-  { broker }: CommitContext,
+  { broker }: Pick<CommitContext, 'broker'>,
   publishes: readonly RoutedPublish[],
   settlements: readonly HeldSettlement[],
   settlementShards: ReadonlySet<number>,
 ): number | null {
   const { cluster } = broker;
   if (!isInForce('workFeatures', cluster.metadata.machineVersion) || settlementShards.size > 1) return null;
-  const [home = publishes[0]?.shards[0]?.shard] = settlementShards;
+  // A group of streams keeps no messages for others, but others keep messages for it.
+  const mayKeep = ({ shards }: RoutedPublish) =>
+    shards[0] !== undefined && !isStream(cluster.metadata, shards[0].shard);
+  const [home = publishes.find(mayKeep)?.shards[0]?.shard] = settlementShards;
   if (home === undefined || isVolatileGroup(home)) return null;
   if (settlements.reduce((sum, { count }) => sum + count, 0) > settlementsMax) return null;
   let bytes = settlementBytes * settlements.length;
@@ -51,18 +53,26 @@ export function homeOf(
   return cluster.pipe(home).takesWhole(bytes, publishes.length) ? home : null;
 }
 
+/** What to commit in the shard `home`. `flags`: `CommitFlag`. `settle`: makes the settlements. */
+export interface WholeCommit {
+  readonly home: number;
+  readonly flags: number;
+  readonly publishes: readonly RoutedPublish[];
+  readonly settle: () => void;
+}
+
+/** `done`: all messages have arrived, or nothing has happened for this reason; undefined: the outcome is unknown. */
 export function commitWhole(
-  channel: CommitContext,
+  { session, broker }: CommitContext,
   events: ChannelEvents,
-  home: number,
-  publishes: readonly RoutedPublish[],
-  settlements: readonly HeldSettlement[],
-  reply: Reply<void>,
+  { home, flags, publishes, settle }: WholeCommit,
+  done: (code: ResultCode | undefined) => void,
 ): void {
-  const { session, broker } = channel;
   const { machineVersion } = broker.cluster.metadata;
   const pipe = broker.cluster.pipe(home);
-  const isLocal = ({ shards }: RoutedPublish) => shards.length === 1 && shards[0]!.shard === home;
+  // Any shard can keep a message for its exchange.
+  const isLocal = ({ shards }: RoutedPublish) =>
+    isPostponed(shards) || (shards.length === 1 && shards[0]!.shard === home);
   const relayed = publishes.filter((publish) => !isLocal(publish));
   const inOrder = [...relayed, ...publishes.filter(isLocal)];
   const ticket = relayed.length === 0 ? 0 : broker.newConsumerNumber();
@@ -73,52 +83,28 @@ export function commitWhole(
       if ((message.flags & PublishFlag.mandatory) !== 0) events.returned(shownMessage(message), 0);
     },
   };
-  const done = () => reply({ ok: true, value: undefined });
-  if (ticket > 0) broker.tickets.open(ticket, home, done);
+  const arrived = () => done(ResultCode.ok);
+  if (ticket > 0) broker.tickets.open(ticket, home, arrived);
   pipe.commit(
     session,
-    { ticket, vhost: session.vhostUid, following: publishes.length, relayed: relayed.length },
-    () => {
-      for (const { settlement, consumer, first, count } of settlements)
-        channel.settle(settlement, consumer, first, count);
-    },
+    { flags, ticket, vhost: session.vhostUid, following: publishes.length, relayed: relayed.length },
+    settle,
     () => {
       for (const [i, { held, shards }] of inOrder.entries()) {
-        const { publication, properties, body, bodyBytes, traits } = held;
-        pipe.publish(
-          session,
-          i < relayed.length ? relayedTo : shards[0]!.queues,
-          flagsOf(publication, traits, machineVersion),
-          priorityOf(traits),
-          expirationOf(traits),
-          publication.key,
-          storedProperties(properties, traits, machineVersion),
-          body,
-          bodyBytes,
-          target,
-          i + 1,
-          extrasOf(traits, machineVersion),
-        );
+        const queues = i < relayed.length ? relayedTo : shards[0]!.queues;
+        const keptIn = isPostponed(shards) ? session.vhostUid : 0;
+        pipe.publish(session, queues, newMessage(held, machineVersion, keptIn), target, i + 1);
       }
     },
     (result) => {
       if (result?.code === ResultCode.ok) {
         if (ticket > 0) broker.tickets.committed(ticket);
-        else done();
+        else arrived();
         return;
       }
       broker.tickets.drop(ticket);
-      reply({ ok: false, error: problemOf(result?.code) });
+      done(result?.code);
     },
   );
   session.published(pipe);
-}
-
-function problemOf(code: ResultCode | undefined): BrokerError {
-  if (code === undefined) return new BrokerError('precondition-failed', 'partial tx completion');
-  const reason =
-    code === ResultCode.rejected
-      ? 'a queue is full and refuses a message'
-      : 'a queue with messages to acknowledge was deleted';
-  return new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
 }

@@ -15,6 +15,7 @@
 
 import type { Timer } from '../../cluster/index.ts';
 import type { ChannelEvents } from './api.ts';
+import { tellCredit } from './consumer.ts';
 import type { BrokerContext, Consumer } from './context.ts';
 import type { Delivering } from './delivering.ts';
 
@@ -128,6 +129,6 @@ export class Windows {
   #tell(consumer: Consumer, unsettledMax: number, grantedTo: number): void {
     consumer.unsettledMax = unsettledMax;
     consumer.grantedTo = Math.max(consumer.grantedTo, grantedTo);
-    this.#broker.cluster.pipe(consumer.shard).credit(consumer.number, unsettledMax, consumer.grantedTo);
+    tellCredit(this.#broker, consumer);
   }
 }

@@ -20,7 +20,7 @@ export interface Address {
   readonly isSecure: boolean;
   readonly host: string;
   readonly port: number;
-  /** A proxy may have put the node below a path. */
+  /** Path below which a proxy serves the node; '' without one. */
   readonly prefix: string;
 }
 
@@ -34,13 +34,13 @@ export interface Question {
   readonly query?: Readonly<Record<string, string | number | undefined>>;
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Default: 15 s for reads, a minute for changes. */
+  /** Timeout of the request. Default: 15 s for reads, a minute for changes. */
   readonly milliseconds?: number;
 }
 
 export interface Answer {
   readonly status: number;
-  /** Parsed JSON; null: the answer had no body, or it is not JSON. */
+  /** The answer's JSON, parsed; null: the answer had no body, or it is not JSON. */
   readonly value: unknown;
   readonly headers: IncomingHttpHeaders;
 }
@@ -51,8 +51,11 @@ const changeMilliseconds = 60_000;
 const startMilliseconds = 5_000;
 const answerBytesMax = 512 * 1024 * 1024;
 
-/** Encodes the names in a path: `pathOf('queues', '/', 'orders')`. */
-export const pathOf = (...names: readonly string[]): string => `/api/${names.map(encodeURIComponent).join('/')}`;
+/** Encodes the names in a path: `pathOf('queues', '/', 'orders')`. Throws for an empty one, which would make it the path of another thing. */
+export function pathOf(...names: readonly string[]): string {
+  if (names.includes('')) throw usageError('a name is empty: is a variable unset?');
+  return `/api/${names.map(encodeURIComponent).join('/')}`;
+}
 
 /** Reads HOST:PORT or a URL. */
 export function readAddress(text: string): Address {
@@ -105,7 +108,7 @@ export class Api {
   async ask(path: string, question: Question = {}): Promise<Answer> {
     const answer = await this.answer(path, question);
     if (answer.status < 300) return answer;
-    throw new CommandError(this.#refusal(answer));
+    throw new CommandError(this.refusalOf(answer));
   }
 
   /** Returns any answer, also a refusal. A node that starts has done nothing, and serves clients soon: it is asked again. */
@@ -117,8 +120,10 @@ export class Api {
         if (!isStarting(answer) || performance.now() > end) return answer;
       }
     } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException;
+      const { code, message, rawPacket } = error as NodeJS.ErrnoException & { readonly rawPacket?: Buffer };
       if (error instanceof CommandError) throw error;
+      if (rawPacket?.toString('latin1', 0, 4) === 'AMQP')
+        throw usageError(`${this.name} is the AMQP port. Commands ask the HTTP port of a node, by default 15672`);
       const isUnsent = code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === 'EHOSTUNREACH';
       const fate = method === 'GET' || isUnsent ? '' : '. What was asked for may have been done';
       const hint = isUntrusted(code) ? ': --ca-file names the certificate of its authority' : '';
@@ -126,12 +131,13 @@ export class Api {
     }
   }
 
-  #refusal({ status, value }: Answer): string {
-    const { reason, reasons, error } = Object(value) as Record<string, string> & { reasons?: string[] };
+  /** Returns the reason of a refusal, as a text for users. */
+  refusalOf({ status, value }: Answer): string {
+    const { detail, reason, reasons, error } = Object(value) as Record<string, string> & { reasons?: string[] };
     const { user } = this.#login;
     if (status === 401 && (reason === 'Login failed' || reason === undefined))
       return `${this.name} refuses the login of user '${user}': --user and --password-file name another one, or its right password`;
-    return reason ?? reasons?.join('; ') ?? error ?? `${this.name} answers with status ${status}`;
+    return detail ?? reason ?? reasons?.join('; ') ?? error ?? `${this.name} answers with status ${status}`;
   }
 
   #send(path: string, question: Question): Promise<Answer> {

@@ -1,16 +1,16 @@
-// What a command of `warren` is: its actions, words and flags as data, from which the parser, `--help`, the manual and the completion for shells
-// follow; and what a running command gets. Types and constants only.
+// Types for the commands of `warren`. A command's actions, words and flags are data: the parser, `--help`, the manual and the completion for shells
+// use them. Also the type of the context that a running command gets.
 
 import type { Readable } from 'node:stream';
 import type { Api } from './api.ts';
 import type { Printer } from './printer.ts';
 
-/** In the order of `warren --help`. */
+/** The groups of commands, in the order of `warren --help`. */
 export const groups = ['run', 'look', 'messages', 'change', 'maintain', 'other'] as const;
 export type Group = (typeof groups)[number];
 
 export interface Flag {
-  /** Name of its value in `--help`; omitted: the flag has no value. */
+  /** Name of the flag's value in `--help`; omitted: the flag has no value. */
   readonly value?: string;
   readonly about: string;
   readonly repeats?: boolean;
@@ -30,19 +30,25 @@ export interface Action {
 export interface Command {
   readonly group: Group;
   readonly about: string;
-  /** By their words. The first one is run if no word names another; '': the command has just one. */
+  /** Actions by name. Without a name, the first one runs. '': the only action of the command. */
   readonly actions: Readonly<Record<string, Action>>;
   readonly examples: readonly (readonly [command: string, about: string])[];
   /** Further lines of `--help`. */
   readonly notes?: readonly string[];
-  /** Asks a node, so it takes the flags for that. */
+  /** True if the command asks a node. It then has the flags for the node's address and the login. */
   readonly asksNode?: boolean;
-  /** Omitted: `main.ts` runs this command, which reads its flags itself. */
+  /** Loads the command's functions. Omitted: `main.ts` runs this command, which reads its flags itself. */
   readonly load?: () => Promise<Programs>;
 }
 
-/** By action. Returns the exit code; nothing: 0. */
+/** The functions of a command by its action. They return the exit code; nothing: 0. */
 export type Programs = Readonly<Record<string, (call: Call) => Promise<number | undefined>>>;
+
+/**
+ * The node to ask if the user names none. `only`: a node of the only cluster on this machine. `any`: a node of the first cluster, even if there are
+ * several. `named`: no default, because the choice matters.
+ */
+export type Which = 'only' | 'any' | 'named';
 
 export type Input = Readable & { readonly isTTY?: boolean };
 
@@ -58,7 +64,7 @@ export interface Call {
   /** Standard input. */
   readonly input: Input;
   /** Finds the node at the first call. */
-  api(): Promise<Api>;
+  api(which?: Which): Promise<Api>;
 }
 
 /** The flags of a run. */

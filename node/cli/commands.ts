@@ -1,14 +1,29 @@
 // All commands of `warren`, as data. The parser, `--help`, the manual and the completion for shells read this table; programs are loaded when they run.
 
 import type { Command, Flag, Flags } from './command.ts';
+import { otherFlags } from './migrate-flags.ts';
 
 const vhost: Flag = { value: 'VHOST', about: 'virtual host; default: /' };
 const onlyVhost: Flag = { value: 'VHOST', about: 'only this virtual host; default: all' };
+const limited: Flags = {
+  user: { value: 'USER', about: 'the limit of this user' },
+  vhost: { value: 'VHOST', about: 'the limit of this virtual host' },
+};
+const scram: Flag = { about: 'the user may log in by SCRAM; its keys are faster to guess for a thief of a disk' };
 const sort = (columns: string): Flag => ({ value: 'COLUMN', about: `the largest first, by ${columns}` });
 const limit: Flag = { value: 'COUNT', about: 'shows so many rows at most; default: 100' };
 const interval: Flag = { value: 'SECONDS', about: 'time between two looks; default: 2' };
-const anyNode: Flags = { http: { value: 'HOST:PORT', about: 'the HTTP port of any node of the cluster' } };
 const named: Flag = { value: 'TEXT', about: 'only those whose name has this text in it' };
+const argument: Flag = {
+  value: 'NAME=VALUE',
+  about: 'an argument, such as x-message-ttl=60000; a value that is JSON counts as such',
+  repeats: true,
+};
+const toExchange: Flag = { about: 'QUEUE names another exchange' };
+const offset: Flag = {
+  value: 'OFFSET',
+  about: 'reads a stream from here on: an offset, first, last, next, a time, or an age such as 1h',
+};
 const messageFlags: Flags = {
   vhost,
   details: { about: 'shows where each message came from, its properties and headers' },
@@ -79,11 +94,7 @@ export const commands: Readonly<Record<string, Command>> = {
         about: 'makes a durable queue, if it is not there',
         flags: {
           vhost,
-          argument: {
-            value: 'NAME=VALUE',
-            about: 'an argument, such as x-message-ttl=60000; a value that is JSON counts as such',
-            repeats: true,
-          },
+          argument,
         },
       },
       delete: {
@@ -102,6 +113,163 @@ export const commands: Readonly<Record<string, Command>> = {
       ['queues declare orders --argument x-message-ttl=60000', 'messages live for a minute'],
     ],
     load: async () => (await import('./commands/queues.ts')).queues,
+  },
+  streams: {
+    group: 'look',
+    about: 'lists, shows, declares and deletes streams, whose records can be read again',
+    asksNode: true,
+    actions: {
+      list: {
+        words: '',
+        about: 'shows streams: how far back they go, how fast they grow, how far their slowest reader is behind',
+        flags: {
+          vhost: onlyVhost,
+          name: named,
+          sort: { ...sort('name, messages, in or bytes'), choices: ['name', 'messages', 'in', 'bytes'] },
+          limit,
+        },
+      },
+      show: { words: 'STREAM', about: 'shows one stream and its readers, the slowest one first', flags: { vhost } },
+      declare: {
+        words: 'STREAM',
+        about: 'makes a stream, if it is not there',
+        flags: {
+          vhost,
+          'max-age': { value: 'AGE', about: 'how long it keeps records: 7D, 12h, 90m; default: for ever' },
+          'max-bytes': { value: 'BYTES', about: 'removes the oldest records beyond this size' },
+          partitions: { value: 'COUNT', about: 'an exchange STREAM, and the streams STREAM-0, STREAM-1 and so on' },
+        },
+      },
+      delete: { words: 'STREAM', about: 'deletes a stream with its records and partitions', flags: { vhost } },
+    },
+    examples: [
+      ['streams declare events --max-age 7D', 'keeps a week'],
+      ['streams declare orders --partitions 3', ''],
+    ],
+    load: async () => (await import('./commands/streams.ts')).streams,
+  },
+  groups: {
+    group: 'look',
+    about: "consumer groups of Kafka's clients: who is behind, and where they continue",
+    asksNode: true,
+    actions: {
+      list: {
+        words: '',
+        about: 'shows groups with their members and topics, and how many records they are behind',
+        flags: {
+          vhost: onlyVhost,
+          name: named,
+          sort: { ...sort('name, lag or members'), choices: ['name', 'lag', 'members'] },
+          limit,
+        },
+      },
+      show: {
+        words: 'GROUP',
+        about: 'shows the place of a group in each partition, and its members',
+        flags: { vhost },
+      },
+      reset: {
+        words: 'GROUP',
+        about: 'moves a group without members to other offsets, and prints the old and the new ones',
+        flags: {
+          vhost,
+          to: {
+            value: 'OFFSET',
+            about: 'earliest, latest, an offset, a time (ISO 8601), or an age such as 2h',
+          },
+          topic: {
+            value: 'TOPIC',
+            about: 'only this topic, also one that the group has not read; default: all it has read',
+          },
+          partition: { value: 'NUMBER', about: 'only this partition of the topic' },
+        },
+      },
+      delete: { words: 'GROUP', about: 'deletes a group without members, and its offsets', flags: { vhost } },
+    },
+    examples: [
+      ['groups --sort lag', 'those that are furthest behind first'],
+      ['groups reset billing --to earliest', 'reads everything again'],
+      ['groups reset billing --to 2h --topic orders', 'from two hours ago on'],
+    ],
+    load: async () => (await import('./commands/groups.ts')).groups,
+  },
+  exchanges: {
+    group: 'look',
+    about: 'lists, declares and deletes exchanges',
+    asksNode: true,
+    actions: {
+      list: { words: '', about: 'shows exchanges', flags: { vhost: onlyVhost, name: named, limit } },
+      declare: {
+        words: 'EXCHANGE',
+        about: 'makes a durable exchange, if it is not there',
+        flags: {
+          vhost,
+          type: { value: 'TYPE', about: 'direct, topic, fanout, headers and so on; default: direct' },
+          argument,
+        },
+      },
+      delete: {
+        words: 'EXCHANGE',
+        about: 'deletes an exchange with its bindings',
+        flags: { vhost, 'if-unused': { about: 'only if it has no bindings' } },
+      },
+    },
+    examples: [['exchanges declare events --type topic', '']],
+    load: async () => (await import('./commands/exchanges.ts')).exchanges,
+  },
+  bindings: {
+    group: 'look',
+    about: 'which exchange sends messages to which queue; adds and deletes bindings',
+    asksNode: true,
+    actions: {
+      list: {
+        words: '',
+        about: 'shows bindings, without those of the default exchange',
+        flags: {
+          vhost: onlyVhost,
+          queue: { value: 'QUEUE', about: 'only those to this queue' },
+          exchange: { value: 'EXCHANGE', about: 'only those from this exchange' },
+        },
+      },
+      add: {
+        words: 'EXCHANGE QUEUE [KEY]',
+        about: 'lets an exchange send messages with this routing key to a queue',
+        flags: { vhost, argument, 'to-exchange': toExchange },
+      },
+      delete: {
+        words: 'EXCHANGE QUEUE [KEY]',
+        about: 'deletes the binding with this routing key and these arguments',
+        flags: { vhost, argument, 'to-exchange': toExchange },
+      },
+    },
+    examples: [
+      ["bindings add events orders 'order.*'", ''],
+      ['bindings --queue orders', 'where the messages of a queue come from'],
+    ],
+    load: async () => (await import('./commands/bindings.ts')).bindings,
+  },
+  audit: {
+    group: 'look',
+    about: 'who did what, from where, and with which result',
+    asksNode: true,
+    actions: {
+      '': {
+        words: '',
+        about: 'shows the audit log of all nodes, the latest entry first',
+        flags: {
+          user: { value: 'USER', about: 'only what this user did' },
+          event: { value: 'EVENT', about: 'only this, such as login or deleteQueue' },
+          vhost: onlyVhost,
+          object: { value: 'NAME', about: 'only what concerns this queue, exchange or topic' },
+          since: { value: 'TIME', about: 'only from then on; a time as in the first column' },
+          until: { value: 'TIME', about: 'only up to then' },
+          limit: { value: 'COUNT', about: 'shows so many entries at most, up to 1000; default: 100' },
+        },
+      },
+    },
+    examples: [['audit --user clerk --event deleteQueue', '']],
+    notes: ['audit.bytes.max turns the log on.'],
+    load: async () => (await import('./commands/audit.ts')).audit,
   },
   connections: {
     group: 'look',
@@ -203,6 +371,7 @@ export const commands: Readonly<Record<string, Command>> = {
         flags: {
           count: { value: 'COUNT', about: 'how many at most; default: 1', short: 'n' },
           ack: { about: 'takes them out of the queue, once they are printed' },
+          offset,
           ...messageFlags,
         },
       },
@@ -225,6 +394,7 @@ export const commands: Readonly<Record<string, Command>> = {
         flags: {
           count: { value: 'COUNT', about: 'ends after so many', short: 'n' },
           'until-empty': { about: 'ends when no message is ready' },
+          offset,
           ...messageFlags,
         },
       },
@@ -232,6 +402,7 @@ export const commands: Readonly<Record<string, Command>> = {
     examples: [
       ['consume orders', 'prints bodies, each with a line end'],
       ['consume orders --until-empty --json > orders.jsonl', 'empties a queue into a file'],
+      ['consume events --offset 1h', 'a stream: the last hour, and what comes'],
     ],
     notes: [
       'A message is acknowledged once the terminal, the file or the pipe behind has taken it. If the reader of the pipe ends, the rest returns to the queue. Other consumers get messages at the same time.',
@@ -280,12 +451,16 @@ export const commands: Readonly<Record<string, Command>> = {
         about: 'makes a user; tags are management, policymaker, monitoring, administrator',
         flags: {
           'new-password-file': { value: 'FILE', about: "a file with the user's password; default: asks for it" },
+          scram,
         },
       },
       password: {
         words: 'USER',
         about: 'gives a user a new password',
-        flags: { 'new-password-file': { value: 'FILE', about: 'a file with the new password; default: asks for it' } },
+        flags: {
+          'new-password-file': { value: 'FILE', about: 'a file with the new password; default: asks for it' },
+          scram,
+        },
       },
       tags: { words: 'USER [TAG...]', about: 'gives a user these tags, and no others' },
       delete: { words: 'USER', about: "deletes a user and ends the user's connections" },
@@ -310,6 +485,26 @@ export const commands: Readonly<Record<string, Command>> = {
     examples: [['permissions set clerk "^clerk\\." ".*" ".*" --vhost shop', '']],
     load: async () => (await import('./commands/access.ts')).permissions,
   },
+  limits: {
+    group: 'change',
+    about: 'how many connections, messages a second and so on a user or a virtual host may have',
+    asksNode: true,
+    actions: {
+      list: { words: '', about: 'shows the limits of all users and virtual hosts' },
+      set: {
+        words: 'LIMIT VALUE',
+        about:
+          'LIMIT is max-connections, max-messages-per-second or max-bytes-per-second; for a user also max-channels, for a virtual host max-queues',
+        flags: limited,
+      },
+      clear: { words: 'LIMIT', about: 'takes a limit away', flags: limited },
+    },
+    examples: [
+      ['limits set max-messages-per-second 1000 --user clerk', 'through all nodes together; publishers beyond it wait'],
+      ['limits set max-connections 200 --vhost shop', ''],
+    ],
+    load: async () => (await import('./commands/limits.ts')).limits,
+  },
   policies: {
     group: 'change',
     about: 'arguments for all queues and exchanges whose names match',
@@ -328,8 +523,8 @@ export const commands: Readonly<Record<string, Command>> = {
           priority: { value: 'NUMBER', about: 'the highest one that matches a queue applies; default: 0' },
           'apply-to': {
             value: 'KIND',
-            about: 'queues, exchanges or all; default: all',
-            choices: ['queues', 'exchanges', 'all'],
+            about: 'queues, classic_queues, quorum_queues, streams, exchanges or all; default: all',
+            choices: ['queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges', 'all'],
           },
           operator: { about: 'an operator policy: limits that users cannot exceed' },
         },
@@ -385,6 +580,30 @@ export const commands: Readonly<Record<string, Command>> = {
     ],
     load: async () => (await import('./commands/definitions.ts')).definitions,
   },
+  migrate: {
+    group: 'change',
+    about: 'brings a running RabbitMQ over: definitions, then the waiting messages',
+    asksNode: true,
+    actions: {
+      '': {
+        words: 'RABBITMQ',
+        about:
+          'RABBITMQ is the address of its management API. Messages keep their order in each queue, and leave RabbitMQ once this cluster has them. Runs until no message waits there and its last client has gone; it can be stopped and started again',
+        flags: {
+          ...otherFlags,
+          vhost: onlyVhost,
+          once: { about: 'ends as soon as no message waits, even if clients are still connected' },
+          'skip-unsupported': { about: 'leaves out what Warren does not have' },
+        },
+      },
+    },
+    examples: [
+      ['migrate http://rabbit:15672 --from-user admin --from-password-file rabbit.txt', ''],
+      ['migrate https://rabbit:15671 --vhost shop --once', ''],
+    ],
+    notes: ['Move the consumers first, then the publishers. What is here already stays as it is.'],
+    load: async () => (await import('./commands/migrate.ts')).migrate,
+  },
   health: {
     group: 'maintain',
     about: 'does this node serve clients?',
@@ -429,31 +648,40 @@ export const commands: Readonly<Record<string, Command>> = {
   cluster: {
     group: 'maintain',
     about: 'the nodes: status, join, leave, replace',
+    asksNode: true,
     actions: {
-      status: {
-        words: '',
-        about: 'the nodes, their replicas and leaderships, and shards that are moving',
-        flags: { ...anyNode, json: { about: 'prints JSON for programs' } },
-      },
-      join: { words: '[NAME]', about: 'how to start a node that joins the cluster', flags: anyNode },
+      status: { words: '', about: 'shows the nodes, their replicas and leaderships, and shards that are moving' },
+      join: { words: '[NAME]', about: 'tells how to start a node that joins the cluster' },
       leave: {
         words: 'NODE',
-        about: 'removes a node: its replicas move to other nodes, then its process ends',
-        flags: anyNode,
+        about: 'removes a node for good: its replicas move to other nodes, then its process ends',
+        flags: { force: { about: 'also if every message then has a single copy' } },
       },
       replace: {
         words: 'NODE [NAME]',
-        about: 'how to start a node that takes the place of another, also of a dead one',
-        flags: anyNode,
+        about: 'tells how to start a node that takes the place of another, also of a dead one',
       },
     },
-    examples: [],
+    examples: [['cluster leave n2', '']],
+    notes: ["NODE is a node's name or number. NAME is a name that no node of the cluster ever had."],
+    load: async () => (await import('./commands/cluster.ts')).cluster,
   },
   rebuild: {
     group: 'maintain',
     about: "rebuilds a node's replica of a Raft group from its peers",
-    actions: { '': { words: 'GROUP', about: '', flags: anyNode } },
-    examples: [],
+    asksNode: true,
+    actions: {
+      '': {
+        words: 'GROUP',
+        about:
+          "deletes one node's replica of a group, and gets it again from the other nodes. GROUP is meta, or shard-1 and so on",
+      },
+    },
+    examples: [['rebuild shard-1 --http 127.0.0.1:15673', 'the replica of that node']],
+    notes: [
+      'For a halted replica: "warren health" lists these with the reason. Refused unless another node leads the group and all others can be reached.',
+    ],
+    load: async () => (await import('./commands/rebuild.ts')).rebuild,
   },
   completion: {
     group: 'other',
@@ -472,5 +700,12 @@ export const commands: Readonly<Record<string, Command>> = {
     actions: { '': { words: '', about: '' } },
     examples: [],
   },
-  version: { group: 'other', about: 'the version of Warren', actions: { '': { words: '', about: '' } }, examples: [] },
+  version: {
+    group: 'other',
+    about: 'the version of Warren; with flags, or at a terminal, that of each node',
+    asksNode: true,
+    actions: { '': { words: '', about: '' } },
+    examples: [],
+    load: async () => (await import('./commands/version.ts')).version,
+  },
 };

@@ -1,4 +1,5 @@
-// Completion for shells, generated from the table of commands. Pure. The settings of `warren node` are asked for when they are needed: its help lists them.
+// Completion for shells, generated from the table of commands. Pure. The settings of `warren node` are asked for when they are needed: its help lists
+// them.
 
 import type { Action, Command, Flag } from './command.ts';
 import { flagsOf } from './parse.ts';
@@ -24,7 +25,7 @@ export function completionScript(shell: Shell, commands: Commands): string {
 interface Described {
   readonly name: string;
   readonly about: string;
-  /** Without the nameless one. */
+  /** The command's actions, without the nameless one. */
   readonly actions: readonly (readonly [name: string, action: Action])[];
   readonly flags: readonly (readonly [name: string, flag: Flag])[];
 }

@@ -1,7 +1,7 @@
 // Finds a node to ask: the one that the user names, or one of a cluster that `warren start` runs on this machine, or the usual port. GET /cluster tells
 // whose it is, without a login.
 
-import { findStartedClusters, isHere } from '../started-clusters.ts';
+import { findStartedClusters, isHere } from '../launch/started-clusters.ts';
 
 const httpDefault = '127.0.0.1:15672';
 /** A paused node accepts connections but does not answer: the next one is asked then. The last one may be slow. */
@@ -19,6 +19,8 @@ export interface ClusterView {
     readonly peer: string;
     readonly amqp: string;
     readonly http: string;
+    /** Absent: the node has one. */
+    readonly processes?: readonly { readonly name: string; readonly up: boolean; readonly peer: string }[];
   }[];
   readonly placements: readonly {
     readonly group: number;

@@ -5,7 +5,7 @@ const unknown = '?';
 export const counted = (value: number | undefined): string =>
   value === undefined ? unknown : Math.round(value).toLocaleString('en');
 
-/** `plural`: of a thing that takes more than an s. */
+/** Returns a number with its noun. `plural`: for a noun that needs more than an s. */
 export const countOf = (value: number | undefined, thing: string, plural = `${thing}s`): string =>
   `${counted(value)} ${value === 1 ? thing : plural}`;
 

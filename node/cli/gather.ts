@@ -1,4 +1,4 @@
-// Gathers what comes while something else is in flight: whoever takes a batch gets all that waits, and the next batch fills meanwhile.
+// Gathers items into batches: while the caller processes one batch, arriving items form the next.
 
 export interface GatherLimits {
   readonly messages: number;

@@ -33,7 +33,7 @@ export function generalHelp(): string {
 
 const withName = (...words: readonly string[]): string => words.filter((word) => word !== '').join(' ');
 
-/** `isShort`: without the flags that all commands have. */
+/** Returns the help of a command. `isShort`: without the flags that all commands have. */
 export function commandHelp(name: string, command: Command, isShort = false): string {
   const { actions, about, examples, notes = [], asksNode } = command;
   const all = Object.entries(actions);

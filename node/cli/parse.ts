@@ -24,7 +24,7 @@ export const nodeFlags: Flags = {
 };
 const jsonFlag: Flags = { json: { about: 'prints JSON for programs' } };
 
-/** Flags that a command has whatever it does. */
+/** Flags that all actions of a command have. */
 export const commonFlags = ({ asksNode }: Command): Flags => ({
   ...(asksNode === true ? jsonFlag : {}),
   help: { about: 'shows this text', short: 'h' },
@@ -66,14 +66,28 @@ export function parseCall(name: string, command: Command, args: readonly string[
   const full = action === '' ? name : `${name} ${action}`;
   for (const flag of Object.keys(values))
     if (flags[flag] === undefined) throw usageError(`${full}: --${flag} has no meaning here: ${help}`);
-  for (const [flag, value] of Object.entries(values)) checkChoice(flag, flags[flag]!, value);
+  for (const [flag, value] of Object.entries(values)) checkValue(flag, flags[flag]!, value);
   const [min, max] = wordsAllowed(spec);
   if (words.length < min) {
     const missing = spec.words.split(' ').filter((word) => !word.startsWith('['))[words.length];
     throw usageError(`${full}: ${missing} is missing: ${help}`);
   }
   if (words.length > max) throw usageError(`${full}: unexpected "${words[max]}": ${help}`);
+  checkNames(full, spec, words);
   return { action, words, given: givenOf(values) };
+}
+
+/** Words of commands that are not names, so they may be empty: a message, patterns that match nothing, the routing key for an exchange. */
+const mayBeEmpty = new Set(['KEY', '[KEY]', '[BODY]', 'PATTERN', 'CONFIGURE', 'WRITE', 'READ']);
+
+/** Refuses empty names, as a shell gives them for unset variables. */
+function checkNames(command: string, { words: spec }: Action, words: readonly string[]): void {
+  const all = spec.split(' ');
+  words.forEach((word, at) => {
+    const name = all[Math.min(at, all.length - 1)]!;
+    if (word === '' && !mayBeEmpty.has(name))
+      throw usageError(`${command}: ${name.replace(/[[\].]/g, '')} is empty: is a variable unset?`);
+  });
 }
 
 type Values = Readonly<Record<string, string | boolean | (string | boolean)[] | undefined>>;
@@ -102,7 +116,12 @@ function read(args: readonly string[], flags: Flags, help: string): { values: Va
   }
 }
 
-function checkChoice(name: string, { choices }: Flag, value: unknown): void {
+/** What flags name, by the word for their values. An empty one is an unset variable, and not "all of them". */
+const flagNames = new Set(['VHOST', 'QUEUE', 'EXCHANGE']);
+
+function checkValue(name: string, { value: kind = '', choices }: Flag, value: unknown): void {
+  if (flagNames.has(kind) && [value].flat().includes(''))
+    throw usageError(`--${name} is empty: is a variable unset? Without the flag, its default applies`);
   for (const one of [value].flat())
     if (choices !== undefined && !choices.includes(one as string))
       throw usageError(`--${name} "${one}": must be one of ${choices.join(', ')}`);

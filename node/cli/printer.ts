@@ -1,12 +1,12 @@
 // What a command prints: tables and texts for people, JSON for programs.
 //
-// State owned: whether the reader of the output has ended, as `head` does. That ends no command by itself: one that takes messages must return them.
+// State owned: whether the reader of the output has ended, as `head` does. The command continues then, because it may have to return messages.
 
 import type { Writable } from 'node:stream';
 import { type Column, tableLines } from './table.ts';
 
 export interface PrinterTarget {
-  /** The last three only if it is a terminal. */
+  /** `isTTY`, `columns` and `rows` exist only for a terminal. */
   readonly out: Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly rows?: number };
   readonly errors: Writable;
 }
@@ -29,12 +29,12 @@ export class Printer {
   get isReaderGone(): boolean {
     return this.#isReaderGone;
   }
-  /** Of the terminal; infinite for a file or a pipe. */
+  /** Columns of the terminal; infinite for a file or a pipe. */
   get width(): number {
     return this.isTerminal ? this.#target.out.columns || 80 : Number.POSITIVE_INFINITY;
   }
 
-  /** Of the terminal, in lines. */
+  /** Lines of the terminal. */
   get height(): number {
     return this.#target.out.rows || 24;
   }
@@ -53,7 +53,7 @@ export class Printer {
     else for (const line of tableLines(columns, rows, this.width)) this.line(line);
   }
 
-  /** A line beside the result, on stderr. */
+  /** Prints a line on stderr, apart from the result. */
   note(text: string): void {
     this.#target.errors.write(`${text}\n`);
   }

@@ -2,9 +2,9 @@
 
 import process from 'node:process';
 import { CommandExit } from '../exit-codes.ts';
-import { printable } from '../text.ts';
+import { printable, withoutLineEnd } from '../text.ts';
 import { Api, readAddress } from './api.ts';
-import type { Command, Given, Input } from './command.ts';
+import type { Command, Given, Input, Which } from './command.ts';
 import { CommandError, usageError } from './errors.ts';
 import { findClusters, localAddresses, startHint } from './find-cluster.ts';
 import { parseCall } from './parse.ts';
@@ -14,6 +14,8 @@ import { askSecret, readFile, readSecretFile } from './secret.ts';
 export interface Surroundings extends PrinterTarget {
   readonly input: Input;
   readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Addresses at which the clusters of this machine may answer, grouped by cluster. */
+  local(): readonly (readonly string[])[];
 }
 
 export const ownSurroundings = (): Surroundings => ({
@@ -21,6 +23,7 @@ export const ownSurroundings = (): Surroundings => ({
   errors: process.stderr,
   input: process.stdin,
   environment: process.env,
+  local: localAddresses,
 });
 
 export async function runCommand(
@@ -42,7 +45,7 @@ export async function runCommand(
       vhost: given.text('vhost') ?? '/',
       printer,
       input: surroundings.input,
-      api: () => (api ??= openApi(given, surroundings.environment)),
+      api: (which = 'only') => (api ??= openApi(given, surroundings, which, printer)),
     });
     return code ?? CommandExit.done;
   } catch (error) {
@@ -55,33 +58,47 @@ export async function runCommand(
   }
 }
 
-async function openApi(given: Given, environment: Surroundings['environment']): Promise<Api> {
-  const http = given.text('http') ?? environment.WARREN_CLI_HTTP;
-  const authorities = given.text('ca-file');
-  const trusted = authorities === undefined ? undefined : readFile('ca-file', authorities);
-  const login = await readLogin(given, environment);
-  return new Api(readAddress(http ?? (await findHere())), login, trusted);
+type Environment = Surroundings['environment'];
+
+/** Returns the value of a variable; undefined: it is not set. */
+function variable(environment: Environment, name: 'HTTP' | 'USER' | 'PASSWORD'): string | undefined {
+  const value = environment[`WARREN_CLI_${name}`];
+  return value === undefined ? undefined : withoutLineEnd(value);
 }
 
-async function readLogin(given: Given, environment: Surroundings['environment']) {
-  const user = given.text('user') ?? environment.WARREN_CLI_USER ?? 'guest';
+async function openApi(given: Given, surroundings: Surroundings, which: Which, printer: Printer): Promise<Api> {
+  const { environment, local } = surroundings;
+  const http = given.text('http') ?? variable(environment, 'HTTP');
+  const authorities = given.text('ca-file');
+  const trusted = authorities === undefined ? undefined : readFile('ca-file', authorities);
+  if (http === undefined && which === 'named')
+    throw usageError('--http HOST:PORT must name the node: this command changes that one alone');
+  const login = await readLogin(given, environment);
+  return new Api(readAddress(http ?? (await findHere(local(), which, printer))), login, trusted);
+}
+
+async function readLogin(given: Given, environment: Environment) {
+  const user = given.text('user') ?? variable(environment, 'USER') ?? 'guest';
   const file = given.text('password-file');
   const password = given.text('password');
   if (file !== undefined && password !== undefined)
     throw usageError('--password and --password-file: give one of them');
   if (file !== undefined) return { user, password: readSecretFile('password-file', file) };
-  const known = password ?? environment.WARREN_CLI_PASSWORD ?? (user === 'guest' ? 'guest' : undefined);
+  const known = password ?? variable(environment, 'PASSWORD') ?? (user === 'guest' ? 'guest' : undefined);
   if (known !== undefined) return { user, password: known };
   const otherwise = `user '${user}' needs a password: --password-file FILE, or the variable WARREN_CLI_PASSWORD`;
   return { user, password: await askSecret(`Password of ${user}`, otherwise) };
 }
 
-/** Returns the address of the one cluster of this machine. */
-async function findHere(): Promise<string> {
-  const { found, errors } = await findClusters(localAddresses());
+/** Returns the address of a cluster of this machine. */
+async function findHere(local: readonly (readonly string[])[], which: Which, printer: Printer): Promise<string> {
+  const { found, errors } = await findClusters(local);
   const [first, ...others] = found;
   if (first === undefined) throw new CommandError(`${errors.join('; ')}. ${startHint}`, CommandExit.noAnswer);
   if (others.length === 0) return first.http;
-  const choices = found.map(({ http }) => `--http ${http}`).join(' or ');
-  throw usageError(`${found.length} clusters run on this machine: add ${choices} to say which you mean`);
+  const choices = found.map(({ http }) => `--http ${http}`);
+  const many = `${found.length} clusters run on this machine`;
+  if (which !== 'any') throw usageError(`${many}: add ${choices.join(' or ')} to say which you mean`);
+  printer.note(`${many}. This is ${first.http}; for another add ${choices.slice(1).join(' or ')}\n`);
+  return first.http;
 }

@@ -22,7 +22,7 @@ export function readFile(flag: string, path: string): Buffer {
   }
 }
 
-/** What was pasted beyond the end of an answer: the next one. */
+/** The next answer, if it was pasted together with the last one. */
 let typedAhead = '';
 
 /** Asks on the terminal. `otherwise`: what to do where there is none. */

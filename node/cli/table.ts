@@ -14,13 +14,13 @@ const gap = 2;
 /** A column is not cut below this width. */
 const widthMin = 8;
 
-/** `width`: of the terminal; infinite: nothing is cut. */
+/** Returns the lines of a table. `width`: the width of the terminal; infinite: nothing is cut. */
 export function tableLines<T>(columns: readonly Column<T>[], rows: readonly T[], width: number): string[] {
   const cells = rows.map((row) => columns.map(({ of }) => printable(of(row))));
   const widths = columns.map(({ title }, at) =>
     cells.reduce((most, row) => Math.max(most, widthOf(row[at]!)), widthOf(title)),
   );
-  // The widest text gives way first.
+  // Shorten the widest column first.
   for (let over = sumOf(widths) + gap * (columns.length - 1) - width; over > 0; over--) {
     let widest = -1;
     for (const [at, { isNumber }] of columns.entries())

@@ -1,15 +1,15 @@
-// How commands publish and take messages: one interface, behind which the way to the node may change. Today: the management API.
+// The interface by which commands publish and take messages, and its implementation over the management API.
 
 import { type Api, pathOf } from './api.ts';
 
 export interface OutgoingMessage {
-  /** For the default exchange, '', it is the name of a queue. */
+  /** The routing key; for the default exchange (''), the name of a queue. */
   readonly routingKey: string;
   readonly properties: Readonly<Record<string, unknown>>;
   readonly body: Uint8Array;
 }
 
-/** `unroutable`: it found no queue. Anything else: why it may not have been published. */
+/** `unroutable`: no queue matched. `problem`: why the message may not have been published. */
 export type Outcome = 'confirmed' | 'unroutable' | { readonly problem: string };
 
 export interface IncomingMessage {
@@ -18,6 +18,8 @@ export interface IncomingMessage {
   readonly routingKey: string;
   readonly redelivered: boolean;
   readonly properties: Readonly<Record<string, unknown>>;
+  /** Place of a record in its stream; absent for messages of queues. */
+  readonly offset?: number;
 }
 
 /** Messages that are leased to this command. */
@@ -27,12 +29,26 @@ export interface Taken {
   settle(count: number): Promise<string | null>;
 }
 
+/** Adds the zone of this machine to a time such as `2030-01-31 12:00`. Other places in a stream stay as they are. */
+export function withZone(offset: string): string {
+  const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[ T]([\d:.]+))?$/.exec(offset) ?? [];
+  const at = new Date(`${day}T${time}`);
+  return day === undefined || Number.isNaN(at.getTime()) ? offset : at.toISOString();
+}
+
 export interface MessageTransport {
   /** Publishes in order. Resolves when each message is on a majority's disks, or has failed. At most `publishedMax`. */
   publish(exchange: string, messages: readonly OutgoingMessage[]): Promise<readonly Outcome[]>;
   /** Reads the first messages, which stay as they are. */
   look(queue: string, count: number): Promise<readonly IncomingMessage[]>;
-  /** `waitSeconds`: for the first message. */
+  /** Reads records of a stream. `next`: where to continue. `waitSeconds`: how long to wait for the first one. */
+  read(
+    stream: string,
+    offset: string,
+    count: number,
+    waitSeconds: number,
+  ): Promise<{ readonly messages: readonly IncomingMessage[]; readonly next: string }>;
+  /** Takes messages. `waitSeconds`: how long to wait for the first one. */
   take(queue: string, count: number, waitSeconds: number): Promise<Taken>;
 }
 
@@ -44,9 +60,10 @@ interface MessageRow {
   readonly routing_key: string;
   readonly redelivered: boolean;
   readonly properties: Readonly<Record<string, unknown>>;
+  readonly offset?: number;
 }
 
-/** What is published at once, unless a single message is larger. With `http.value.bytes.max` a node takes 128 KiB of JSON. */
+/** The most that one request publishes, unless a single message is larger. By default a node accepts 128 KiB of JSON (`http.value.bytes.max`). */
 export const publishedMax = { messages: 500, bytes: 64 * 1024 };
 interface LeasedRow extends MessageRow {
   readonly handle: string;
@@ -55,7 +72,7 @@ interface LeasedRow extends MessageRow {
 /** The longest `waitSeconds`. */
 export const waitSecondsMax = 20;
 const slackMilliseconds = 15_000;
-/** Messages that are not settled by then return to their queue. */
+/** Messages that are not settled within this time return to their queue. */
 const leaseSeconds = 60;
 
 export class HttpTransport implements MessageTransport {
@@ -79,7 +96,8 @@ export class HttpTransport implements MessageTransport {
     if (others.length === 0) return [outcomeOf((await this.#api.ask(path, { method: 'POST', body: first })).value)];
     const { status, value } = await this.#api.answer(path, { method: 'POST', body: { messages: [first, ...others] } });
     if (status === 200) return (value as { readonly messages: readonly unknown[] }).messages.map(outcomeOf);
-    // Nothing was published. The node has a lower limit, or is of an earlier version; else a single message tells what is wrong.
+    // Nothing was published. The node may have a lower limit or an earlier version, so try with halves. In the end a single message shows the real
+    // problem.
     const half = messages.length >> 1;
     const before = await this.publish(exchange, messages.slice(0, half));
     const after = messages.slice(half);
@@ -91,6 +109,14 @@ export class HttpTransport implements MessageTransport {
   async look(queue: string, count: number): Promise<readonly IncomingMessage[]> {
     const path = `${pathOf('queues', this.#vhost, queue)}/messages`;
     return (await this.#api.read<MessageRow[]>(path, { count, encoding: 'base64' })).map(messageOf);
+  }
+
+  async read(stream: string, offset: string, count: number, waitSeconds: number) {
+    const { value, headers } = await this.#api.ask(`${pathOf('queues', this.#vhost, stream)}/messages`, {
+      query: { offset: withZone(offset), count, wait_seconds: waitSeconds, encoding: 'base64' },
+      milliseconds: waitSeconds * 1000 + slackMilliseconds,
+    });
+    return { messages: (value as readonly MessageRow[]).map(messageOf), next: `${headers['x-next-offset']}` };
   }
 
   async take(queue: string, count: number, waitSeconds: number): Promise<Taken> {
@@ -107,7 +133,7 @@ export class HttpTransport implements MessageTransport {
 
   async #settle(path: string, handles: readonly string[], count: number): Promise<string | null> {
     const [printed, rest] = [handles.slice(0, count), handles.slice(count)];
-    // They were not delivered to anybody, so this is no failure of theirs.
+    // No program has seen these messages, so do not count a failed delivery.
     if (rest.length > 0)
       await this.#api.answer(`${path}/nack`, { method: 'POST', body: { handles: rest, failed: false } });
     if (printed.length === 0) return null;
@@ -131,4 +157,5 @@ const messageOf = (row: MessageRow): IncomingMessage => ({
   routingKey: row.routing_key,
   redelivered: row.redelivered,
   properties: row.properties,
+  ...(row.offset === undefined ? {} : { offset: row.offset }),
 });

@@ -7,8 +7,10 @@ export function readPairs(flag: string, pairs: readonly string[]): Record<string
   const values: Record<string, unknown> = Object.create(null);
   for (const pair of pairs) {
     const equals = pair.indexOf('=');
-    if (equals < 1) throw usageError(`--${flag} "${pair}": must be NAME=VALUE`);
-    values[pair.slice(0, equals)] = jsonOrText(pair.slice(equals + 1));
+    const [name, value] = [pair.slice(0, equals), pair.slice(equals + 1)];
+    if (equals < 0 || name.trim() === '') throw usageError(`--${flag} "${pair}": must be NAME=VALUE`);
+    // In "x-message-ttl = 60000" the spaces belong to neither.
+    values[name.trim()] = jsonOrText(/\s$/.test(name) ? value.trim() : value);
   }
   return values;
 }
@@ -17,7 +19,7 @@ export function readPairs(flag: string, pairs: readonly string[]): Record<string
 export function jsonOrText(text: string): unknown {
   try {
     const value: unknown = JSON.parse(text);
-    return typeof value === 'number' && String(value) !== text ? text : value;
+    return typeof value === 'number' && String(value) !== text.trim() ? text : value;
   } catch {
     return text;
   }

@@ -1,25 +1,43 @@
 // Everything under /metrics, for the HTTP port and for a port of its own.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Measures } from '../measures.ts';
+import { createPattern } from '../../cluster/index.ts';
+import type { Measures } from '../statistics/measures.ts';
+import { joinMetrics, type ProcessMetricsText } from './joined-metrics.ts';
 import { drained } from './management/writing.ts';
 import { metricsType, renderMetrics } from './metrics.ts';
 import { families, renderObjects } from './object-metrics.ts';
 
 export const metricsPaths = ['/metrics', '/metrics/per-object', '/metrics/detailed'];
 
-/** `path`: one of `metricsPaths`. */
+export interface MetricsRequest {
+  /** One of `metricsPaths`. */
+  readonly path: string;
+  readonly query: URLSearchParams;
+}
+
+/** Answers with the metrics of this process, and of the node's others. */
 export async function answerMetrics(
   request: IncomingMessage,
   response: ServerResponse,
-  path: string,
-  query: URLSearchParams,
+  asked: MetricsRequest,
   measures: Measures,
   isHealthy: boolean,
+  others: () => Promise<readonly ProcessMetricsText[]>,
+  process: number | null,
 ): Promise<void> {
+  const problem = asked.query
+    .getAll('queue')
+    .map(createPattern)
+    .find((pattern) => typeof pattern === 'string');
+  if (problem !== undefined) return void response.writeHead(400, { 'content-type': 'text/plain' }).end(`${problem}\n`);
   const headers = { 'content-type': metricsType, 'cache-control': 'no-store' };
-  if (path === '/metrics') {
-    const bytes = Buffer.from(renderMetrics(measures, isHealthy, 'aggregated'));
+  const pieces = renderAll(asked, measures, isHealthy);
+  if (asked.path === '/metrics' || process !== null) {
+    const own = await whole(pieces);
+    const all = process === null ? [] : [{ process, text: own }, ...(await others())];
+    const text = process === null ? own : joinMetrics(all.sort((a, b) => a.process - b.process));
+    const bytes = Buffer.from(text);
     response.writeHead(200, { ...headers, 'content-length': bytes.length });
     // For HEAD Node leaves the body out.
     response.end(bytes);
@@ -27,20 +45,39 @@ export async function answerMetrics(
   }
   response.writeHead(200, headers);
   if (request.method === 'HEAD') return void response.end();
+  for await (const text of pieces) {
+    if (response.destroyed) return;
+    // Waiting after each text also gives other work a turn.
+    if (!response.write(text)) await drained(response);
+    else await new Promise(setImmediate);
+  }
+  response.end();
+}
+
+/** The metrics of this process alone. */
+export const renderProcess = (asked: MetricsRequest, measures: Measures, isHealthy: boolean): Promise<string> =>
+  whole(renderAll(asked, measures, isHealthy));
+
+async function whole(pieces: AsyncIterable<string>): Promise<string> {
+  let text = '';
+  for await (const piece of pieces) {
+    text += piece;
+    await new Promise(setImmediate);
+  }
+  return text;
+}
+
+async function* renderAll({ path, query }: MetricsRequest, measures: Measures, isHealthy: boolean) {
   const isDetailed = path === '/metrics/detailed';
-  const objects = renderObjects(measures, {
-    // RabbitMQ has more of them, and ignores what it does not know.
+  const channels = isDetailed ? null : ((await measures.statistics?.sumChannels()) ?? null);
+  if (!isDetailed)
+    yield renderMetrics(measures, isHealthy, path === '/metrics' ? 'aggregated' : 'per-object', channels);
+  if (path === '/metrics') return;
+  yield* renderObjects(measures, {
+    // RabbitMQ has more families, and ignores unknown ones.
     families: isDetailed ? query.getAll('family') : families,
     vhosts: query.getAll('vhost'),
     queues: query.getAll('queue'),
     prefix: isDetailed ? 'rabbitmq_detailed_' : 'rabbitmq_',
   });
-  if (!isDetailed) response.write(renderMetrics(measures, isHealthy, 'per-object'));
-  for await (const text of objects) {
-    if (response.destroyed) return;
-    // Also gives everything else a turn.
-    if (!response.write(text)) await drained(response);
-    else await new Promise(setImmediate);
-  }
-  response.end();
 }

@@ -1,48 +1,71 @@
 // GET /metrics/per-object and /metrics/detailed: one series for each queue or exchange, as RabbitMQ has them. Written piece by piece, in turns of the
 // event loop, because there may be 100,000 queues.
 
-import type { QueueStatus } from '../../cluster/index.ts';
+import { matches, type QueueStatus } from '../../cluster/index.ts';
+import type { StreamLag } from '../broker/streams/reader-sums.ts';
 import { queueCounts } from '../broker/tallies.ts';
-import type { Measures } from '../measures.ts';
 import type { Depth } from '../statistics/counts.ts';
+import type { Measures } from '../statistics/measures.ts';
 import { Exposition, escaped } from './exposition.ts';
 import { writeIdentity } from './rabbitmq-metrics.ts';
 
 interface QueueRow {
   readonly labels: string;
+  readonly isStream: boolean;
   readonly status: QueueStatus;
   readonly depth: Depth | undefined;
 }
 type Type = 'gauge' | 'counter';
 type Series<Row> = readonly [name: string, type: Type, help: string, value: (row: Row) => number | null];
 
+/** The leader of a stream does not know its readers. */
+const consumersOf = ({ isStream, status }: QueueRow): number | null => (isStream ? null : status.consumers);
+
 /** Figures of queues, reported by the leader of their shard. */
 const queueFamilies: Readonly<Record<string, readonly Series<QueueRow>[]>> = {
   queue_coarse_metrics: [
-    ['queue_messages_ready', 'gauge', 'Messages that wait.', ({ status }) => status.ready + status.returning],
+    [
+      'queue_messages_ready',
+      'gauge',
+      'Messages ready for delivery.',
+      // Records of streams stay for any reader. An alert on a long queue must not fire for them.
+      ({ isStream, status }) => (isStream ? null : status.ready + status.returning),
+    ],
     [
       'queue_messages_unacked',
       'gauge',
-      'Messages that consumers hold.',
+      'Messages delivered to consumers and not yet acknowledged.',
       ({ status }) => status.unsettled - status.returning,
     ],
-    ['queue_messages_delayed', 'gauge', 'Messages that wait for their time.', ({ status }) => status.delayed ?? 0],
+    ['queue_messages_delayed', 'gauge', 'Delayed messages that are not yet due.', ({ status }) => status.delayed ?? 0],
     [
       'queue_messages',
       'gauge',
-      'All together.',
-      ({ status }) => status.ready + status.unsettled + (status.delayed ?? 0),
+      'All messages of the queue: ready, unacknowledged, delayed, and on their way to another queue.',
+      ({ status }) => status.ready + status.unsettled + (status.delayed ?? 0) + (status.departing ?? 0),
     ],
   ],
-  queue_consumer_count: [['queue_consumers', 'gauge', 'Consumers on all nodes.', ({ status }) => status.consumers]],
+  queue_consumer_count: [['queue_consumers', 'gauge', 'Consumers on all nodes.', consumersOf]],
   queue_metrics: [
-    ['queue_consumers', 'gauge', 'Consumers on all nodes.', ({ status }) => status.consumers],
-    ['queue_messages_bytes', 'gauge', 'Messages that wait or are held, in bytes.', ({ status }) => status.bytes],
+    ['queue_consumers', 'gauge', 'Consumers on all nodes.', consumersOf],
+    ['queue_messages_bytes', 'gauge', 'Size of the messages in the queue.', ({ status }) => status.bytes],
     [
       'queue_head_message_timestamp',
       'gauge',
-      'When the oldest message that waits was published, in seconds since 1970.',
+      'Time when the oldest ready message was published, in seconds since 1970.',
       ({ status, depth }) => (status.ready > 0 && depth !== undefined && depth.oldest > 0 ? depth.oldest / 1000 : null),
+    ],
+  ],
+};
+
+/** Figures of streams with readers at this node. */
+const readerFamilies: Readonly<Record<string, readonly Series<StreamLag & { readonly labels: string }>[]>> = {
+  stream_consumer_metrics: [
+    [
+      'stream_consumer_max_offset_lag',
+      'gauge',
+      'Records that the slowest reader of the stream at this node has not acknowledged.',
+      ({ behind }) => behind,
     ],
   ],
 };
@@ -56,29 +79,47 @@ type CountRow = { readonly labels: string; readonly counts: readonly number[] };
 /** Figures of what clients of this node did with queues. */
 const countFamilies: Readonly<Record<string, readonly Series<CountRow>[]>> = {
   queue_delivery_metrics: [
-    ['queue_messages_delivered_ack_total', 'counter', 'To consumers that acknowledge.', countOf('deliver')],
-    ['queue_messages_delivered_total', 'counter', 'To consumers that do not.', countOf('deliver_no_ack')],
-    ['queue_get_ack_total', 'counter', 'By get, to be acknowledged.', countOf('get')],
-    ['queue_get_total', 'counter', 'By get, without acknowledgement.', countOf('get_no_ack')],
-    ['queue_get_empty_total', 'counter', 'Gets that found no message.', countOf('get_empty')],
-    ['queue_messages_redelivered_total', 'counter', 'Given to somebody before.', countOf('redeliver')],
-    ['queue_messages_acked_total', 'counter', 'Messages that clients acknowledged.', countOf('ack')],
+    [
+      'queue_messages_delivered_ack_total',
+      'counter',
+      'Messages delivered to consumers that acknowledge.',
+      countOf('deliver'),
+    ],
+    [
+      'queue_messages_delivered_total',
+      'counter',
+      'Messages delivered to consumers without acknowledgement.',
+      countOf('deliver_no_ack'),
+    ],
+    ['queue_get_ack_total', 'counter', 'Messages fetched with basic.get, to be acknowledged.', countOf('get')],
+    ['queue_get_total', 'counter', 'Messages fetched with basic.get, without acknowledgement.', countOf('get_no_ack')],
+    ['queue_get_empty_total', 'counter', 'Requests with basic.get that found the queue empty.', countOf('get_empty')],
+    [
+      'queue_messages_redelivered_total',
+      'counter',
+      'Messages delivered again after an earlier delivery.',
+      countOf('redeliver'),
+    ],
+    ['queue_messages_acked_total', 'counter', 'Messages acknowledged by clients.', countOf('ack')],
     ['queue_messages_published_total', 'counter', 'Messages published to the queue.', countOf('publish')],
   ],
 };
 const exchangeFamilies: Readonly<Record<string, readonly Series<CountRow>[]>> = {
   exchange_metrics: [
-    ['exchange_messages_published_total', 'counter', 'Messages published to it.', ({ counts }) => counts[0]!],
+    ['exchange_messages_published_total', 'counter', 'Messages published to the exchange.', ({ counts }) => counts[0]!],
   ],
 };
 
-export const families = [queueFamilies, countFamilies, exchangeFamilies].flatMap((of) => Object.keys(of));
+export const families = [queueFamilies, readerFamilies, countFamilies, exchangeFamilies].flatMap((of) =>
+  Object.keys(of),
+);
 
 export interface ObjectQuery {
   /** Names of `families`. */
   readonly families: readonly string[];
-  /** Empty: all. */
+  /** The virtual hosts whose objects are wanted; empty: all. */
   readonly vhosts: readonly string[];
+  /** Names of the wanted queues, or regular expressions for them. */
   readonly queues: readonly string[];
   /** `rabbitmq_`, or `rabbitmq_detailed_`. */
   readonly prefix: string;
@@ -90,12 +131,12 @@ export async function* renderObjects({ cluster, statistics }: Measures, query: O
   if (cluster === null || statistics === null || statistics === undefined) return;
   if (query.prefix !== 'rabbitmq_') {
     const head = new Exposition();
-    writeIdentity(head, cluster, 'detailed', statistics.rabbitmqVersion);
+    writeIdentity(head, cluster, 'detailed', statistics);
     yield head.text();
   }
   const isWanted = (vhost: string, queue: string | null) =>
     (query.vhosts.length === 0 || query.vhosts.includes(vhost)) &&
-    (query.queues.length === 0 || (queue !== null && query.queues.includes(queue)));
+    (query.queues.length === 0 || (queue !== null && query.queues.some((one) => one === queue || matches(one, queue))));
   const wantedOf = <Row>(of: Readonly<Record<string, readonly Series<Row>[]>>): Series<Row>[] => {
     const found = Object.keys(of).flatMap((name) => (query.families.includes(name) ? of[name]! : []));
     return found.filter(([name], at) => found.findIndex(([other]) => other === name) === at);
@@ -103,9 +144,16 @@ export async function* renderObjects({ cluster, statistics }: Measures, query: O
   const ofQueues = wantedOf(queueFamilies);
   if (ofQueues.length > 0) {
     const rows: QueueRow[] = [];
-    for await (const { queue, status, depth } of statistics.ownQueues())
-      if (isWanted(queue.vhost, queue.name)) rows.push({ labels: queueLabels(queue), status, depth });
+    for await (const { queue, ...row } of statistics.ownQueues())
+      if (isWanted(queue.vhost, queue.name)) rows.push({ labels: queueLabels(queue), ...row });
     yield* written(ofQueues, rows, query.prefix);
+  }
+  const ofReaders = wantedOf(readerFamilies);
+  if (ofReaders.length > 0) {
+    const rows: (StreamLag & { readonly labels: string })[] = [];
+    for await (const lag of statistics.streamLags())
+      if (isWanted(lag.queue.vhost, lag.queue.name)) rows.push({ ...lag, labels: queueLabels(lag.queue) });
+    yield* written(ofReaders, rows, query.prefix);
   }
   const { tallies, metadata } = statistics;
   tallies.collect();

@@ -1,11 +1,11 @@
 # Three nodes of Warren on Kubernetes, each with a disk of its own.
 #
-#   docker build -f node/Dockerfile -t REGISTRY/warren:0.1.0 . && docker push REGISTRY/warren:0.1.0      then put that name below, at `image`
+#   docker build -f node/Dockerfile -t REGISTRY/warren:0.2.0 . && docker push REGISTRY/warren:0.2.0      then put that name below, at `image`
 #   kubectl create secret generic warren --from-literal=cluster-secret=$(openssl rand -hex 24) \
 #     --from-literal=user=admin --from-literal=password=$(openssl rand -hex 12)
 #   kubectl apply -f warren.yaml
 #
-# Clients connect to amqp://warren:5672, browsers and tools to http://warren:15672.
+# Clients connect to amqp://warren:5672, those of Kafka to warren:9092, browsers and tools to http://warren:15672.
 # A change of this file, or of the image, replaces one node after the other, and waits until each has its data.
 
 # The names by which the nodes find each other: warren-0.warren-nodes and so on. They stay when a pod moves, and exist before it is ready.
@@ -33,6 +33,7 @@ spec:
   selector: *labels
   ports:
     - { name: amqp, port: 5672 }
+    - { name: kafka, port: 9092 }
     - { name: http, port: 15672 }
 ---
 # Maintenance of machines stops one node at a time. With one of three nodes away, two are a majority.
@@ -66,14 +67,23 @@ spec:
     metadata:
       labels: *labels
     spec:
-      # The node stops being an address of the service (`preStop`), hands over what it leads (10 seconds at most), and closes its files.
-      terminationGracePeriodSeconds: 30
+      # The node waits until the others serve clients (`preStop`), hands over what it leads (10 seconds at most), and closes its files. So an update while
+      # another node is down waits for that one, for ten minutes at most.
+      terminationGracePeriodSeconds: 600
+      # A service whose name begins with "warren" would set variables that look like settings.
+      enableServiceLinks: false
       automountServiceAccountToken: false
       # Two nodes on one machine are lost together. To try this on a single machine, write ScheduleAnyway.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: *labels
+        # Nodes in three zones outlast the loss of one.
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: *labels
       securityContext:
@@ -86,12 +96,20 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: warren
-          image: warren:0.1.0
+          image: warren:0.2.0
           env:
             - name: WARREN_NODE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # Kubernetes 1.35 and later copy this label from the machine to the pod. Before that it is empty, and the nodes have no zones.
+            - name: WARREN_NODE_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             - name: WARREN_CLUSTER_NODES
               value: 1=warren-0@warren-0.warren-nodes:25672,2=warren-1@warren-1.warren-nodes:25672,3=warren-2@warren-2.warren-nodes:25672
+            # Kafka's clients are told this address of each node. The whole name works in every namespace.
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: WARREN_KAFKA_ADDRESS
+              value: $(WARREN_NODE_NAME).warren-nodes.$(POD_NAMESPACE).svc:9092
             - name: WARREN_CLUSTER_SECRET
               valueFrom: { secretKeyRef: { name: warren, key: cluster-secret } }
             # The first user, made when the cluster is new.
@@ -101,6 +119,7 @@ spec:
               valueFrom: { secretKeyRef: { name: warren, key: password } }
           ports:
             - { name: amqp, containerPort: 5672 }
+            - { name: kafka, containerPort: 9092 }
             - { name: http, containerPort: 15672 }
             - { name: peers, containerPort: 25672 }
           # Ready: clients can come here, and the next node of an upgrade may stop. A lost majority does not count, or no node would be left for clients.
@@ -116,7 +135,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           lifecycle:
-            preStop: { sleep: { seconds: 3 } }
+            preStop: { exec: { command: [node, /warren/dist/node/kubernetes/before-stop.js] } }
           resources:
             requests: { cpu: "1", memory: 2Gi }
             limits: { memory: 2Gi }

@@ -8,10 +8,10 @@
 
 import type { CertifiedName, Clock, Connection as Socket, Timer } from '../../cluster/index.ts';
 import { type BrokerError, refusedLogin } from '../errors.ts';
+import type { Counters } from './counters.ts';
 import type {
   ClientLife,
   ConnectionFacts,
-  ListenerCounters,
   ListenerLog,
   ListenerOptions,
   OpenProtocol,
@@ -25,7 +25,7 @@ export interface ClientSocketHost {
   readonly options: ListenerOptions;
   readonly clock: Clock;
   readonly log: ListenerLog;
-  readonly counters: ListenerCounters;
+  readonly counters: Counters;
   readonly open: OpenProtocol;
   ended(client: ClientSocket): void;
 }
@@ -49,7 +49,7 @@ export interface ClientFacts extends ConnectionFacts, Arrival {
   readonly receivedBytes: number;
   readonly sentBytes: number;
   readonly channelCount: number;
-  /** Its publishers are paused. */
+  /** The connection's publishers are paused. */
   readonly isHeld: boolean;
 }
 
@@ -68,7 +68,9 @@ export class ClientSocket implements SocketHost {
   readonly #socket: Socket;
   readonly #connection: ProtocolConnection;
   /** Until running: the handshake timeout. From closing on: the timeout for the client's answer, or for its close of the socket. */
-  #deadline: Timer | null;
+  #deadline: Timer | null = null;
+  #handshakeMilliseconds: number;
+  #handshakeSince = 0;
   #heartbeat: Timer | null = null;
   #tickMilliseconds = 0;
   #silentTicks = 0;
@@ -91,7 +93,7 @@ export class ClientSocket implements SocketHost {
   #socketOpen = true;
   /** The client has its answer and should close the socket. */
   #isLeft = false;
-  /** Counted as an open connection. */
+  /** True once the connection was counted as open. */
   #isOpened = false;
 
   constructor(socket: Socket, host: ClientSocketHost, arrival: Arrival) {
@@ -101,7 +103,8 @@ export class ClientSocket implements SocketHost {
     this.#socket = socket;
     this.#connection = host.open(this);
     this.#connection.output.room = host.options.socketBufferBytesMax;
-    this.#deadline = host.clock.after(host.options.handshakeMilliseconds, () => this.#handshakeTimedOut());
+    this.#handshakeMilliseconds = host.options.handshakeMilliseconds;
+    this.resumeHandshake();
     socket.onData = (chunk) => this.#received(chunk);
     socket.onDrain = () => this.#drained();
     socket.onClose = (error) => this.#closed(error);
@@ -113,18 +116,21 @@ export class ClientSocket implements SocketHost {
   get localAddress(): string {
     return this.#socket.localAddress;
   }
+  get hasTls(): boolean {
+    return this.arrival.hasTls;
+  }
   get certificate(): CertifiedName | null {
     return this.#socket.certificate ?? null;
   }
   get channelCount(): number {
     return this.#connection.channelCount;
   }
-  /** Its publishers are paused. */
+  /** The connection's publishers are paused. */
   get isHeld(): boolean {
     return this.#paused.has('broker');
   }
 
-  /** Null: the client has not logged in yet, or the connection is ending. */
+  /** Describes the client. Null: the client has not logged in yet, or the connection is ending. */
   facts(): ClientFacts | null {
     const facts = this.#connection.facts();
     if (facts === null) return null;
@@ -240,6 +246,17 @@ export class ClientSocket implements SocketHost {
   }
 
   // ---- time
+
+  pauseHandshake(): void {
+    this.#cancelDeadline();
+    this.#handshakeMilliseconds -= this.#host.clock.now() - this.#handshakeSince;
+  }
+
+  resumeHandshake(): void {
+    const { clock } = this.#host;
+    this.#handshakeSince = clock.now();
+    this.#deadline = clock.after(Math.max(0, this.#handshakeMilliseconds), () => this.#handshakeTimedOut());
+  }
 
   #handshakeTimedOut(): void {
     this.#host.log.warn({ remoteAddress: this.remoteAddress, life: this.#connection.stage }, 'handshake took too long');

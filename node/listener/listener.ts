@@ -3,9 +3,10 @@
 // State owned: listening sockets and clients. Invariant: every accepted socket is in `#clients` until its `onClose`.
 
 import type { Clock, ListenAddress, Net, Connection as Socket } from '../../cluster/index.ts';
-import { BrokerError, isMissingAddress } from '../errors.ts';
+import { BrokerError } from '../errors.ts';
 import { ClientSocket, type ClientSocketHost } from './client-socket.ts';
-import type { ListenerCounters, ListenerLog, ListenerOptions, OpenProtocol } from './protocol.ts';
+import type { Counters } from './counters.ts';
+import type { ListenerLog, ListenerOptions, OpenProtocol } from './protocol.ts';
 
 /** An address where clients can connect. */
 export interface Endpoint {
@@ -15,32 +16,42 @@ export interface Endpoint {
   readonly hasTls: boolean;
 }
 
+/** The clients of a listener at this moment, and what they did since the process began. */
+export interface ListenerMeasures {
+  readonly connections: number;
+  readonly channels: number;
+  /** Connections whose publishers are paused. */
+  readonly held: number;
+  readonly counters: Counters;
+}
+
 type Listening = Awaited<ReturnType<Net['listen']>>;
 
+const plain = { hasTls: false };
+
 export class Listener implements ClientSocketHost {
+  readonly protocol: string;
   readonly options: ListenerOptions;
   readonly clock: Clock;
   readonly log: ListenerLog;
-  readonly counters: ListenerCounters;
+  readonly counters: Counters;
   readonly open: OpenProtocol;
-  readonly #protocol: string;
   #listening: Listening[] = [];
-  #endpoints: Endpoint[] = [];
   readonly #clients = new Set<ClientSocket>();
   #lastNumber = 0;
   #isClosing = false;
   #onEmpty: (() => void) | null = null;
 
-  /** `protocol`: its name, for people. */
+  /** `protocol`: the protocol's name in monitoring, such as `amqp091`. */
   constructor(
     protocol: string,
     options: ListenerOptions,
     clock: Clock,
-    counters: ListenerCounters,
+    counters: Counters,
     log: ListenerLog,
     open: OpenProtocol,
   ) {
-    this.#protocol = protocol;
+    this.protocol = protocol;
     this.options = options;
     this.clock = clock;
     this.counters = counters;
@@ -51,32 +62,29 @@ export class Listener implements ClientSocketHost {
   get clients(): ReadonlySet<ClientSocket> {
     return this.#clients;
   }
-  get endpoints(): readonly Endpoint[] {
-    return this.#endpoints;
+  get logins(): { readonly succeeded: number; readonly failed: number } {
+    return { succeeded: this.counters.connectionsOpened, failed: this.counters.loginsRefused };
   }
 
-  /**
-   * Listens on all addresses that this machine has; resolves with the ports. Rejects if a port is busy. Call it again with another `net` to listen
-   * with TLS too.
-   */
-  async listen(addresses: readonly ListenAddress[], net: Net, hasTls: boolean): Promise<number[]> {
-    let missing: unknown = null;
-    const ports: number[] = [];
-    for (const address of addresses) {
-      try {
-        const listening = await net.listen(address, (socket) => this.#accept(socket, hasTls));
-        this.#listening.push(listening);
-        this.#endpoints.push({ protocol: this.#protocol, host: address.host, port: listening.port, hasTls });
-        ports.push(listening.port);
-      } catch (error) {
-        missing = error;
-        if (isMissingAddress(error)) continue;
-        await this.stopAccepting();
-        throw error;
-      }
+  get connectionsMax(): number {
+    return this.options.connectionsMax;
+  }
+
+  /** Reads the state of every client. */
+  measures(): ListenerMeasures {
+    let [channels, held] = [0, 0];
+    for (const client of this.#clients) {
+      channels += client.channelCount;
+      if (client.isHeld) held++;
     }
-    if (ports.length === 0 && missing !== null) throw missing;
-    return ports;
+    return { connections: this.#clients.size, channels, held, counters: this.counters };
+  }
+
+  /** Listens at a further address; returns the port. */
+  async listen(address: ListenAddress, net: Net, { hasTls }: { readonly hasTls: boolean } = plain): Promise<number> {
+    const listening = await net.listen(address, (socket) => this.#accept(socket, hasTls));
+    this.#listening.push(listening);
+    return listening.port;
   }
 
   #accept(socket: Socket, hasTls: boolean): void {
@@ -91,7 +99,6 @@ export class Listener implements ClientSocketHost {
   async stopAccepting(): Promise<void> {
     const listening = this.#listening;
     this.#listening = [];
-    this.#endpoints = [];
     await Promise.all(listening.map((one) => one.close()));
   }
 

@@ -9,12 +9,13 @@ import type { BrokerError } from '../errors.ts';
 export type ClientLife = 'opening' | 'running' | 'closing' | 'closed';
 
 /** A reason to pause reading a socket. */
-export type PauseReason = 'broker' | 'backlog' | 'replies' | 'rest';
+export type PauseReason = 'broker' | 'backlog' | 'replies' | 'rest' | 'assembly';
 
 /** Bytes for the client, gathered until the end of the turn. */
 export interface Output {
-  /** Bytes since the last `take`, and the share of them that are deliveries: bytes that the client did not request one by one. */
+  /** Bytes since the last `take`. */
   readonly bytes: number;
+  /** Bytes of deliveries since the last `take`: the client did not request these one by one. */
   readonly deliveryBytes: number;
   /** Bytes that the socket still takes before deliveries pause. */
   room: number;
@@ -30,13 +31,13 @@ export interface ConnectionFacts {
   readonly protocol: string;
   readonly user: string;
   readonly vhost: string;
-  /** As sent by the client. */
+  /** The client's properties as it sent them. */
   readonly clientProperties: Arguments;
   /** The mechanism of the client's login. */
   readonly mechanism?: string;
   readonly channelsMax?: number;
   readonly frameBytesMax?: number;
-  /** 0: no heartbeats. */
+  /** The agreed heartbeat interval; 0: no heartbeats. */
   readonly heartbeatSeconds?: number;
   /** Channels are described one by one, as the caller takes them. */
   channels(): Iterable<ChannelFacts>;
@@ -46,39 +47,49 @@ export interface ChannelFacts {
   readonly number: number;
   readonly hasConfirms: boolean;
   readonly isTransactional: boolean;
-  /** Limits of unsettled messages: for each later consumer, and for the whole channel; 0: none. */
+  /** Limit of unsettled messages for each later consumer; 0: none. */
   readonly prefetch: number;
+  /** Limit of unsettled messages for the whole channel; 0: none. */
   readonly channelPrefetch: number;
-  /** Deliveries that the client has not settled, and publishes without a confirm. */
+  /** Deliveries that the client has not settled. */
   readonly unsettled: number;
+  /** Publishes that are not confirmed yet. */
   readonly unconfirmed: number;
-  /** Operations that a transaction holds. */
+  /** Publishes that a transaction holds until its commit. */
   readonly heldPublishes: number;
+  /** Settlements that a transaction holds until its commit. */
   readonly heldSettlements: number;
   readonly consumers: readonly ConsumerFacts[];
 }
 
 export interface ConsumerFacts {
+  /** Names the consumer in this process. */
+  readonly number: number;
   readonly tag: string;
   readonly queue: string;
   readonly noAck: boolean;
   readonly exclusive: boolean;
   readonly prefetch: number;
   readonly arguments: Arguments;
-  /** Messages that it has and did not settle, and its acknowledgements a second. Absent: its queue was deleted. */
+  /** Longest time that the consumer may keep a message; 0: no limit. */
+  readonly timeoutMilliseconds: number;
+  /** Messages that the consumer has and did not settle. Absent: its queue was deleted. */
   readonly held?: number;
+  /** The consumer's acknowledgements a second. Absent: its queue was deleted. */
   readonly ackRate?: number;
+  /** For a reader of a stream: all records before this offset are acknowledged. */
+  readonly acknowledgedTo?: number | null;
 }
 
 export interface ProtocolConnection {
   readonly output: Output;
   readonly life: ClientLife;
-  /** For the log: what the client must do next. */
+  /** What the client must do next, for the log. */
   readonly stage: string;
-  /** Claimed by the client; verified once the connection runs. */
+  /** The user's name, as the client claims it; verified once the connection runs. */
   readonly user: string;
   readonly channelCount: number;
-  /** Null: the client has not logged in yet, or the connection is ending. */
+  /** Describes the connection. Null: the client has not logged in yet, or the connection is ending. */
   facts(): ConnectionFacts | null;
   /** The client closed the connection and got its answer, so the client should close the socket. */
   readonly wasAnswered: boolean;
@@ -101,6 +112,8 @@ export interface ProtocolConnection {
 export interface SocketHost {
   readonly remoteAddress: string;
   readonly localAddress: string;
+  /** The client uses TLS. */
+  readonly hasTls: boolean;
   /** The identity in the client's certificate; null: no certificate. */
   readonly certificate: CertifiedName | null;
   /** Too many replies wait for the socket: produce no more. */
@@ -114,8 +127,11 @@ export interface SocketHost {
   setPaused(reason: PauseReason, paused: boolean): void;
   /** Pauses reading the socket for this time. */
   rest(milliseconds: number): void;
-  /** 0: none. */
+  /** Starts to send heartbeats. 0: none. */
   startHeartbeats(seconds: number): void;
+  /** The client waits for this node to check its login: the time does not count towards its handshake timeout. */
+  pauseHandshake(): void;
+  resumeHandshake(): void;
   lifeChanged(life: ClientLife, error: BrokerError | null): void;
 }
 
@@ -124,25 +140,14 @@ export type OpenProtocol = (host: SocketHost) => ProtocolConnection;
 
 export interface ListenerOptions {
   readonly connectionsMax: number;
-  /** Timeout from the TCP connection to a running client. */
+  /** Timeout from the TCP connection to a running client, without the time in which this node checks the login. */
   readonly handshakeMilliseconds: number;
   /** Timeout from our goodbye to the close of the socket. */
   readonly closeMilliseconds: number;
-  /** Bytes wait for the socket, and it has taken none for so long: the connection ends. 0: never. */
+  /** The connection is closed if bytes wait for its socket, and the socket takes none for this time. 0: never. */
   readonly sendTimeoutMilliseconds: number;
   /** Deliveries pause when this many bytes wait for the socket. Reading pauses when the same amount of replies waits on top. */
   readonly socketBufferBytesMax: number;
-}
-
-/** Counts of a listener; never go down. */
-export interface ListenerCounters {
-  connectionsOpened: number;
-  connectionsClosed: number;
-  /** Refused because of the connection limit, or because the listener was closing. */
-  connectionsRefused: number;
-  loginsRefused: number;
-  receivedBytes: number;
-  sentBytes: number;
 }
 
 export interface ListenerLog {

@@ -51,7 +51,7 @@ export class ByteReader {
   at: number;
   end: number;
   failed = false;
-  /** Failed because tables or lists are nested too deep. */
+  /** True if reading failed because tables or lists are nested too deep. */
   isTooDeep = false;
 
   constructor(bytes: Buffer, start = 0, end = bytes.length) {
@@ -103,7 +103,7 @@ export class ByteReader {
     const at = this.take(length);
     return at < 0 ? '' : this.bytes.toString('utf8', at, at + length);
   }
-  /** A copy, because it may outlive the source. */
+  /** Returns a copy, because it may outlive the source. */
   longString(): Buffer {
     const length = this.u32();
     const at = this.take(length);

@@ -41,7 +41,7 @@ export const withoutDeaths = (properties: Buffer, noted: string): Buffer =>
   withHeaders(properties, ['x-death', ...firstNames, ...lastNames, ...doorNames, noted], []);
 
 /** Headers of dead letters that SQS made. */
-const doorNames = ['x-death-message-id', 'x-death-source'];
+const doorNames = ['x-death-message-id', 'x-death-source', 'x-death-receives', 'x-death-first-receive'];
 const firstNames = ['x-first-death-queue', 'x-first-death-reason', 'x-first-death-exchange'];
 const lastNames = ['x-last-death-queue', 'x-last-death-reason', 'x-last-death-exchange'];
 

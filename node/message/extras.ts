@@ -1,13 +1,23 @@
 // The headers by which a publisher asks for more than storage: a delay, deduplication, a place in an ordered group. PURE.
+//
+// A header acts once. A consumer may publish the message again with all its headers, for a retry or for the next queue. So the stored message says
+// what has been done:
+//
+//   x-delay: 5000            → x-delay: -5000, as with RabbitMQ's plugin for delayed messages; a negative delay is none
+//   x-deduplication-id: a    → stays, and x-deduplicated: 1 comes with it: the message that is published with both has an id of its own
 
 import type { ArgumentValue } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
+import { encodedHeader, longField, withHeaders, withMoreHeaders } from './properties.ts';
 import type { MessageWishes } from './types.ts';
 
 export const delayHeader = 'x-delay';
 export const repeatHeader = 'x-deduplication-id';
 export const groupHeader = 'x-group-id';
-export const wishHeaders = [delayHeader, repeatHeader, groupHeader];
+/** How many publishes the deduplication id has served. */
+export const servedHeader = 'x-deduplicated';
+const servedOnce = longField(servedHeader, 1);
+export const wishHeaders = [delayHeader, repeatHeader, groupHeader, servedHeader];
 
 /** A year. */
 export const delayMillisecondsMax = 31_536_000_000;
@@ -16,24 +26,61 @@ export const delayMillisecondsMax = 31_536_000_000;
 export function wishesIn(
   headers: Readonly<Record<string, ArgumentValue | undefined>>,
 ): MessageWishes | null | BrokerError {
-  const delay = readDelay(headers[delayHeader]);
-  if (delay instanceof BrokerError) return delay;
+  const asked = readDelay(headers[delayHeader]);
+  if (asked instanceof BrokerError) return asked;
+  const delay = Math.max(0, asked ?? 0);
+  const delayProblem = asked === null ? notNumber(headers[delayHeader]!) : null;
   const repeat = readName(headers[repeatHeader], repeatHeader);
   if (repeat instanceof BrokerError) return repeat;
   const group = readName(headers[groupHeader], groupHeader);
   if (group instanceof BrokerError) return group;
-  if (delay === 0 && repeat === null && group === null) return null;
-  return { delay, repeatId: repeat, group, tellsPlace: false };
+  if (delay === 0 && delayProblem === null && repeat === null && group === null) return null;
+  return { delay, delayProblem, repeatId: repeat, repeatServed: readServed(headers), group, tellsPlace: false };
 }
 
-/** The delay in milliseconds. A negative one is none, as with RabbitMQ's plugin for delayed messages. */
-function readDelay(value: ArgumentValue | undefined): number | BrokerError {
+/** Returns the properties to store: they say which of these wishes the broker has fulfilled. `properties`: valid. */
+export function withServed(properties: Buffer, { delay, repeatId, repeatServed }: MessageWishes): Buffer {
+  // Most messages with wishes have an id and no delay, and no consumer has had them.
+  if (delay === 0 && repeatId !== null && repeatServed === 0) return withMoreHeaders(properties, servedOnce);
+  const [names, fields]: [string[], Buffer[]] = [[], []];
+  if (delay > 0) {
+    names.push(delayHeader);
+    fields.push(negated(encodedHeader(properties, delayHeader), delay));
+  }
+  if (repeatId !== null && repeatServed >= 0) {
+    names.push(servedHeader);
+    fields.push(longField(servedHeader, repeatServed + 1));
+  }
+  return names.length === 0 ? properties : withHeaders(properties, names, fields);
+}
+
+/** Returns the field for a delay, negated. It keeps its type if that has a sign, since some clients insist on a type. */
+function negated(field: Buffer | null, delay: number): Buffer {
+  const typeAt = 1 + delayHeader.length;
+  const type = field === null ? '' : String.fromCharCode(field[typeAt]!);
+  if (type !== 'I' && type !== 's') return longField(delayHeader, -delay);
+  const copy = Buffer.from(field!);
+  if (type === 'I') copy.writeInt32BE(-delay, typeAt + 1);
+  else copy.writeInt16BE(-delay, typeAt + 1);
+  return copy;
+}
+
+/** The delay in milliseconds, which may be negative; null: not a number. */
+function readDelay(value: ArgumentValue | undefined): number | null | BrokerError {
   if (value === undefined || value === null) return 0;
   const delay = numberIn(value);
-  if (delay === null) return refused(delayHeader, value, 'must be a whole number of milliseconds');
-  if (delay > delayMillisecondsMax)
-    return refused(delayHeader, value, `must be a year at most (${delayMillisecondsMax} milliseconds)`);
-  return Math.max(0, delay);
+  if (delay === null || delay <= delayMillisecondsMax) return delay;
+  return refused(delayHeader, value, `must be a year at most (${delayMillisecondsMax} milliseconds)`);
+}
+
+const notNumber = (value: ArgumentValue): BrokerError =>
+  refused(delayHeader, value, 'must be a whole number of milliseconds');
+
+/** 0: the message does not have the header. Other programs may use the name for something else, which counts as 1. */
+function readServed(headers: Readonly<Record<string, ArgumentValue | undefined>>): number {
+  const served = headers[servedHeader];
+  if (served === undefined) return 0;
+  return typeof served === 'number' && Number.isSafeInteger(served) && served > 0 ? served : 1;
 }
 
 /** Some clients send numbers as doubles or texts. */

@@ -10,7 +10,7 @@ export interface MessageProperties {
   readonly contentType?: string;
   readonly contentEncoding?: string;
   readonly headers?: Arguments;
-  /** 2: persistent. */
+  /** The delivery mode; 2: persistent. */
   readonly deliveryMode?: number;
   readonly priority?: number;
   readonly correlationId?: string;

@@ -1,37 +1,30 @@
 // Converts a message that a door gives as fields into the broker's form. PURE.
 
-import type { BrokerError } from '../errors.ts';
+import { BrokerError } from '../errors.ts';
 import { encodeProperties, type MessageProperties } from './fields.ts';
+import { readStored } from './stored.ts';
 import { encodeShortString } from './table.ts';
 import { PropertyJudge } from './traits.ts';
-import type { Publication, Traits } from './types.ts';
+import type { PublishRequest, StoredMessage, Traits } from './types.ts';
 
 export interface OutgoingMessage {
   readonly exchange: string;
   readonly routingKey: string;
   /** Return the message to its publisher if no queue takes it. */
   readonly mandatory: boolean;
-  readonly properties: MessageProperties;
+  /** The properties as fields, or encoded once for several messages; then the bytes must not change. */
+  readonly properties: MessageProperties | Buffer;
   /** Must not change after the publish. */
   readonly body: Buffer;
   /** The publisher wants to know where the message is stored. */
   readonly tellsPlace?: boolean;
 }
 
-/** The arguments of `BrokerChannel.publish`. */
-export interface ComposedMessage {
-  readonly publication: Publication;
-  readonly properties: Buffer;
-  readonly body: readonly Buffer[];
-  readonly bodyBytes: number;
-  readonly traits: Traits | null;
-}
-
 /** `user`: the only user name that the message may carry. */
-export function composeMessage(message: OutgoingMessage, user: string): ComposedMessage | BrokerError {
-  const { exchange, routingKey, mandatory, body } = message;
+export function composeMessage(message: OutgoingMessage, user: string): PublishRequest | BrokerError {
+  const { exchange, routingKey, mandatory, properties: given, body } = message;
   const judge = new PropertyJudge();
-  const problem = judge.judge(encodeProperties(message.properties), user, null);
+  const problem = judge.judge(Buffer.isBuffer(given) ? given : encodeProperties(given), user, null);
   if (problem !== null) return problem;
   const key = Buffer.concat([encodeShortString(exchange), encodeShortString(routingKey)]);
   const publication = { exchange, routingKey, key, mandatory, route: null };
@@ -40,8 +33,22 @@ export function composeMessage(message: OutgoingMessage, user: string): Composed
   return { publication, properties, body: [body], bodyBytes: body.length, traits };
 }
 
+/**
+ * Returns the publish that moves a stored message to this queue: to no other one that its headers name, and never as a repeat. `user`: who the message is
+ * from if it does not say so. Its user id was checked when it was published.
+ */
+export function composeMove(stored: StoredMessage, queue: string, user: string): PublishRequest | BrokerError {
+  const { properties, body } = readStored(stored);
+  const message = { exchange: '', routingKey: queue, mandatory: true, properties, body };
+  const composed = composeMessage(message, properties.userId ?? user);
+  if (composed instanceof BrokerError || composed.traits === null) return composed;
+  const { wishes } = composed.traits;
+  const group = wishes === null ? null : { ...wishes, delay: 0, delayProblem: null, repeatId: null };
+  return { ...composed, traits: { ...composed.traits, moreKeys: [], wishes: group } };
+}
+
 function withPlace(traits: Traits | null): Traits {
   const plain = { moreKeys: [], received: null, priority: -1, expiration: -1 };
-  const wishes = traits?.wishes ?? { delay: 0, repeatId: null, group: null };
+  const wishes = traits?.wishes ?? { delay: 0, delayProblem: null, repeatId: null, repeatServed: 0, group: null };
   return { ...(traits ?? plain), wishes: { ...wishes, tellsPlace: true } };
 }

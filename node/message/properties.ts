@@ -10,8 +10,9 @@ import type { Arguments } from '../../cluster/index.ts';
 import { ByteReader } from './bytes.ts';
 import { encodeShortString, readTable, skipTable, skipValue } from './table.ts';
 
-/** The pseudo-queue that a client consumes replies from, and sends as reply-to; and the prefix of the real names. */
+/** The pseudo-queue that a client consumes replies from, and sends as reply-to. */
 export const directReplyTo = 'amq.rabbitmq.reply-to';
+/** How the real names of queues for direct replies begin. */
 export const directReplyToPrefix = `${directReplyTo}.`;
 
 const flag = {
@@ -41,7 +42,7 @@ export class PropertyScan {
   userIdStart = -1;
   userIdEnd = -1;
 
-  /** Why the last scan returned false. */
+  /** True if the last scan returned false because tables are nested too deep. */
   isTooDeep = false;
 
   /** Returns false if bytes[start, end) are not valid properties; the fields are then meaningless. */
@@ -174,6 +175,32 @@ export function withHeaders(properties: Buffer, without: readonly string[], adde
   return Buffer.concat([flags, properties.subarray(2, start), head, body, properties.subarray(end)]);
 }
 
+/** Returns the properties with one more header, given as a field of their table. `properties`: valid, with headers, and without this one. */
+export function withMoreHeaders(properties: Buffer, field: Buffer): Buffer {
+  scratch.scan(properties, 0, properties.length);
+  const { headersStart, headersEnd } = scratch;
+  const whole = Buffer.allocUnsafe(properties.length + field.length);
+  properties.copy(whole, 0, 0, headersEnd);
+  field.copy(whole, headersEnd);
+  properties.copy(whole, headersEnd + field.length, headersEnd);
+  whole.writeUInt32BE(headersEnd - headersStart - 4 + field.length, headersStart);
+  return whole;
+}
+
+/** Returns the bytes of a header, its name included; null: the message does not have it. `properties`: valid. */
+export function encodedHeader(properties: Buffer, name: string): Buffer | null {
+  if (!scratch.scan(properties, 0, properties.length) || scratch.headersStart < 0) return null;
+  const reader = new ByteReader(properties, scratch.headersStart + 4, scratch.headersEnd);
+  const wanted = encodeShortString(name);
+  while (reader.at < scratch.headersEnd) {
+    const { at } = reader;
+    reader.take(1 + properties[at]!);
+    skipValue(reader);
+    if (wanted.equals(properties.subarray(at, at + wanted.length))) return properties.subarray(at, reader.at);
+  }
+  return null;
+}
+
 /** Returns the properties with another reply-to. `scan`: the result for these properties. */
 export function withReplyTo(properties: Buffer, { replyToStart, replyToEnd }: PropertyScan, replyTo: string): Buffer {
   return Buffer.concat([
@@ -194,7 +221,7 @@ export function withoutExpiration(properties: Buffer): { readonly expiration: st
 }
 
 /** Returns the offset of the headers table: after content-type and content-encoding. */
-function headersOffset(properties: Buffer): number {
+export function headersOffset(properties: Buffer): number {
   const flags = properties.readUInt16BE(0);
   let at = 2;
   if ((flags & 0x8000) !== 0) at += 1 + properties[at]!;

@@ -14,20 +14,19 @@ export interface ReadMessage {
 export const bodyBytesOf = ({ bodyStart, bodyEnd, before }: StoredMessage): number =>
   before.reduce((sum, { length }) => sum + length, bodyEnd - bodyStart);
 
-export function readStored({
-  payload,
-  keyStart,
-  propertiesStart,
-  bodyStart,
-  bodyEnd,
-  before,
-}: StoredMessage): ReadMessage {
-  const exchangeEnd = keyStart + 1 + payload[keyStart]!;
+/** The whole body. Copied only if it is in parts. */
+export function bodyOf({ payload, bodyStart, bodyEnd, before }: StoredMessage): Buffer {
   const last = payload.subarray(bodyStart, bodyEnd);
+  return before.length === 0 ? last : Buffer.concat([...before, last]);
+}
+
+export function readStored(message: StoredMessage): ReadMessage {
+  const { payload, keyStart, propertiesStart, bodyStart } = message;
+  const exchangeEnd = keyStart + 1 + payload[keyStart]!;
   return {
     exchange: payload.toString('utf8', keyStart + 1, exchangeEnd),
     routingKey: payload.toString('utf8', exchangeEnd + 1, propertiesStart),
     properties: readProperties(payload.subarray(propertiesStart, bodyStart)),
-    body: before.length === 0 ? last : Buffer.concat([...before, last]),
+    body: bodyOf(message),
   };
 }

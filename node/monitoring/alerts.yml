@@ -1,4 +1,4 @@
-# What somebody should look at. "page": confirms stand still, or will soon; "ticket": in working hours.
+# Alerts. "page": confirms have stopped, or will soon. "ticket": can wait for working hours.
 
 groups:
   - name: warren
@@ -8,55 +8,55 @@ groups:
         for: 30s
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} does not answer: one more, and some queues may stand still"
+          summary: "{{ $labels.instance }} does not answer. If another node fails, some queues may stop"
       - alert: WarrenNodeNotReady
         expr: warren_ready == 0
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} serves no clients: GET /health there says why"
+          summary: "{{ $labels.instance }} serves no clients. GET /health of the node has the reason"
       - alert: WarrenGroupWithoutLeader
         expr: max by (group) (warren_group_leader) == 0
         for: 15s
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.group }} has no leader: its queues take and give nothing"
+          summary: "{{ $labels.group }} has no leader, so its queues neither accept nor deliver messages"
       - alert: WarrenReplicaHalted
         expr: warren_group_halted == 1
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: its replica of {{ $labels.group }} stopped; GET /health there says why, and what to do"
+          summary: "{{ $labels.instance }}: the replica of {{ $labels.group }} has stopped. GET /health of the node has the reason, and what to do"
       - alert: WarrenReplicaDamaged
         expr: warren_group_damaged == 1
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: its replica of {{ $labels.group }} is damaged and is not whole again by itself"
+          summary: "{{ $labels.instance }}: the replica of {{ $labels.group }} is damaged, and was not rebuilt automatically"
       - alert: WarrenPublishersWait
         expr: warren_unapplied_oldest_seconds > 5
         for: 10s
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }}: something that a client asked for has waited for {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }}: a request of a client has been pending for {{ $value | humanizeDuration }}"
       - alert: WarrenConfirmsSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(warren_confirm_seconds_bucket[5m]))) > 1
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: one batch of publishes in a hundred waits for {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }}: one in a hundred publishes waits {{ $value | humanizeDuration }} for its confirm"
       - alert: WarrenDiskLow
         expr: warren_publishers_alarm == 1
         for: 10s
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} lets publishers wait, because a disk of the cluster is low"
+          summary: "{{ $labels.instance }} has paused its publishers, because a disk in the cluster has little free space"
       - alert: WarrenDiskFillsUp
         expr: warren_disk_free_bytes / warren_disk_total_bytes < 0.15
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of its disk is free; below a tenth, or 2 GiB, publishers wait"
+          summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of the disk is free. Below a tenth, or 2 GiB, publishers are paused"
       - alert: WarrenLogTooLarge
         expr: warren_log_bytes > warren_log_bound_bytes
         for: 30m
@@ -67,31 +67,31 @@ groups:
         expr: warren_log_set_aside_files > 0
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value }} damaged files were moved aside: look at its disk"
+          summary: "{{ $labels.instance }}: {{ $value }} damaged log files were set aside. Check the disk"
       - alert: WarrenReplicaBehind
         expr: max by (group, peer) (warren_group_lag_entries) > 10000
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "node {{ $labels.peer }} is {{ $value }} entries of {{ $labels.group }} behind"
+          summary: "the replica of {{ $labels.group }} on node {{ $labels.peer }} lacks {{ $value }} log entries"
       - alert: WarrenElectionsTooOften
         expr: sum(increase(warren_elections_won_total[10m])) > 100
         labels: { severity: ticket }
         annotations:
-          summary: "leaders changed {{ $value | humanize }} times in ten minutes: is a node, a link or a disk unsteady?"
+          summary: "leaders changed {{ $value | humanize }} times in ten minutes: check for an unstable node, link or disk"
       - alert: WarrenEventLoopLate
         expr: warren_event_loop_delay_longest_seconds > 0.5
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} stands still for up to {{ $value | humanizeDuration }}: its machine is too busy"
+          summary: "{{ $labels.instance }} does not respond for up to {{ $value | humanizeDuration }} at a time, because its machine is overloaded"
       - alert: WarrenPublishesUnroutable
         expr: increase(warren_publishes_unroutable_total[5m]) > 0
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: messages are published that no queue is bound for, and are dropped or returned"
-      # One line for each: by the series of queues, which the job warren-queues asks for.
+          summary: "{{ $labels.instance }}: published messages are dropped or returned, because no queue is bound for them"
+      # One alert for each queue. These use the series of the job warren-queues.
       - alert: WarrenQueueLong
         expr: rabbitmq_detailed_queue_messages_ready > 100000
         for: 5m
@@ -109,4 +109,10 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "messages wait in queue {{ $labels.queue }} of {{ $labels.vhost }}, and nobody consumes them"
+          summary: "messages wait in queue {{ $labels.queue }} of {{ $labels.vhost }}, and the queue has no consumer"
+      - alert: WarrenStreamReaderBehind
+        expr: rabbitmq_detailed_stream_consumer_max_offset_lag > 100000
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "a reader of stream {{ $labels.queue }} of {{ $labels.vhost }} is {{ $value }} records behind"

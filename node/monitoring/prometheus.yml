@@ -16,7 +16,7 @@ scrape_configs:
   # Series for each queue. Of 100,000 queues they are many: then ask for some, with vhost or queue among the params.
   - job_name: warren-queues
     metrics_path: /metrics/detailed
-    params: { family: [queue_coarse_metrics, queue_metrics] }
+    params: { family: [queue_coarse_metrics, queue_metrics, stream_consumer_metrics] }
     scrape_interval: 15s
     static_configs:
       - targets: ["node1:15672", "node2:15672", "node3:15672"]

@@ -3,7 +3,7 @@
 import type { AmqpOptions } from '../amqp/options.ts';
 import {
   bytes,
-  choice,
+  common,
   GiB,
   hostAllowed,
   hostPattern,
@@ -17,53 +17,49 @@ import {
 } from './spec.ts';
 
 export const amqpSettings = {
-  'amqp.host': list(
-    ['127.0.0.1', '::1'],
+  'amqp.host': common(
+    list(
+      ['127.0.0.1', '::1'],
+      16,
+      hostPattern,
+      `${hostAllowed}, or several, separated by commas`,
+      'addresses to listen on for AMQP clients; 0.0.0.0 for all of IPv4. Addresses that this machine lacks are left out if another works',
+    ),
+  ),
+  'amqp.port': common(integer(5672, 0, 65535, 'port for AMQP clients; 0: none, so that all must use TLS or HTTP')),
+  'amqp.tls.host': list(
+    [],
     16,
     hostPattern,
     `${hostAllowed}, or several, separated by commas`,
-    'addresses to listen on for AMQP clients; 0.0.0.0 for all of IPv4. Addresses that this machine lacks are left out if another works',
+    'addresses to listen on for AMQP clients that use TLS; default: those of amqp.host',
   ),
-  'amqp.port': integer(5672, 1, 65535, 'port for AMQP clients'),
-  'amqp.tls.port': integer(0, 0, 65535, 'port for AMQP clients that use TLS (amqps); 0: none'),
-  'amqp.tls.certificate.file': text(
+  'amqp.tls.port': common(integer(0, 0, 65535, 'port for AMQP clients that use TLS (amqps); 0: none')),
+  'amqp.login.mechanisms': common(
+    list(
+      ['PLAIN', 'AMQPLAIN', 'EXTERNAL'],
+      3,
+      /^(PLAIN|AMQPLAIN|EXTERNAL)$/,
+      'PLAIN, AMQPLAIN (a password), EXTERNAL (a certificate), separated by commas',
+      'how AMQP clients may log in',
+    ),
+  ),
+  'amqp.anonymous.user': text(
     '',
-    /^[^\0]*$/,
-    'a path',
-    "PEM file with the node's certificate and its intermediate certificates; needed with amqp.tls.port",
+    /^[^\0]{0,255}$/,
+    'a user name of at most 255 characters',
+    'user of clients that log in without name and password (mechanism ANONYMOUS); empty: they may not',
   ),
-  'amqp.tls.key.file': text(
-    '',
-    /^[^\0]*$/,
-    'a path',
-    'PEM file with the key of that certificate; needed with amqp.tls.port',
-  ),
-  'amqp.tls.ca.file': text(
-    '',
-    /^[^\0]*$/,
-    'a path',
-    'PEM file with the authorities that sign client certificates; without it clients show none',
-  ),
-  'amqp.tls.clients': choice(
-    'optional',
-    ['optional', 'required'],
-    'whether clients must show a certificate that amqp.tls.ca.file has signed',
-  ),
-  'amqp.tls.login.name': choice(
-    'subject',
-    ['subject', 'common-name'],
-    "which name in a client's certificate is the user of a login by EXTERNAL: the whole subject (CN=client,O=shop) or its common name (client)",
-  ),
-  'amqp.connections.max': integer(20_000, 1, 1_000_000, 'client connections to this node'),
+  'amqp.connections.max': common(integer(20_000, 1, 1_000_000, 'client connections to this node')),
   'amqp.frame.bytes.max': bytes(128 * KiB, 4096, 16 * MiB, 'largest frame offered to clients (frame-max)'),
   'amqp.channels.max': integer(2047, 1, 65535, 'channels on one connection, offered to clients (channel-max)'),
   'amqp.consumers.max': integer(65_535, 1, 1_000_000, 'consumers on one channel'),
-  'amqp.heartbeat.seconds': integer(60, 0, 3600, 'heartbeat interval offered to clients; 0: none'),
+  'amqp.heartbeat.seconds': common(integer(60, 0, 3600, 'heartbeat interval offered to clients; 0: none')),
   'amqp.handshake.milliseconds': integer(
     10_000,
     100,
     600_000,
-    'timeout for a client from its connection to connection.open',
+    'timeout for a client from its connection to connection.open; the check of its password does not count',
   ),
   'amqp.close.milliseconds': integer(3000, 100, 600_000, 'timeout for a client to answer connection.close'),
   'amqp.send.timeout.milliseconds': integer(
@@ -72,12 +68,18 @@ export const amqpSettings = {
     600_000,
     'a client that reads none of its waiting data for this time is disconnected; 0: never',
   ),
-  'amqp.message.bytes.max': bytes(128 * MiB, 1 * KiB, 512 * MiB, 'largest message body'),
+  'amqp.message.bytes.max': common(bytes(128 * MiB, 1 * KiB, 512 * MiB, 'largest message body')),
   'amqp.assembly.bytes.max': bytes(
     256 * MiB,
     1 * KiB,
     4 * GiB,
     'memory for messages of one connection that have not arrived whole; default: at least twice amqp.message.bytes.max',
+  ),
+  'amqp.assembly.total.bytes.max': bytes(
+    256 * MiB,
+    1 * MiB,
+    64 * GiB,
+    'memory for messages of all connections that have not arrived whole; beyond it large messages arrive one after another',
   ),
   'amqp.write.buffer.bytes': bytes(
     1 * MiB,
@@ -92,6 +94,18 @@ export const amqpSettings = {
     'methods of one connection that may wait behind an unfinished one; then the node pauses reading from it',
   ),
   'consumer.window': integer(2000, 1, 1_000_000, 'messages in flight to a consumer that sets no prefetch limit'),
+  'consumer.reserve.max': integer(
+    256,
+    0,
+    10_000,
+    'messages that a node keeps ready for a quick consumer beyond its prefetch limit, at most; 0: none',
+  ),
+  'consumer.reserve.milliseconds': integer(
+    10,
+    1,
+    1_000,
+    'such messages return to their queue if their consumer takes longer than this for its present one',
+  ),
   'consumer.rest.milliseconds.max': integer(
     20,
     0,
@@ -110,11 +124,13 @@ export const amqpSettings = {
     16 * MiB,
     'largest arguments of a queue, exchange or binding; each value counts 16 bytes more than its text',
   ),
-  'consumer.timeout.milliseconds': integer(
-    0,
-    0,
-    2 ** 31 - 1,
-    'a consumer of a durable queue that keeps a message longer is cancelled, and the message returns; x-consumer-timeout overrides it; 0: no timeout',
+  'consumer.timeout.milliseconds': common(
+    integer(
+      0,
+      0,
+      2 ** 31 - 1,
+      'a consumer of a durable queue that keeps a message longer is cancelled, and the message returns; x-consumer-timeout overrides it; 0: no timeout',
+    ),
   ),
   'get.letters.milliseconds': integer(
     100,
@@ -147,8 +163,10 @@ export const amqpLimits = (settings: Values<typeof amqpSettings>) =>
     sendTimeoutMilliseconds: settings['amqp.send.timeout.milliseconds'],
     messageBytesMax: settings['amqp.message.bytes.max'],
     assemblyBytesMax: settings['amqp.assembly.bytes.max'],
+    assemblyTotalBytesMax: settings['amqp.assembly.total.bytes.max'],
     socketBufferBytesMax: settings['amqp.write.buffer.bytes'],
     channelBacklogBytesMax: settings['amqp.backlog.bytes.max'],
     consumersPerChannelMax: settings['amqp.consumers.max'],
     connectionsMax: settings['amqp.connections.max'],
+    anonymousUser: settings['amqp.anonymous.user'],
   }) satisfies Partial<AmqpOptions>;

@@ -45,6 +45,12 @@ export const feedSettings = {
   ),
   'feed.answer.bytes.max': bytes(4 * MiB, 64 * KiB, 64 * MiB, 'messages in flight to a node that asked for them'),
   'feed.questions.max': integer(1024, 16, 1_000_000, 'waiting questions of one other node'),
+  'feed.entries.bytes.max': bytes(
+    8 * MiB,
+    0,
+    1024 * MiB,
+    'memory for messages that other nodes send ahead of their deliveries; 0: each is asked for',
+  ),
 } as const satisfies Table;
 
 export const feedLimits = (settings: Values<typeof feedSettings>): ClusterLimits['feed'] => ({
@@ -59,4 +65,5 @@ export const feedLimits = (settings: Values<typeof feedSettings>): ClusterLimits
   statusMilliseconds: settings['feed.status.milliseconds'],
   answerBytesMax: settings['feed.answer.bytes.max'],
   questionsMax: settings['feed.questions.max'],
+  entriesBytesMax: settings['feed.entries.bytes.max'],
 });

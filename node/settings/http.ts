@@ -1,30 +1,52 @@
 // Settings: the HTTP port.
 
-import { bytes, GiB, hostAllowed, hostPattern, integer, KiB, list, MiB, type Table } from './spec.ts';
+import { bytes, common, GiB, hostAllowed, hostPattern, integer, KiB, list, MiB, type Table } from './spec.ts';
 
 export const httpSettings = {
-  'http.host': list(
-    ['127.0.0.1', '::1'],
+  'http.host': common(
+    list(
+      ['127.0.0.1', '::1'],
+      16,
+      hostPattern,
+      `${hostAllowed}, or several, separated by commas`,
+      'addresses to listen on for HTTP',
+    ),
+  ),
+  'http.port': common(integer(15672, 0, 65535, 'port for HTTP without TLS; 0: none')),
+  'http.tls.host': list(
+    [],
     16,
     hostPattern,
     `${hostAllowed}, or several, separated by commas`,
-    'addresses to listen on for HTTP',
+    'addresses to listen on for HTTPS; default: those of http.host',
   ),
-  'http.port': integer(15672, 1, 65535, 'port for HTTP'),
-  'http.tls.port': integer(
-    0,
-    0,
-    65535,
-    'port for HTTPS, with the certificate and the key of amqp.tls.certificate.file and amqp.tls.key.file; 0: none',
+  'http.tls.port': common(
+    integer(
+      0,
+      0,
+      65535,
+      'port for HTTPS, with the certificate and the key of tls.certificate.file and tls.key.file; 0: none',
+    ),
   ),
-  'sqs.port': integer(
-    0,
-    0,
-    65535,
-    'further port for Amazon SQS alone, on the addresses of http.host; 0: none. http.port serves SQS too',
+  'sqs.port': common(
+    integer(
+      0,
+      0,
+      65535,
+      'further port for Amazon SQS alone, on the addresses of http.host; 0: none. http.port serves SQS too',
+    ),
   ),
   'http.connections.max': integer(4096, 1, 100_000, 'HTTP connections to this node on each address'),
-  'http.body.bytes.max': bytes(16 * MiB, 1 * KiB, 256 * MiB, 'largest request body'),
+  'http.idle.seconds': common(
+    integer(
+      75,
+      1,
+      3600,
+      'an idle HTTP connection is closed after this time; must be longer than load balancers keep theirs (60 for most, 600 for Google Cloud)',
+    ),
+  ),
+  'http.request.seconds': integer(300, 1, 3600, 'longest time in which an HTTP request may arrive, with its body'),
+  'http.body.bytes.max': common(bytes(16 * MiB, 1 * KiB, 256 * MiB, 'largest request body')),
   'http.value.bytes.max': bytes(
     128 * KiB,
     1 * KiB,

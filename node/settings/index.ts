@@ -4,49 +4,53 @@
 import { amqpSettings } from './amqp.ts';
 import { availabilitySettings } from './availability.ts';
 import { deadLetterSettings } from './dead-letters.ts';
+import { encryptionSettings } from './encryption.ts';
 import { feedSettings } from './feed.ts';
 import { httpSettings } from './http.ts';
+import { kafkaSettings } from './kafka.ts';
 import { nodeSettings } from './node.ts';
+import { oauthSettings } from './oauth.ts';
 import { peerSettings } from './peers.ts';
+import { processSettings } from './processes.ts';
+import { proxySettings } from './proxies.ts';
 import { publishingSettings } from './publishing.ts';
 import { questionSettings } from './questions.ts';
 import { replicationSettings } from './replication.ts';
 import { type Parsed, parseBy, type Table, textBy, type Values } from './spec.ts';
 import { statisticsSettings } from './statistics.ts';
 import { storageSettings } from './storage.ts';
+import { streamSettings } from './streams.ts';
+import { tlsSettings } from './tls.ts';
 
 export { allowedText, type KeySpec } from './spec.ts';
 
-/** By topic, in the order in which `warren node --help all` prints them. */
-export const owners: readonly { readonly title: string; readonly table: Table }[] = [
+/** The settings by topic, in the order in which `warren node --help all` prints them. */
+export const owners = [
   { title: 'The node and its cluster', table: nodeSettings },
+  { title: 'Processes of the node', table: processSettings },
   { title: 'AMQP clients', table: amqpSettings },
   { title: 'HTTP', table: httpSettings },
+  { title: "Kafka's clients", table: kafkaSettings },
+  { title: 'TLS', table: tlsSettings },
+  { title: 'Logins by OAuth 2', table: oauthSettings },
+  { title: 'Proxies', table: proxySettings },
   { title: 'Monitoring', table: statisticsSettings },
   { title: 'Connections between nodes', table: peerSettings },
   { title: 'Disk and log files', table: storageSettings },
+  { title: 'Encryption on the disk', table: encryptionSettings },
+  { title: 'Streams', table: streamSettings },
   { title: 'Silent, starting and stopping nodes', table: availabilitySettings },
   { title: 'Publishing and large messages', table: publishingSettings },
   { title: 'Dead letters', table: deadLetterSettings },
   { title: 'Queues whose replicas are on other nodes', table: feedSettings },
   { title: 'Questions between nodes', table: questionSettings },
   { title: 'Replication', table: replicationSettings },
-];
+] as const satisfies readonly { readonly title: string; readonly table: Table }[];
 
-export const keys = {
-  ...nodeSettings,
-  ...amqpSettings,
-  ...httpSettings,
-  ...statisticsSettings,
-  ...peerSettings,
-  ...storageSettings,
-  ...availabilitySettings,
-  ...publishingSettings,
-  ...deadLetterSettings,
-  ...feedSettings,
-  ...questionSettings,
-  ...replicationSettings,
-};
+/** The intersection of the members of a union. */
+type All<U> = (U extends unknown ? (member: U) => void : never) extends (member: infer I) => void ? I : never;
+
+export const keys = Object.assign({}, ...owners.map(({ table }) => table)) as All<(typeof owners)[number]['table']>;
 
 export type Key = keyof typeof keys;
 /** One value per key, each within its own bounds. */
@@ -65,6 +69,15 @@ export const essentialKeys = [
   'amqp.port',
   'http.host',
 ] as const satisfies readonly Key[];
+
+/** Names of earlier releases, which still work. They were AMQP's own before other doors had TLS. */
+export const formerNames: ReadonlyMap<string, Key> = new Map(
+  (Object.keys(tlsSettings) as (keyof typeof tlsSettings)[]).map((key) => [`amqp.${key}`, key]),
+);
+
+/** Returns the key of a name, or null. */
+export const findKey = (name: string): Key | null =>
+  Object.hasOwn(keys, name) ? (name as Key) : (formerNames.get(name) ?? null);
 
 /** Parses one value. The error text says what is allowed. */
 export const parseValue = (key: Key, value: string): Parsed<Settings[Key]> =>

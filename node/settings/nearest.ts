@@ -1,4 +1,4 @@
-// Finds the name that somebody meant who misspelt it. Pure.
+// Finds the correct name for a misspelt one. Pure.
 
 /** Longer names are no misspelling of a setting. */
 const lengthMax = 100;
@@ -15,7 +15,7 @@ export function nearest(name: string, names: Iterable<string>): string | null {
   return found;
 }
 
-/** Letters to add, leave out, change, or swap with their neighbour. */
+/** Returns how many letters must be added, left out, changed, or swapped with their neighbour. */
 function distance(a: string, b: string): number {
   let before: number[] = [];
   let row = Array.from({ length: b.length + 1 }, (_, j) => j);

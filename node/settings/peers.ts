@@ -4,28 +4,56 @@ import type { ClusterLimits } from '../../cluster/index.ts';
 import {
   addressPattern,
   bytes,
+  choice,
+  common,
   hostAllowed,
   hostPattern,
   integer,
   MiB,
+  path,
+  secret,
   type Table,
   text,
   type Values,
 } from './spec.ts';
 
 export const peerSettings = {
-  'peer.host': text(
-    '127.0.0.1',
-    hostPattern,
-    hostAllowed,
-    'address to listen on for other nodes; 0.0.0.0 for all of IPv4',
+  'peer.host': common(
+    text('127.0.0.1', hostPattern, hostAllowed, 'address to listen on for other nodes; 0.0.0.0 for all of IPv4'),
   ),
-  'peer.port': integer(0, 0, 65535, 'port for other nodes; default (0): the one in cluster.nodes, or 25672'),
-  'peer.address': text(
+  'peer.port': common(integer(0, 0, 65535, 'port for other nodes; default (0): the one in cluster.nodes, or 25672')),
+  'peer.address': common(
+    text(
+      '',
+      new RegExp(`^$|${addressPattern.source}`),
+      'HOST:PORT',
+      'address at which other nodes reach this one; default: its address in cluster.nodes, or peer.host and peer.port',
+    ),
+  ),
+  'peer.tls.mode': common(
+    choice(
+      'off',
+      ['off', 'optional', 'required'],
+      'mutual TLS between nodes. optional: also connections without it, until all nodes have it; required: no others',
+    ),
+  ),
+  'peer.tls.certificate.file': common(
+    path('', "file with this node's certificate for other nodes; one of its names is node.name"),
+  ),
+  'peer.tls.key.file': common(path('', 'file with the key of that certificate')),
+  'peer.tls.key.password': secret(
     '',
-    new RegExp(`^$|${addressPattern.source}`),
-    'HOST:PORT',
-    'address at which other nodes reach this one; default: its address in cluster.nodes, or peer.host and peer.port',
+    /^[^\0]{0,1024}$/,
+    'up to 1024 characters',
+    'passphrase of the key in peer.tls.key.file, if it has one',
+  ),
+  'peer.tls.key.password.file': path('', 'file with peer.tls.key.password'),
+  'peer.tls.ca.file': common(
+    path('', 'file with the authorities that sign certificates of nodes; several while they change'),
+  ),
+  'peer.tls.crl.file': path(
+    '',
+    'file with lists of revoked certificates of nodes (PEM), one from each authority of peer.tls.ca.file; a list that is missing or out of date refuses its certificates',
   ),
   'peer.frame.bytes.max': bytes(64 * MiB, 4 * MiB, 512 * MiB, 'largest frame between nodes'),
   'peer.handshake.milliseconds': integer(

@@ -1,7 +1,7 @@
 // Settings: publishes on their way to the shards, and large messages.
 
 import type { ClusterLimits } from '../../cluster/index.ts';
-import { bytes, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
+import { bytes, common, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const publishingSettings = {
   'publish.batch.bytes.max': bytes(
@@ -11,12 +11,20 @@ export const publishingSettings = {
     'size at which a batch of messages leaves for its shard',
   ),
   'publish.batches.inflight.max': integer(3, 1, 1024, 'batches in flight to one shard'),
+  'publish.large.inflight.bytes': bytes(
+    4 * MiB,
+    0,
+    1 * GiB,
+    'large messages in flight to one shard while nobody publishes small ones; 0: no more than batches in flight',
+  ),
   'publish.window.bytes': bytes(16 * MiB, 1 * MiB, 1 * GiB, 'bytes waiting for one shard before its publishers pause'),
-  'publish.deadline.milliseconds': integer(
-    15_000,
-    500,
-    600_000,
-    'a publish that reaches no majority within this time is nacked; it may still have been stored',
+  'publish.deadline.milliseconds': common(
+    integer(
+      15_000,
+      500,
+      600_000,
+      'a publish that reaches no majority within this time is nacked; it may still have been stored',
+    ),
   ),
   'publish.resend.milliseconds': integer(1000, 50, 60_000, 'a batch without an answer is sent again after this time'),
   'settle.delay.milliseconds': integer(
@@ -51,6 +59,7 @@ export const publishingLimits = (settings: Values<typeof publishingSettings>) =>
     pipe: {
       batchBytesMax: settings['publish.batch.bytes.max'],
       batchesInFlightMax: settings['publish.batches.inflight.max'],
+      largeInFlightBytes: settings['publish.large.inflight.bytes'],
       windowBytes: settings['publish.window.bytes'],
       deadlineMilliseconds: settings['publish.deadline.milliseconds'],
       resendMilliseconds: settings['publish.resend.milliseconds'],

@@ -1,15 +1,31 @@
 // Settings: Raft, and how replicas apply committed entries.
 
 import type { ClusterLimits } from '../../cluster/index.ts';
-import { bytes, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
+import { bytes, common, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const replicationSettings = {
-  shards: integer(12, 1, 1024, 'Raft groups that hold the queues; fixed when the cluster is formed'),
-  replication: integer(
-    3,
-    1,
+  shards: common(
+    integer(
+      12,
+      1,
+      1024,
+      'Raft groups that hold the queues of a new cluster; one that grows makes more (shards.per.node)',
+    ),
+  ),
+  replication: common(
+    integer(3, 1, 7, 'nodes that hold a replica of each queue: 1, 3, 5 or 7; fixed when the cluster is formed'),
+  ),
+  'shards.per.node': integer(
+    2,
+    0,
+    64,
+    'while the cluster has fewer shards than this for each process of its nodes, it makes more; those beyond it and beyond `shards` are removed once empty',
+  ),
+  'metadata.voters.max': integer(
     7,
-    'nodes that hold a replica of each queue: 1, 3, 5 or 7; fixed when the cluster is formed',
+    3,
+    7,
+    'nodes that vote on the metadata (queues, users, members), in as many zones as there are; all others follow them',
   ),
   'tick.milliseconds': integer(50, 5, 1000, 'unit of the election and heartbeat times'),
   'election.ticks': integer(
@@ -52,11 +68,8 @@ export const replicationSettings = {
     'pause between two steps of returning, expiring or removing many messages, in which clients are served',
   ),
   'snapshot.chunk.bytes': bytes(256 * KiB, 4 * KiB, 1 * MiB, 'size of the pieces in which a follower gets a snapshot'),
-  'catchup.bytes.per.second': bytes(
-    32 * MiB,
-    64 * KiB,
-    16 * GiB,
-    'bytes per second for filling a new replica, beyond what is written meanwhile',
+  'catchup.bytes.per.second': common(
+    bytes(32 * MiB, 64 * KiB, 16 * GiB, 'bytes per second for filling a new replica, beyond what is written meanwhile'),
   ),
   'snapshot.every.bytes': bytes(64 * MiB, 64 * KiB, 16 * GiB, 'a Raft group takes a snapshot after this much log'),
   'snapshot.every.entries': integer(
@@ -77,6 +90,8 @@ export const replicationLimits = (settings: Values<typeof replicationSettings>) 
   ({
     shards: settings.shards,
     replication: settings.replication,
+    shardsPerNode: settings['shards.per.node'],
+    metadataVotersMax: settings['metadata.voters.max'],
     tickMilliseconds: settings['tick.milliseconds'],
     electionTicks: settings['election.ticks'],
     heartbeatTicks: settings['heartbeat.ticks'],

@@ -1,7 +1,11 @@
 // The definition of a setting: its kind, default, bounds and meaning; how its text is read and written. Stateless.
 
+import { homedir } from 'node:os';
+
 interface Documented {
   readonly doc: string;
+  /** Operators often change the setting: the manual lists these first. */
+  readonly isCommon?: true;
 }
 export type KeySpec = Documented &
   (
@@ -10,11 +14,13 @@ export type KeySpec = Documented &
         readonly default: string;
         readonly pattern: RegExp;
         readonly allowed: string;
-        /** Never printed. */
+        /** The value is never printed. */
         readonly secret: boolean;
+        /** Names a file or a folder: `~` at its start stands for the home folder. */
+        readonly isPath: boolean;
       }
     | { readonly kind: 'integer'; readonly default: number; readonly min: number; readonly max: number }
-    /** An integer with an optional suffix KiB, MiB or GiB. */
+    /** An integer with an optional unit (`readSize`). */
     | { readonly kind: 'bytes'; readonly default: number; readonly min: number; readonly max: number }
     | { readonly kind: 'choice'; readonly default: string; readonly choices: readonly string[] }
     /** Texts separated by commas. */
@@ -52,9 +58,11 @@ export const memberPattern =
 export const addressPattern = /^(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:@\s]+)):([0-9]{1,5})$/;
 
 export const text = (value: string, pattern: RegExp, allowed: string, doc: string) =>
-  ({ kind: 'text', default: value, pattern, allowed, doc, secret: false }) as const;
+  ({ kind: 'text', default: value, pattern, allowed, doc, secret: false, isPath: false }) as const;
+export const path = (value: string, doc: string, pattern = /^[^\0]*$/) =>
+  ({ kind: 'text', default: value, pattern, allowed: 'a path', doc, secret: false, isPath: true }) as const;
 export const secret = (value: string, pattern: RegExp, allowed: string, doc: string) =>
-  ({ kind: 'text', default: value, pattern, allowed, doc, secret: true }) as const;
+  ({ kind: 'text', default: value, pattern, allowed, doc, secret: true, isPath: false }) as const;
 export const integer = (value: number, min: number, max: number, doc: string) =>
   ({ kind: 'integer', default: value, min, max, doc }) as const;
 export const bytes = (value: number, min: number, max: number, doc: string) =>
@@ -63,8 +71,33 @@ export const choice = <const C extends string>(value: NoInfer<C>, choices: reado
   ({ kind: 'choice', default: value, choices, doc }) as const;
 export const list = (value: readonly string[], itemsMax: number, pattern: RegExp, allowed: string, doc: string) =>
   ({ kind: 'list', default: value, pattern, allowed, itemsMax, doc }) as const;
+/** Marks a setting that operators often change. */
+export const common = <const S extends KeySpec>(spec: S) => ({ ...spec, isCommon: true }) as const;
 
-const suffixes: Readonly<Record<string, number>> = { '': 1, KiB, MiB, GiB };
+/** Bytes by unit, without its B. As in RabbitMQ and Kubernetes, G is 10⁹ and Gi is 2³⁰; capitals do not count. */
+const units: Readonly<Record<string, number>> = {
+  '': 1,
+  k: 1e3,
+  m: 1e6,
+  g: 1e9,
+  t: 1e12,
+  ki: KiB,
+  mi: MiB,
+  gi: GiB,
+  ti: 1024 * GiB,
+};
+
+/** Reads a number of bytes: `500000`, `500MB`, `2 GiB`, `1.5g`. Null: it is none. */
+export function readSize(text: string): number | null {
+  const [, digits = '', part = '', unit = ''] = /^([0-9]{1,15})(\.[0-9]{1,3})? ?([a-z]*)$/i.exec(text) ?? [];
+  const factor = units[unit.toLowerCase().replace(/b$/, '')];
+  // "1.234" alone may be 1234.
+  if (digits === '' || factor === undefined || (part !== '' && factor === 1)) return null;
+  return Math.round(Number(digits + part) * factor);
+}
+
+/** Replaces `~` or `$HOME` at the start of a path, as a shell does; nothing else does that in files, variables and `--key=~/folder`. */
+export const inHome = (path: string): string => path.replace(/^(~|\$HOME|\$\{HOME\})(?=\/|$)/, () => homedir());
 
 export type Parsed<V> = { readonly ok: true; readonly value: V } | { readonly ok: false; readonly allowed: string };
 
@@ -73,9 +106,12 @@ export function parseBy(spec: KeySpec, value: string): Parsed<string | number | 
   const allowed = allowedText(spec);
   switch (spec.kind) {
     case 'text':
-      return spec.pattern.test(value) ? { ok: true, value } : { ok: false, allowed };
-    case 'choice':
-      return spec.choices.includes(value) ? { ok: true, value } : { ok: false, allowed };
+      if (!spec.pattern.test(value)) return { ok: false, allowed };
+      return { ok: true, value: spec.isPath ? inHome(value) : value };
+    case 'choice': {
+      const choice = spec.choices.find((known) => known.toLowerCase() === value.toLowerCase());
+      return choice === undefined ? { ok: false, allowed } : { ok: true, value: choice };
+    }
     case 'list': {
       const items = value === '' ? [] : value.split(',').map((item) => item.trim());
       const fine = items.length <= spec.itemsMax && items.every((item) => spec.pattern.test(item));
@@ -83,9 +119,9 @@ export function parseBy(spec: KeySpec, value: string): Parsed<string | number | 
     }
     case 'integer':
     case 'bytes': {
-      const match = (spec.kind === 'bytes' ? /^([0-9]{1,15}) ?(KiB|MiB|GiB|)$/ : /^([0-9]{1,15})()$/).exec(value);
-      const number = match === null ? Number.NaN : Number(match[1]) * (suffixes[match[2] ?? ''] ?? Number.NaN);
-      return number >= spec.min && number <= spec.max ? { ok: true, value: number } : { ok: false, allowed };
+      const number = spec.kind === 'bytes' ? readSize(value) : /^[0-9]{1,15}$/.test(value) ? Number(value) : null;
+      const isAllowed = number !== null && number >= spec.min && number <= spec.max;
+      return isAllowed ? { ok: true, value: number } : { ok: false, allowed };
     }
     default:
       return spec satisfies never;
@@ -104,7 +140,7 @@ export function allowedText(spec: KeySpec): string {
     case 'integer':
       return `an integer from ${spec.min} to ${spec.max}`;
     case 'bytes':
-      return `bytes from ${bytesText(spec.min)} to ${bytesText(spec.max)} (suffixes KiB, MiB, GiB)`;
+      return `bytes from ${bytesText(spec.min)} to ${bytesText(spec.max)} (such as 2GiB)`;
     default:
       return spec satisfies never;
   }

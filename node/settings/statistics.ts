@@ -1,22 +1,30 @@
 // Settings: counts for monitoring.
 
-import { integer, type Table } from './spec.ts';
+import { common, integer, type Table } from './spec.ts';
 
 export const statisticsSettings = {
-  'prometheus.port': integer(
-    0,
-    0,
-    65535,
-    'further port for /metrics, on the addresses of http.host; 0: none. RabbitMQ uses 15692',
+  'prometheus.port': common(
+    integer(0, 0, 65535, 'further port for /metrics, on the addresses of http.host; 0: none. RabbitMQ uses 15692'),
   ),
   'statistics.interval.milliseconds': integer(5_000, 100, 60_000, 'time between two samples of all counts'),
   'statistics.snapshot.milliseconds': integer(1_000, 10, 60_000, 'time for which all viewers share one answer'),
   'statistics.histories.max': integer(1_000, 0, 1_000_000, 'queues whose last ten minutes are kept for charts'),
+  'statistics.lags.max': integer(
+    1_000,
+    0,
+    1_000_000,
+    'partitions whose consumer groups /metrics shows with their lag, those furthest behind; each is a series',
+  ),
   'findings.queue.milliseconds': integer(
     30_000,
     100,
     86_400_000,
-    'a queue that has grown for this time is listed as a finding',
+    'a queue, or the lag of a consumer group, that has grown for this time is listed as a finding',
   ),
-  'findings.queue.messages': integer(100, 1, 1_000_000_000, 'ready messages below which a queue is no finding'),
+  'findings.queue.messages': integer(
+    100,
+    1,
+    1_000_000_000,
+    'ready messages below which a queue is no finding, and records below which the lag of a group is none',
+  ),
 } as const satisfies Table;

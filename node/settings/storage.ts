@@ -1,14 +1,16 @@
 // Settings: the disk, and the log files on it.
 
 import type { ClusterLimits } from '../../cluster/index.ts';
-import { bytes, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
+import { bytes, common, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const storageSettings = {
-  'disk.free.bytes.min': bytes(
-    2 * GiB,
-    1 * MiB,
-    1024 * GiB,
-    'with less free disk on any node (or less than a tenth of it, if that is smaller) publishers wait; consumers continue',
+  'disk.free.bytes.min': common(
+    bytes(
+      2 * GiB,
+      1 * MiB,
+      1024 * GiB,
+      'with less free disk on any node (or less than a tenth of it, if that is smaller) publishers wait; consumers continue',
+    ),
   ),
   'disk.reserve.bytes': bytes(
     256 * MiB,
@@ -24,7 +26,13 @@ export const storageSettings = {
     'a node whose disk write takes longer hands its leaderships to other nodes',
   ),
   'log.file.bytes': bytes(32 * MiB, 1 * MiB, 1 * GiB, 'size at which a log file is closed and the next one begins'),
-  'log.cache.bytes': bytes(64 * MiB, 0, 64 * GiB, 'memory for recent messages'),
+  'log.reused.files': integer(
+    2,
+    0,
+    64,
+    'obsolete log files whose room the node keeps for the next ones, which are faster to write then; 0: none',
+  ),
+  'log.cache.bytes': common(bytes(64 * MiB, 0, 64 * GiB, 'memory for recent messages')),
   'log.kept.bytes': bytes(16 * MiB, 0, 64 * GiB, 'log kept behind a snapshot for followers that lag, per Raft group'),
   'log.pressure.bytes': bytes(
     256 * MiB,
@@ -62,6 +70,15 @@ export const storageSettings = {
     1024 * GiB,
     'dead entries that may stay in log files before the node shrinks them',
   ),
+  'audit.bytes.max': common(
+    bytes(
+      0,
+      0,
+      1024 * GiB,
+      'disk space for the audit log of this node, at least 8MiB; 0: none is kept. The oldest entries go first',
+    ),
+  ),
+  'audit.days': integer(365, 1, 36_500, 'entries of the audit log that are older go'),
 } as const satisfies Table;
 
 export const storageLimits = (settings: Values<typeof storageSettings>) =>
@@ -74,6 +91,7 @@ export const storageLimits = (settings: Values<typeof storageSettings>) =>
     diskStallMilliseconds: settings['disk.stall.milliseconds'],
     log: {
       fileBytesMax: settings['log.file.bytes'],
+      reusedFilesMax: settings['log.reused.files'],
       cacheBytesMax: settings['log.cache.bytes'],
       keptBytesMax: settings['log.kept.bytes'],
       pressureBytes: settings['log.pressure.bytes'],

@@ -1,6 +1,6 @@
 // What a checkup of the cluster asks each node: its clock, its version, the nodes that it is connected to, and how long its disk takes for a durable write.
 //
-// State owned: the measurement that is running, or has just ended; all who ask meanwhile share it. It writes a few KiB to a file of its own in the data
+// State owned: the running or latest measurement, which simultaneous requests share. It writes a few KiB to a file of its own in the data
 // folder.
 
 import { open, rm } from 'node:fs/promises';
@@ -13,14 +13,15 @@ export const checkupQuestion = 'checkup';
 
 export interface Checkup {
   readonly version: string;
-  /** Version of Node.js, then of the system. */
+  /** Version of Node.js. */
   readonly runtime: string;
+  /** Version of the operating system. */
   readonly system: string;
   /** Numbers of the other nodes with a connection to this one. */
   readonly connected: readonly number[];
   /** Times of durable writes, ascending. */
   readonly syncMilliseconds: readonly number[];
-  /** Why the disk took none; null: it did. */
+  /** Why the test writes failed; null: they succeeded. */
   readonly diskProblem: string | null;
 }
 
@@ -56,7 +57,7 @@ export function answerCheckups(cluster: Cluster, folder: string, version: string
   });
 }
 
-/** One write after another: the log's own writes go on beside them. */
+/** Writes one after another. The log continues to write meanwhile. */
 async function measureSyncs(folder: string): Promise<readonly number[]> {
   const path = join(folder, 'sync-test');
   const bytes = Buffer.alloc(writeBytes, 1);
@@ -64,7 +65,7 @@ async function measureSyncs(folder: string): Promise<readonly number[]> {
   try {
     const times: number[] = [];
     const begun = performance.now();
-    // The first write also makes the file longer, which the log avoids.
+    // The first write is not measured: it also extends the file, which the log's own writes avoid.
     for (let count = 0; count <= writes && performance.now() - begun < measureMillisecondsMax; count++) {
       const before = performance.now();
       await file.write(bytes, 0, writeBytes, 0);

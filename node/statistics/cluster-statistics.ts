@@ -1,9 +1,9 @@
-// The whole cluster's statistics, on any node: asked of all nodes, at most once in a while for all viewers together.
+// The statistics of the whole cluster, available on any node. It asks all nodes, and shares their answers between all viewers for a while.
 //
-//   overview, nodes ──► figures()                       lists, one queue, findings ──► objects(): figures, and what changed of queues and exchanges
+//   overview, nodes ──► figures()                       lists, one queue, findings ──► objects(): figures, and changes of queues and exchanges
 //
-// State owned: the last answers; a copy of what each node told of its queues and exchanges, which only changes travel for. It is dropped when nobody
-// has looked for a while.
+// State owned: the last answers; a copy of each node's statistics of queues and exchanges, for which nodes send only changes. The copies are dropped when
+// they were not used for a while.
 
 import type { Cluster, MissingReason, QueueRecord } from '../../cluster/index.ts';
 import { Sweep } from '../broker/sweep.ts';
@@ -24,13 +24,13 @@ import type { HistoryRow } from './histories.ts';
 import type { NodeStatistics } from './node-statistics.ts';
 
 export interface ViewOptions {
-  /** Answers are shared by all viewers for so long. */
+  /** How long all viewers share an answer. */
   readonly snapshotMilliseconds: number;
   /** A node that takes longer counts as missing. */
   readonly answerMilliseconds: number;
 }
 
-/** A node that runs, and did not answer. Its part of every sum is unknown. */
+/** A running node that did not answer. Its part of every sum is unknown. */
 export interface MissingNode {
   readonly name: string;
   readonly reason: MissingReason;
@@ -39,9 +39,9 @@ export interface MissingNode {
 export interface Figures {
   readonly nodes: ReadonlyMap<number, NodeFigures>;
   readonly missing: readonly MissingNode[];
-  /** By group. A shard that has no leader is not there. */
+  /** Counts by group. Shards without a leader are missing. */
   readonly groups: ReadonlyMap<number, GroupCounts>;
-  /** Every shard is in `groups`. */
+  /** True if every shard is in `groups`. */
   readonly hasAllShards: boolean;
 }
 
@@ -55,7 +55,7 @@ interface Copy {
 }
 
 const samplesMax = 720;
-/** A shard without a leader is told of as it was, for so long. */
+/** How long the last counts of a shard are still used when it has no leader. */
 const groupMilliseconds = 10_000;
 const copyMilliseconds = 60_000;
 const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
@@ -84,7 +84,7 @@ export class ClusterStatistics {
     return this.#figures.value;
   }
 
-  /** Afterwards `queue`, `exchange` and `depth` know what the nodes knew a moment ago. */
+  /** Updates the copies that `queue`, `exchange` and `depth` read. */
   async objects(): Promise<Figures> {
     const now = performance.now();
     if (this.#objects !== null && now - this.#objects.at > copyMilliseconds) this.#copies.clear();
@@ -109,12 +109,12 @@ export class ClusterStatistics {
     return sumOf(this.#copies.values(), (copy) => copy.exchanges.get(key), 2, exchangeCounts.length);
   }
 
-  /** Undefined: the queue is empty and has no consumers, or nobody tells. */
+  /** Returns a queue's depth. Undefined: the queue is empty and has no consumers, or no node that answered leads it. */
   depth({ uid }: Pick<QueueRecord, 'uid'>): Depth | undefined {
     let found: Depth | undefined;
     for (const { depths } of this.#copies.values()) {
       const depth = depths.get(uid);
-      // After a change of leaders the former one tells of nothing.
+      // After a change of leaders, the former leader reports an empty row.
       if (depth !== undefined && (found === undefined || sizeOf(depth) > sizeOf(found))) found = depth;
     }
     return found;
@@ -146,12 +146,14 @@ export class ClusterStatistics {
       for (const counts of figures.groups) this.#groups.set(counts.group, { counts, at: now });
     }
     for (const [group, { at }] of this.#groups) if (now - at > groupMilliseconds) this.#groups.delete(group);
-    const placements = [...this.#cluster.metadata.placements()];
+    const shards = [...this.#cluster.metadata.placements()].filter(
+      ([, { kind, state }]) => kind === 'queues' && state !== 'new',
+    );
     return {
       nodes,
       missing: this.#missing(missing),
       groups: new Map([...this.#groups].map(([group, { counts }]) => [group, counts])),
-      hasAllShards: placements.every(([group]) => this.#groups.has(group)),
+      hasAllShards: shards.every(([group]) => this.#groups.has(group)),
     };
   }
 
@@ -159,12 +161,12 @@ export class ClusterStatistics {
     const known = this.#samples.get(node) ?? [];
     const last = known.at(-1);
     const news = samples.filter(({ time }) => time > (last?.time ?? 0));
-    // Its process is another one: it counts from the start.
+    // The sums of a new process begin at 0 again.
     const isRestarted = last !== undefined && news.length > 0 && news[0]!.sums.some((sum, i) => sum < last.sums[i]!);
     this.#samples.set(node, [...(isRestarted ? [] : known), ...news].slice(-samplesMax));
   }
 
-  /** A node that does not run has no clients: nothing of it is unknown. */
+  /** Returns the running nodes among those without an answer. A node that does not run has no clients, so no figures are missing. */
   #missing(missing: readonly { readonly node: number; readonly reason: MissingReason }[]): MissingNode[] {
     const status = this.#cluster.status();
     return missing.flatMap(({ node, reason }) => {
@@ -197,7 +199,7 @@ export class ClusterStatistics {
       const { answers } = await this.#cluster.ask(objectsQuestion, question, { ...this.#asking(), nodes: [node] });
       const answer = answers[0]?.value as ObjectsAnswer | undefined;
       if (answer === undefined) return void this.#copies.delete(node);
-      // Only now is it known how many parts there are: the first one is asked for again.
+      // The first answer tells how many parts are needed. Ask for the first part again, with that number.
       if (part === 0 && answer.parts > parts) {
         parts = answer.parts;
         part = -1;
@@ -234,7 +236,7 @@ export class ClusterStatistics {
 
 const sizeOf = (depth: Depth): number => messagesIn(depth) + depth.consumers;
 
-/** `from`: where the counts begin in a row; the rates are behind them. */
+/** `from`: position of the first count in a row. The rates follow the counts. */
 function sumOf(
   copies: Iterable<Copy>,
   rowOf: (copy: Copy) => readonly number[] | undefined,

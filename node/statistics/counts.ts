@@ -1,4 +1,4 @@
-// What nodes tell each other of their counts: names, in RabbitMQ's words, and the order in which they travel. Pure.
+// The statistics that nodes send each other: RabbitMQ's names for the counts, and their order in messages. Pure.
 
 import type { Endpoint } from '../listener/listener.ts';
 
@@ -25,13 +25,13 @@ export const sumNames = [
 ] as const;
 export type SumName = (typeof sumNames)[number];
 
-/** Sums of `message_stats`; the others are `churn_rates`. */
+/** How many of `sumNames` belong to `message_stats`; the others belong to `churn_rates`. */
 export const messageSums = 11;
 
-/** The names that `deliver_get` is the sum of. */
+/** The counts that add up to `deliver_get`. */
 export const deliveryNames = ['deliver', 'deliver_no_ack', 'get', 'get_no_ack'] as const;
 
-/** Counts, and how they grow a second. */
+/** Counts, and their growth per second. */
 export interface Counted {
   readonly counts: readonly number[];
   readonly rates: readonly number[];
@@ -40,28 +40,31 @@ export interface Counted {
 /** One sample of a node. `time`: milliseconds since 1970, a multiple of the interval. */
 export interface Sample {
   readonly time: number;
-  /** By `sumNames`. */
+  /** The node's sums, in the order of `sumNames`. */
   readonly sums: readonly number[];
-  /** In queues that this node tells of, and how many shards those are of. */
+  /** Messages in the queues that this node leads. `shards`: number of shards that it leads. */
   readonly ready: number;
   readonly unacknowledged: number;
-  /** Messages that wait for their time. Undefined: the node runs a release without delays; so in the other figures. */
+  /** Delayed messages. Here and in all types below, undefined: the node runs a release without delays. */
   readonly delayed?: number;
+  /** Messages that have left a queue and have not reached their target queue yet. */
+  readonly departing?: number;
   readonly shards: number;
 }
 
-/** Queues of one group at one moment. */
+/** Queues of one group at one moment. The records of streams are no messages that wait: they do not count. */
 export interface GroupCounts {
   readonly group: number;
   readonly queues: number;
   readonly ready: number;
   readonly unacknowledged: number;
   readonly delayed?: number;
+  readonly departing?: number;
   readonly consumers: number;
   readonly bytes: number;
 }
 
-/** What a process has of what its machine has. Left out: this system does not tell. In the words of `GET /api/nodes`. */
+/** The machine's resources that a process uses, and their limits. Absent: this system does not report them. Named as in `GET /api/nodes`. */
 export interface Resources {
   readonly uptime: number;
   readonly processors: number;
@@ -78,6 +81,27 @@ export interface Resources {
   readonly disk_free_alarm: boolean;
 }
 
+/** Memory of a process in bytes; `external`: buffers outside of the heap. */
+export interface MemoryFigures {
+  readonly heapUsed: number;
+  readonly heapTotal: number;
+  readonly external: number;
+}
+
+/** Present sums over all channels of a node. */
+export interface ChannelSums {
+  readonly unsettled: number;
+  readonly unconfirmed: number;
+  /** Publishes in open transactions. */
+  readonly heldPublishes: number;
+  /** Settlements in open transactions. */
+  readonly heldSettlements: number;
+  /** Prefetch limit of each consumer. */
+  readonly prefetch: number;
+  /** Prefetch limit of the whole channel. */
+  readonly channelPrefetch: number;
+}
+
 /** Logins since the start of the process. */
 export interface LoginCounts {
   readonly succeeded: number;
@@ -88,13 +112,13 @@ export type Severity = 'critical' | 'warning';
 
 export interface Finding {
   readonly severity: Severity;
-  /** For programs: which rule found it. */
+  /** The rule that found the problem, as a name for programs. */
   readonly kind: string;
   readonly object: {
-    readonly kind: 'cluster' | 'node' | 'queue' | 'shard';
+    readonly kind: 'cluster' | 'node' | 'queue' | 'shard' | 'group';
     readonly name: string;
     readonly vhost?: string;
-    /** For a replica of a shard: the name of its node. */
+    /** The name of the node, for a problem of a shard's replica. */
     readonly node?: string;
   };
   /** Milliseconds since 1970. */
@@ -107,19 +131,23 @@ export interface Finding {
 /** The answer of one node to `nodeQuestion`. */
 export interface NodeFigures {
   readonly name: string;
+  /** The release of Warren that the node runs. Undefined: a release that does not report it (`releases.ts`). */
+  readonly release?: string;
   /** Present sums, in the order of `sumNames`. */
   readonly sums: readonly number[];
   readonly connections: number;
   readonly channels: number;
   readonly consumers: number;
   readonly groups: readonly GroupCounts[];
-  /** Undefined: the node runs an earlier release, which does not announce them. */
+  /** The node's ports for clients. Undefined: the node runs an earlier release, which does not announce them. */
   readonly listeners?: readonly Endpoint[];
   readonly resources: Resources;
+  /** The memory of the node's process. Undefined: the node runs an earlier release, which does not report it. */
+  readonly memory?: MemoryFigures;
   readonly findings: readonly Finding[];
-  /** By protocol; earlier versions do not tell. */
-  readonly logins?: Readonly<Record<'amqp091' | 'http', LoginCounts>>;
-  /** Samples later than what the question names, oldest first. */
+  /** Logins by protocol. Undefined: the node runs an earlier release, which does not report them. */
+  readonly logins?: Readonly<Record<string, LoginCounts>>;
+  /** Samples later than `NodeQuestion.after`, oldest first. */
   readonly samples: readonly Sample[];
 }
 
@@ -129,23 +157,30 @@ export interface NodeQuestion {
   readonly after: number;
 }
 
-/** A queue as its shard sees it. Times are milliseconds since 1970; 0: it is not so. */
+/** A queue's messages and consumers, from its shard. A stream's `ready` counts its records, and no time applies. Times are milliseconds since 1970; 0: does not apply. */
 export interface Depth {
   readonly uid: number;
+  readonly isStream?: boolean;
   readonly ready: number;
   readonly unacknowledged: number;
   readonly delayed?: number;
+  readonly departing?: number;
   readonly consumers: number;
   readonly bytes: number;
-  /** How they change, a second. */
+  /** Change per second. */
   readonly readyRate: number;
   readonly unacknowledgedRate: number;
   readonly delayedRate?: number;
-  /** When the first ready message came. */
+  /** When the oldest ready message was published. */
   readonly oldest: number;
-  /** Since when it has had ready messages without a break, and since when it grows. */
+  /** Since when the queue has had ready messages without a break. */
   readonly waitsSince: number;
+  /** Since when the queue has been growing. */
   readonly growsSince: number;
+  /** Since when none of the queue's departing messages has arrived. Undefined: the node runs an older release. */
+  readonly stuckSince?: number;
+  /** Ready messages that a growing queue gains per second, over the last few samples. Undefined: the node runs an older release. */
+  readonly growth?: number;
 }
 
 /** All messages of a queue, a group or a sample. */
@@ -153,7 +188,9 @@ export const messagesIn = ({
   ready,
   unacknowledged,
   delayed = 0,
-}: Pick<Depth, 'ready' | 'unacknowledged' | 'delayed'>): number => ready + unacknowledged + delayed;
+  departing = 0,
+}: Pick<Depth, 'ready' | 'unacknowledged' | 'delayed' | 'departing'>): number =>
+  ready + unacknowledged + delayed + departing;
 
 export const objectsQuestion = 'statistics.objects';
 export interface ObjectsQuestion {
@@ -161,18 +198,18 @@ export interface ObjectsQuestion {
   readonly process: number;
   /** Number of the last sample of that process which the asking node knows; 0: none. */
   readonly after: number;
-  /** Long answers come in parts, from 0 on. */
+  /** Number of the wanted part of a long answer, from 0 on. */
   readonly part: number;
   readonly parts: number;
 }
 export interface ObjectsAnswer {
   readonly process: number;
   readonly sample: number;
-  /** Ask again for each of them if there are more than were asked for. */
+  /** Number of parts that the answer needs. If it is greater than in the question, ask for all parts again with this number. */
   readonly parts: number;
-  /** All that the asking node knew is out of date. */
+  /** True if this answer replaces everything that the asking node knows; false: it has only changes. */
   readonly isWhole: boolean;
-  /** uid, counts and rates by `queueCounts`. */
+  /** For each queue a row: its uid, then counts, then rates, both in the order of `queueCounts`. */
   readonly queues: readonly (readonly number[])[];
   readonly exchanges: readonly (readonly [vhost: string, name: string, ...numbers: number[]])[];
   readonly depths: readonly Depth[];

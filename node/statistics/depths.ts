@@ -1,30 +1,33 @@
-// How full the queues are that this node tells of, and how that changes: one walk for each sample, in short turns of the event loop.
+// Counts the messages in the queues that this node leads, and how these counts change. Visits all queues for each sample, in short turns of the event loop.
 //
-// State owned: a row for each queue that has messages or consumers, and for those that had some lately; when entries were made, as far as samples saw them.
-// A queue without a row is empty and has no consumers.
+// State owned: a row for each queue that has, or recently had, messages or consumers; the times of some log entries, for the ages of messages. A queue
+// without a row is empty and has no consumers.
 
 import type { OwnQueues, QueueStatus } from '../../cluster/index.ts';
 import type { Turns } from '../http/management/turns.ts';
 import { type Depth, type GroupCounts, messagesIn } from './counts.ts';
 
-/** A row without messages and consumers is kept for so many samples, so that other nodes hear of it. */
+/** An empty row is kept for this many samples, so that other nodes learn that the queue is empty. */
 export const samplesKept = 20;
-/** Looks at the clock once for so many queues. */
+/** Number of queues between two looks at the clock. */
 const queuesPerLook = 256;
-/** How much of the growth a second the last interval decides. */
-const latestPart = 0.3;
-/** Slower growth counts as none; messages a second. */
+/** Number of intervals that decide whether a queue grows. A burst ends within them, before it is old enough for a finding. */
+export const intervalsJudged = 4;
+/** A queue grows only if it gained messages in one of this many latest intervals. */
+const intervalsLatest = 2;
+/** Slower growth is ignored. In messages per second. */
 const growthMin = 0.2;
-/** Entries that are read to learn when they were made, for each sample. */
+/** The most log entries that are read for each sample, to learn their times. */
 const readsPerSample = 32;
 
 type Writable<T> = { -readonly [Name in keyof T]: T[Name] };
 type Kept = Writable<Required<Depth>> & {
-  /** Numbers of samples: something changed, or the queue was there. */
+  /** Number of the last sample in which the row changed. */
   changedIn: number;
+  /** Number of the last sample in which the queue was there. */
   seenIn: number;
-  /** Smoothed, in messages a second. */
-  growth: number;
+  /** `readyRate` of the last `intervalsJudged` intervals, oldest first. */
+  pace: readonly number[];
   headEntry: number;
 };
 
@@ -45,7 +48,9 @@ export class Depths {
   readonly #turns: Turns;
   readonly #rows = new Map<number, Kept>();
   readonly #times = new Map<number, Times>();
-  /** Sums of the last walk. */
+  /** By group: number of the last sample in which this node led it. */
+  readonly #toldIn = new Map<number, number>();
+  /** Sums of the last `walk`. */
   groups: readonly GroupCounts[] = [];
 
   constructor(sources: DepthSources, turns: Turns) {
@@ -61,7 +66,7 @@ export class Depths {
     return this.#rows.get(uid);
   }
 
-  /** `sample`: its number. `seconds`: since the last one. */
+  /** Visits all queues. `sample`: number of the sample. `seconds`: since the last sample. */
   async walk(sample: number, seconds: number): Promise<void> {
     const groups: GroupCounts[] = [];
     let reads = readsPerSample;
@@ -70,13 +75,21 @@ export class Depths {
       const { group, applied, now } = own;
       const times = this.#timesOf(group);
       note(times, applied, now);
+      // In the first sample after this node began to lead the group, existing messages do not count as new.
+      const isFirst = this.#toldIn.get(group) !== sample - 1;
+      this.#toldIn.set(group, sample);
       const counts = noCounts(group);
       groups.push(counts);
       for (const status of own.queues) {
         if (++steps % queuesPerLook === 0 && this.#turns.isOver) await this.#turns.next();
-        add(counts, status);
-        const row = this.#row(status, sample, seconds, now);
+        if (own.areStreams) counts.queues++;
+        else add(counts, status);
+        const row = this.#row(status, sample, isFirst ? Number.POSITIVE_INFINITY : seconds, now);
         if (row === undefined) continue;
+        if (own.areStreams) {
+          Object.assign(row, { isStream: true, growsSince: 0, growth: 0, waitsSince: 0 });
+          continue;
+        }
         const head = row.ready === 0 ? 0 : own.headOf(row.uid);
         if (head === row.headEntry && (head === 0 || row.oldest > 0)) continue;
         row.headEntry = head;
@@ -87,6 +100,9 @@ export class Depths {
           if (stamp !== null && row.headEntry === head) row.oldest = stamp;
         });
       }
+      // The totals also include delayed messages of exchanges, and dead letters of deleted queues.
+      const { delayed, departing } = own.totals();
+      Object.assign(counts, { delayed, departing });
     }
     for (const [uid, row] of this.#rows) {
       if (row.seenIn !== sample && row.changedIn + samplesKept < sample) this.#rows.delete(uid);
@@ -95,20 +111,22 @@ export class Depths {
     this.groups = groups;
   }
 
-  /** Sums of this moment. */
+  /** Returns the present sums. */
   count(): GroupCounts[] {
-    return this.#sources.ownQueues().map(({ group, totals }) => {
+    return this.#sources.ownQueues().map(({ group, areStreams, totals }) => {
+      if (areStreams) return { ...noCounts(group), queues: totals().queues };
       const { ready, unsettled, returning, ...counts } = totals();
       return { group, ...counts, ready: ready + returning, unacknowledged: unsettled - returning };
     });
   }
 
+  /** `seconds`: the time since the last sample; infinite: there was none, so nothing is known of rates. */
   #row(status: QueueStatus, sample: number, seconds: number, now: number): Kept | undefined {
-    const { uid, consumers, bytes, delayed = 0 } = status;
+    const { uid, consumers, bytes, delayed = 0, departing = 0 } = status;
     const [ready, unacknowledged] = [status.ready + status.returning, status.unsettled - status.returning];
     let row = this.#rows.get(uid);
     if (row === undefined) {
-      if (ready + unacknowledged + delayed + consumers === 0) return undefined;
+      if (ready + unacknowledged + delayed + departing + consumers === 0) return undefined;
       row = newRow(uid);
       this.#rows.set(uid, row);
     }
@@ -118,21 +136,26 @@ export class Depths {
     const isSame =
       delayedRate === row.delayedRate &&
       delayed === row.delayed &&
+      departing === row.departing &&
       readyRate === row.readyRate &&
       unacknowledgedRate === row.unacknowledgedRate &&
       ready === row.ready &&
       unacknowledged === row.unacknowledged &&
       consumers === row.consumers &&
       bytes === row.bytes;
-    // An empty row that nothing happens to is not seen: it goes after a while.
+    // An empty row without changes does not count as seen, so that it is dropped after a while.
     if (!isSame || !isEmpty(row)) row.seenIn = sample;
-    if (isSame && row.growsSince === 0) return row;
-    row.growth = row.growth * (1 - latestPart) + readyRate * latestPart;
-    const isGrowing = ready > 0 && row.growth >= growthMin;
+    if (isSame && row.growth === 0 && row.pace.every((rate) => rate === readyRate)) return row;
+    row.pace = Number.isFinite(seconds) ? [...row.pace.slice(1), readyRate] : noPace;
+    const isGrowing = ready > 0 && grows(row.pace);
     row.growsSince = isGrowing ? row.growsSince || now - seconds * 1000 : 0;
+    row.growth = isGrowing ? sumOf(row.pace) / intervalsJudged : 0;
     row.waitsSince = ready > 0 ? row.waitsSince || now : 0;
-    const counts = { ready, unacknowledged, delayed, consumers, bytes, readyRate, unacknowledgedRate, delayedRate };
-    Object.assign(row, counts, { changedIn: sample });
+    const hasProgress = departing < row.departing || row.stuckSince === 0;
+    row.stuckSince = departing === 0 ? 0 : hasProgress ? now : row.stuckSince;
+    const counts = { ready, unacknowledged, delayed, departing, consumers, bytes };
+    const rates = { readyRate, unacknowledgedRate, delayedRate };
+    Object.assign(row, counts, rates, { changedIn: sample });
     return row;
   }
 
@@ -143,11 +166,15 @@ export class Depths {
   }
 }
 
+export const noPace: readonly number[] = new Array(intervalsJudged).fill(0);
+
 const newRow = (uid: number): Kept => ({
   uid,
+  isStream: false,
   ready: 0,
   unacknowledged: 0,
   delayed: 0,
+  departing: 0,
   consumers: 0,
   bytes: 0,
   readyRate: 0,
@@ -156,11 +183,24 @@ const newRow = (uid: number): Kept => ({
   oldest: 0,
   waitsSince: 0,
   growsSince: 0,
+  stuckSince: 0,
   changedIn: 0,
   seenIn: 0,
   growth: 0,
+  pace: noPace,
   headEntry: 0,
 });
+
+/**
+ * True if a queue keeps growing: it must grow even without the interval of its fastest growth. So neither a single burst nor a number of messages that rises
+ * and falls counts as growth.
+ */
+export function grows(pace: readonly number[]): boolean {
+  const others = sumOf(pace) - Math.max(...pace);
+  return others / (intervalsJudged - 1) >= growthMin && pace.slice(-intervalsLatest).some((rate) => rate > 0);
+}
+
+const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, one) => sum + one, 0);
 
 const isEmpty = (row: Kept): boolean => {
   const { consumers, readyRate, unacknowledgedRate, delayedRate } = row;
@@ -173,11 +213,12 @@ const noCounts = (group: number): Writable<Required<GroupCounts>> => ({
   ready: 0,
   unacknowledged: 0,
   delayed: 0,
+  departing: 0,
   consumers: 0,
   bytes: 0,
 });
 
-/** Another node tells of this queue now, or it is deleted. */
+/** Empties the row of a queue that is deleted, or that another node leads now. */
 function clear(row: Kept, sample: number): void {
   Object.assign(row, newRow(row.uid), { changedIn: sample });
 }
@@ -186,7 +227,6 @@ function add(counts: Writable<Required<GroupCounts>>, status: QueueStatus): void
   counts.queues++;
   counts.ready += status.ready + status.returning;
   counts.unacknowledged += status.unsettled - status.returning;
-  counts.delayed += status.delayed ?? 0;
   counts.consumers += status.consumers;
   counts.bytes += status.bytes;
 }
@@ -205,7 +245,7 @@ function note({ entries, stamps }: Times, entry: number, stamp: number): void {
   entries.length = stamps.length = half;
 }
 
-/** When an entry was made, or a little later; 0: before the first that is known. */
+/** Returns the time of an entry, or a little later; 0: the entry is older than all known ones. */
 function timeOf({ entries, stamps }: Times, entry: number): number {
   if (entries.length === 0 || entry <= entries[0]!) return 0;
   let [low, high] = [0, entries.length - 1];

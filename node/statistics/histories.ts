@@ -1,6 +1,6 @@
-// How single queues went lately: for charts. Only some queues have a history, those that somebody looks at first.
+// The recent history of single queues, for charts. Only a limited number of queues has one; queues that users look at take precedence.
 //
-// State owned: a ring of samples for each of these queues. Bound: `queuesMax`; a queue that nobody looked at gives way to one that somebody looks at.
+// State owned: the last samples of each of these queues. Bound: `queuesMax`. A queue that a user looks at replaces one that no user looked at.
 
 import { queueCounts, type Sums } from '../broker/tallies.ts';
 import type { Depth } from './counts.ts';
@@ -8,14 +8,14 @@ import type { Depth } from './counts.ts';
 const historySamples = 120;
 
 /**
- * Time, then the counts by `queueCounts`, then ready, unacknowledged and delayed messages. The first two are -1 if another node tells of the queue; the
- * last is missing in rows of releases without delays.
+ * Time, then the counts in the order of `queueCounts`, then ready, unacknowledged and delayed messages. Ready and unacknowledged are -1 if another node
+ * leads the queue. Releases without delays leave out the last one.
  */
 export type HistoryRow = readonly number[];
 
 interface History {
   readonly rows: HistoryRow[];
-  /** Number of the sample in which somebody asked for it last; 0: never. */
+  /** Number of the sample in which a user last asked for this history; 0: never. */
   wantedIn: number;
   busyIn: number;
 }
@@ -28,7 +28,7 @@ export class Histories {
     this.#queuesMax = queuesMax;
   }
 
-  /** A sample has ended. `active`: queues in which something changed. */
+  /** Adds a sample to all histories. `active`: queues that changed in it. */
   sample(
     sample: number,
     time: number,
@@ -53,7 +53,7 @@ export class Histories {
     }
   }
 
-  /** Somebody looks at this queue. */
+  /** Returns a queue's history, and begins one if there is none. */
   get(uid: number, sample: number): readonly HistoryRow[] {
     let history = this.#byQueue.get(uid);
     if (history === undefined) {

@@ -1,17 +1,29 @@
-// What this node knows of its clients, queues and machine, sampled at each multiple of the interval, and told to any node that asks.
+// This node's statistics of its clients, queues and machine. Takes a sample at each multiple of the interval, and answers the questions of other
+// nodes.
 //
-//   tallies of the broker, counters of AMQP, queues of own shards ──► sample ──► answers to `statistics.…` questions
+//   tallies of the broker, counters of doors, queues that this node leads ──► sample ──► answers to `statistics.…` questions
 //
-// State owned: the timer, and an hour of samples of the node as a whole. Work for a sample is proportional to what changed, but for one walk over
-// the queues of own shards, which gives way to everything else.
+// State owned: the timer, and an hour of samples of the whole node. The work for a sample grows with the number of changes. Only `depths.ts` visits
+// all queues that this node leads, in short turns.
 
-import type { Clock, Cluster, ClusterStatus, Durations, QueueRecord, QueueStatus } from '../../cluster/index.ts';
-import type { AmqpMeasures } from '../amqp/server.ts';
+import {
+  type Clock,
+  type Cluster,
+  type ClusterStatus,
+  type Durations,
+  nodeOfProcess,
+  type QueueRecord,
+  type QueueStatus,
+} from '../../cluster/index.ts';
+import type { StreamLag } from '../broker/streams/reader-sums.ts';
 import type { Sums, Tallies } from '../broker/tallies.ts';
+import type { GroupLag } from '../broker/topics/group-lags.ts';
 import { Turns } from '../http/management/turns.ts';
-import type { Endpoint } from '../listener/listener.ts';
+import type { ClientSocket } from '../listener/client-socket.ts';
+import type { Endpoint, ListenerMeasures } from '../listener/listener.ts';
 import { Conditions, certificateConditions, conditionsOf } from './conditions.ts';
 import {
+  type ChannelSums,
   type Depth,
   type Finding,
   type HistoryQuestion,
@@ -27,16 +39,28 @@ import {
   type Sample,
 } from './counts.ts';
 import { Depths, samplesKept } from './depths.ts';
+import { GroupWatch } from './group-watch.ts';
 import { Histories } from './histories.ts';
+import { type OwnProcesses, processConditions } from './process-conditions.ts';
 import { ResourceWatch } from './resources.ts';
+import { Returning } from './returning.ts';
+import { findingOfFullStreams, findingsOfGaps } from './stream-findings.ts';
 
 export interface StatisticsOptions {
   readonly intervalMilliseconds: number;
+  /** How long messages must return to a queue again and again to be a finding. */
+  readonly queueMilliseconds: number;
+  /** Consumer groups that are fewer records behind are no finding. */
+  readonly queueMessages: number;
+  /** Partitions of consumer groups that metrics show. */
+  readonly seriesMax: number;
   /** Queues whose samples are kept for charts. */
   readonly historiesMax: number;
   readonly turnMilliseconds: number;
   readonly connectionsMax: number;
-  /** The version of RabbitMQ that clients are told. */
+  /** The release of Warren that this node runs. */
+  readonly release: string;
+  /** The version of RabbitMQ that this node reports to clients. */
   readonly rabbitmqVersion: string;
 }
 
@@ -44,15 +68,23 @@ export interface StatisticsSources {
   readonly cluster: Cluster;
   readonly clock: Clock;
   readonly tallies: Tallies;
-  readonly amqp: () => AmqpMeasures;
+  readonly connections: () => ListenerMeasures;
+  readonly clients: () => Iterable<Pick<ClientSocket, 'facts'>>;
   readonly consumers: () => number;
+  readonly streamLags: () => AsyncIterable<StreamLag>;
+  readonly groupLags: () => AsyncIterable<GroupLag>;
   readonly listeners: () => readonly Endpoint[];
   /** When the node's TLS certificate ends, in milliseconds since 1970; null: it has none. */
   readonly certificateEnds: () => number | null;
-  readonly httpLogins: LoginCounts;
+  /** When the certificate for other nodes ends, in milliseconds since 1970; null: it has none. */
+  readonly peerCertificateEnds: () => number | null;
+  /** Logins by protocol. */
+  readonly logins: () => Readonly<Record<string, LoginCounts>>;
+  /** The processes of this node. Null: this one is the whole node. */
+  readonly processes: () => OwnProcesses | null;
 }
 
-/** Looks at the clock once for so many queues. */
+/** Number of queues between two looks at the clock. */
 const queuesPerLook = 64;
 const samplesMax = 720;
 const rowsPerPart = 2_000;
@@ -60,12 +92,15 @@ const rowsPerPart = 2_000;
 export class NodeStatistics {
   readonly depths: Depths;
   readonly #conditions = new Conditions();
+  readonly #ofStreams = new Conditions();
+  readonly #returning: Returning;
+  readonly groups: GroupWatch;
   readonly #sources: StatisticsSources;
   readonly #options: StatisticsOptions;
   readonly #resources = new ResourceWatch();
   readonly #histories: Histories;
   readonly #samples: Sample[] = [];
-  /** What changed in each of the last samples, oldest first. */
+  /** The changes in each of the last samples, oldest first. */
   readonly #changes: { readonly sample: number; readonly sums: readonly Sums[] }[] = [];
   #timer: { cancel(): void } | null = null;
   #sampledAt: number;
@@ -78,6 +113,8 @@ export class NodeStatistics {
     this.#sources = sources;
     this.#options = options;
     this.#sampledAt = clock.now();
+    this.#returning = new Returning(options.queueMilliseconds);
+    this.groups = new GroupWatch(options);
     this.#histories = new Histories(options.historiesMax);
     this.#turns = new Turns(options.turnMilliseconds);
     this.depths = new Depths(cluster, this.#turns);
@@ -102,13 +139,12 @@ export class NodeStatistics {
   }
 
   #resourcesWith({ disk }: ClusterStatus): Resources {
-    const { amqp } = this.#sources;
     return {
       uptime: Math.round(process.uptime() * 1000),
       processors: this.#resources.processors,
       mem_limit: this.#resources.memoryLimit,
       ...this.#resources.look,
-      sockets_used: amqp().connections + this.listeners.length,
+      sockets_used: this.#sources.connections().connections + this.listeners.length,
       sockets_total: this.#options.connectionsMax,
       ...(disk.free === null ? {} : { disk_free: disk.free }),
       ...(disk.lowBytes === null ? {} : { disk_free_limit: Math.round(disk.lowBytes) }),
@@ -125,23 +161,44 @@ export class NodeStatistics {
     return this.#sources.certificateEnds();
   }
 
-  /** What this node finds wrong at this moment, without queues. */
+  /** The present problems that this node finds, without those of queues. */
   findings(status = this.#sources.cluster.status()): readonly Finding[] {
     const { cluster, clock } = this.#sources;
     const now = clock.wall();
-    const certificate = certificateConditions(status.name, this.certificateEnds, now);
-    this.#conditions.update([...conditionsOf(status, cluster.isFresh), ...certificate], now);
+    const certificate = certificateConditions(nodeOfProcess(status.name), this.certificateEnds, now);
+    const ofPeers = certificateConditions(nodeOfProcess(status.name), this.#sources.peerCertificateEnds(), now, true);
+    const processes = this.#sources.processes();
+    const ofProcesses = processes === null ? [] : processConditions(processes);
+    this.#conditions.update(
+      [...conditionsOf(status, cluster.isFresh), ...certificate, ...ofPeers, ...ofProcesses],
+      now,
+    );
     return this.#conditions.all;
   }
 
-  /** `after`: samples later than this, in milliseconds since 1970. */
+  /**
+   * Returns the queues whose messages this node's clients return again and again, the stream that fills this node's disk, streams that lack records, and
+   * groups that fall behind.
+   */
+  #queueFindings(status: ClusterStatus): readonly Finding[] {
+    const { cluster, clock } = this.#sources;
+    const now = clock.wall();
+    const queueOf = (uid: number) => cluster.metadata.queueByUid(uid);
+    const { largest } = status.streams;
+    const full = findingOfFullStreams(status, largest === null ? undefined : queueOf(largest.uid));
+    this.#ofStreams.update([...(full === null ? [] : [full]), ...findingsOfGaps(status, queueOf)], now);
+    return [...this.#returning.findings(now, queueOf), ...this.#ofStreams.all, ...this.groups.findings(now)];
+  }
+
+  /** `after`: includes only samples later than this, in milliseconds since 1970. */
   figures(after: number): NodeFigures {
-    const { cluster, amqp, consumers } = this.#sources;
-    const { connections, channels, counters } = amqp();
-    // Made once: it visits all groups.
+    const { cluster, consumers } = this.#sources;
+    const { connections, channels } = this.#sources.connections();
+    // The status is read once, because it visits all groups.
     const status = cluster.status();
     return {
       name: status.name,
+      release: this.#options.release,
       sums: this.sums(),
       connections,
       channels,
@@ -149,11 +206,9 @@ export class NodeStatistics {
       groups: this.depths.count(),
       listeners: this.listeners,
       resources: this.#resourcesWith(status),
-      findings: this.findings(status),
-      logins: {
-        amqp091: { succeeded: counters.connectionsOpened, failed: counters.loginsRefused },
-        http: { ...this.#sources.httpLogins },
-      },
+      memory: this.#resources.memory,
+      findings: [...this.findings(status), ...this.#queueFindings(status)],
+      logins: this.logins,
       samples: this.#samples.filter(({ time }) => time > after),
     };
   }
@@ -186,9 +241,11 @@ export class NodeStatistics {
     const seconds = Math.max(0.001, (now - this.#sampledAt) / 1000);
     this.#sampledAt = now;
     const changed = tallies.sample(seconds);
+    this.#returning.sample(changed, clock.wall(), seconds);
     this.#changes.push({ sample: tallies.samples, sums: changed });
     if (this.#changes.length > samplesKept) this.#changes.shift();
     void this.#resources.refresh();
+    void this.groups.sample(this.#sources.groupLags(), clock.wall());
     this.findings();
     await this.depths.walk(tallies.samples, seconds);
     if (this.#samples.at(-1)?.time !== time) this.#samples.push(this.#sampleAt(time));
@@ -204,14 +261,15 @@ export class NodeStatistics {
   }
 
   #sampleAt(time: number): Sample {
-    let [ready, unacknowledged, delayed, shards] = [0, 0, 0, 0];
+    let [ready, unacknowledged, delayed, departing, shards] = [0, 0, 0, 0, 0];
     for (const group of this.depths.groups) {
       ready += group.ready;
       unacknowledged += group.unacknowledged;
       delayed += group.delayed ?? 0;
-      if (this.#sources.cluster.metadata.placement(group.group) !== undefined) shards++;
+      departing += group.departing ?? 0;
+      if (group.group <= this.#sources.cluster.metadata.firstShards) shards++;
     }
-    return { time, sums: this.sums(), ready, unacknowledged, delayed, shards };
+    return { time, sums: this.sums(), ready, unacknowledged, delayed, departing, shards };
   }
 
   get tallies(): Tallies {
@@ -223,11 +281,33 @@ export class NodeStatistics {
   get metadata(): Cluster['metadata'] {
     return this.#sources.cluster.metadata;
   }
+  get logins(): Readonly<Record<string, LoginCounts>> {
+    return this.#sources.logins();
+  }
+
+  /** Visits all channels, in turns of the event loop. */
+  async sumChannels(): Promise<ChannelSums> {
+    const sums = {
+      unsettled: 0,
+      unconfirmed: 0,
+      heldPublishes: 0,
+      heldSettlements: 0,
+      prefetch: 0,
+      channelPrefetch: 0,
+    };
+    const names = Object.keys(sums) as (keyof ChannelSums)[];
+    for (const client of this.#sources.clients()) {
+      if (this.#turns.isOver) await this.#turns.next();
+      for (const channel of client.facts()?.channels() ?? []) for (const name of names) sums[name] += channel[name];
+    }
+    return sums;
+  }
+
   get consumers(): number {
     return this.#sources.consumers();
   }
 
-  /** Seconds that a batch took lately until it was confirmed; 0: there was none yet. */
+  /** Recent mean time until a batch was confirmed, in seconds; 0: there was none yet. */
   confirmSeconds({ counts, totalMilliseconds }: Durations): number {
     const count = Array.from(counts).reduce((sum, one) => sum + one, 0);
     const before = this.#confirmed;
@@ -240,25 +320,31 @@ export class NodeStatistics {
   /** Queues of shards that this node leads, and its volatile ones, in turns of the event loop. */
   async *ownQueues(): AsyncGenerator<{
     readonly queue: QueueRecord;
+    readonly isStream: boolean;
     readonly status: QueueStatus;
     readonly depth: Depth | undefined;
   }> {
     const { metadata } = this.#sources.cluster;
     let steps = 0;
-    for (const { queues } of this.#sources.cluster.ownQueues())
+    for (const { queues, areStreams: isStream } of this.#sources.cluster.ownQueues())
       for (const status of queues) {
         if (++steps % queuesPerLook === 0 && this.#turns.isOver) await this.#turns.next();
         const queue = metadata.queueByUid(status.uid);
-        if (queue !== undefined) yield { queue, status, depth: this.depths.get(status.uid) };
+        if (queue !== undefined) yield { queue, isStream, status, depth: this.depths.get(status.uid) };
       }
   }
 
-  /** By `sumNames`. */
+  /** Streams with readers at this node. */
+  streamLags(): AsyncIterable<StreamLag> {
+    return this.#sources.streamLags();
+  }
+
+  /** Returns the present sums in the order of `sumNames`. */
   sums(): number[] {
-    const { amqp, tallies } = this.#sources;
+    const { connections, tallies } = this.#sources;
     tallies.collect();
     const [, deliver, deliverNoAck, get, getNoAck, getEmpty, ack, redeliver] = tallies.ofQueues;
-    const { channels, counters } = amqp();
+    const { channels, counters } = connections();
     return [
       tallies.publishes,
       tallies.confirmed,
@@ -290,7 +376,7 @@ export class NodeStatistics {
     const isWhole = known !== cluster.incarnation || after === 0 || after + 1 < oldest || after > sample;
     const changed = isWhole ? [...tallies.queues.values(), ...tallies.exchanges()] : this.#changedAfter(after);
     const depths = [...this.depths.rows()].filter(({ changedIn }) => isWhole || changedIn > after);
-    // How many there are is decided with the first part.
+    // The first question has `parts` 0 or 1. Its answer decides how many parts there are.
     const needed = parts > 1 ? parts : Math.ceil(Math.max(changed.length, depths.length, 1) / rowsPerPart);
     const isAsked = (serial: number) => serial % needed === part;
     const queues: (readonly number[])[] = [];
@@ -302,12 +388,24 @@ export class NodeStatistics {
     }
     const told = depths
       .filter(({ uid }) => isAsked(uid))
-      .map(({ uid, ready, unacknowledged, delayed = 0, consumers, bytes, ...rest }) => {
-        const { readyRate, unacknowledgedRate, delayedRate = 0, oldest: since, waitsSince, growsSince } = rest;
-        const counts = { uid, ready, unacknowledged, delayed, consumers, bytes };
-        const rates = { readyRate, unacknowledgedRate, delayedRate };
-        return { ...counts, ...rates, oldest: since, waitsSince, growsSince };
-      });
+      .map(
+        ({ uid, isStream = false, ready, unacknowledged, delayed = 0, departing = 0, consumers, bytes, ...rest }) => {
+          const {
+            readyRate,
+            unacknowledgedRate,
+            delayedRate = 0,
+            oldest: since,
+            waitsSince,
+            growsSince,
+            stuckSince = 0,
+            growth = 0,
+          } = rest;
+          const kind = isStream ? { isStream } : {};
+          const counts = { uid, ...kind, ready, unacknowledged, delayed, departing, consumers, bytes };
+          const rates = { readyRate, unacknowledgedRate, delayedRate };
+          return { ...counts, ...rates, oldest: since, waitsSince, growsSince, stuckSince, growth };
+        },
+      );
     return { process: cluster.incarnation, sample, parts: needed, isWhole, queues, exchanges, depths: told };
   }
 

@@ -2,14 +2,14 @@
 
 import type { Sample } from './counts.ts';
 
-/** What a request wants of the past; in seconds. */
+/** The part of the history that a request asks for, in seconds. */
 export interface Range {
   readonly age: number;
   readonly increment: number;
 }
 
 export interface Details {
-  /** A second, by the last two samples. */
+  /** Change per second between the last two samples. */
   readonly rate: number;
   readonly samples?: readonly { readonly sample: number; readonly timestamp: number }[];
   readonly avg_rate?: number;
@@ -51,8 +51,8 @@ export function timesOf(nodes: readonly (readonly Sample[])[], range: Range | nu
 }
 
 /**
- * For each time the sum of what the nodes had counted by then. A node counts as it did first before its first sample, so that one that starts, or whose samples
- * come late, makes no step.
+ * Returns for each time the sum of all nodes' counts. Before its first sample, a node counts with the values of that sample. So a node that starts, or
+ * whose samples are late, causes no jump.
  */
 export function sumsOver(
   times: readonly number[],
@@ -71,7 +71,7 @@ export function sumsOver(
   return times.map((time, i) => [time, values[i]!]);
 }
 
-/** Messages in queues: only where all shards were counted. */
+/** Returns the number of messages in queues for each time at which all shards were counted. */
 export function levelsOver(
   times: readonly number[],
   nodes: readonly (readonly Sample[])[],

@@ -1,14 +1,17 @@
 // Makes the statistics of a node out of its other parts and its settings.
 
 import type { Clock, Cluster } from '../../cluster/index.ts';
-import type { AmqpServer } from '../amqp/server.ts';
 import type { Broker } from '../broker/broker.ts';
-import type { Endpoint } from '../listener/listener.ts';
+import { ownLags } from '../broker/streams/reader-sums.ts';
+import { ownGroups } from '../broker/topics/group-lags.ts';
+import type { OpenDoors } from '../process/open-doors.ts';
+import { peerCertificate } from '../process/peer-tls.ts';
+import { clientCertificate, watchExpiry } from '../process/tls.ts';
 import type { Settings } from '../settings/index.ts';
-import { watchExpiry } from '../tls.ts';
+import { readVersion } from '../version.ts';
 import { ClusterStatistics } from './cluster-statistics.ts';
-import type { LoginCounts } from './counts.ts';
 import { NodeStatistics } from './node-statistics.ts';
+import type { OwnProcesses } from './process-conditions.ts';
 
 export interface Statistics {
   readonly node: NodeStatistics;
@@ -19,28 +22,36 @@ export function createStatistics(
   cluster: Cluster,
   clock: Clock,
   broker: Broker,
-  amqp: AmqpServer,
-  http: readonly Endpoint[],
+  doors: Pick<OpenDoors, 'clients' | 'connectionsMax' | 'endpoints' | 'logins' | 'measures'>,
   settings: Settings,
   rabbitmqVersion: string,
-  httpLogins: LoginCounts,
+  processes: () => OwnProcesses | null = () => null,
 ): Statistics {
   const node = new NodeStatistics(
     {
       cluster,
       clock,
       tallies: broker.tallies,
-      amqp: () => amqp.measures(),
+      connections: () => doors.measures(),
+      clients: () => doors.clients(),
       consumers: () => broker.consumerCount,
-      listeners: () => [...amqp.endpoints, ...http],
-      certificateEnds: watchExpiry(settings),
-      httpLogins,
+      streamLags: () => ownLags(broker),
+      groupLags: () => ownGroups(broker),
+      listeners: () => doors.endpoints,
+      certificateEnds: watchExpiry(() => clientCertificate(settings)),
+      peerCertificateEnds: watchExpiry(() => peerCertificate(settings, cluster.status().name)),
+      logins: () => doors.logins,
+      processes,
     },
     {
       intervalMilliseconds: settings['statistics.interval.milliseconds'],
+      queueMilliseconds: settings['findings.queue.milliseconds'],
+      queueMessages: settings['findings.queue.messages'],
+      seriesMax: settings['statistics.lags.max'],
       historiesMax: settings['statistics.histories.max'],
       turnMilliseconds: settings['http.turn.milliseconds'],
-      connectionsMax: settings['amqp.connections.max'],
+      connectionsMax: doors.connectionsMax,
+      release: readVersion(),
       rabbitmqVersion,
     },
   );

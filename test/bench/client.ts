@@ -40,6 +40,9 @@ export class Client {
   /** All frames of the last chunk have been handled: the time to write. */
   onTurn: () => void = () => {};
   onDrain: () => void = () => {};
+  /** The routing key of the last delivery; only known to a client that sets `readsRoutingKeys`. */
+  routingKey = '';
+  readsRoutingKeys = false;
   /** The connection ended without `close`. */
   onLost: (error: Error) => void = (error) => {
     throw error;
@@ -48,7 +51,7 @@ export class Client {
   readonly #url: URL;
   readonly #socket: net.Socket;
   #frameMax = frameBytesMax;
-  /** Oldest first: answers come in the order of the calls. */
+  /** Calls without an answer, the oldest first: answers come in the order of the calls. */
   #waiters: Waiter[] = [];
   #closing = false;
   #lost: Error | null = null;
@@ -136,15 +139,20 @@ export class Client {
     await this.#call(method.confirmSelect, method.confirmSelectOk, octet(0));
   }
 
-  async consume(queue: string, prefetch: number): Promise<void> {
+  async consume(queue: string, prefetch: number, args: Table = {}): Promise<void> {
     await this.#call(method.basicQos, method.basicQosOk, uint32(0), uint16(prefetch), octet(0));
-    const fields = [uint16(0), shortString(queue), shortString(''), octet(0), table({})];
+    const fields = [uint16(0), shortString(queue), shortString(''), octet(0), table(args)];
     await this.#call(method.basicConsume, method.basicConsumeOk, ...fields);
   }
 
   /** Returns the frames of one message for this connection, which can be written repeatedly. */
   prepare(queue: string, bodyBytes: number, expiration?: string, headers?: Table): Buffer {
-    return messageFrames(channel, queue, bodyBytes, this.#frameMax, expiration, headers);
+    return messageFrames(channel, { exchange: '', key: queue }, bodyBytes, this.#frameMax, expiration, headers);
+  }
+
+  /** Returns the frames of one message to an exchange, which can be written repeatedly. */
+  prepareFor(exchange: string, key: string, bodyBytes: number): Buffer {
+    return messageFrames(channel, { exchange, key }, bodyBytes, this.#frameMax);
   }
 
   settleUpTo(deliveryTag: number): void {
@@ -293,6 +301,7 @@ export class Client {
       const tag = payload + 5 + bytes[payload + 4]!;
       this.#deliveryTag = readTag(bytes, tag);
       this.#redelivered = bytes[tag + 8] === 1;
+      if (this.readsRoutingKeys) this.routingKey = readRoutingKey(bytes, tag + 9);
     } else if (id === method.basicAck || id === method.basicNack) {
       this.onConfirm(readTag(bytes, payload + 4), (bytes[payload + 12]! & 1) === 1, id === method.basicAck);
     } else {
@@ -312,6 +321,12 @@ export class Client {
       this.#lose(new Error(`${this.#url.host} cancelled the consumer`));
     }
   }
+}
+
+/** Returns the routing key of basic.deliver; the exchange at `at` precedes it. */
+function readRoutingKey(bytes: Buffer, at: number): string {
+  const key = at + 1 + bytes[at]!;
+  return bytes.toString('latin1', key + 1, key + 1 + bytes[key]!);
 }
 
 function readTag(bytes: Buffer, at: number): number {

@@ -7,7 +7,7 @@ export interface NodeView {
   readonly pid: number;
   /** Host and port for AMQP clients. */
   readonly amqp: string;
-  /** Number of groups that it leads. */
+  /** Number of groups that the node leads. */
   readonly leaderships: number;
 }
 
@@ -24,7 +24,7 @@ interface ClusterAnswer {
 /** The longest delay of a node's event loop in the last ten seconds. */
 export interface LoopDelay {
   readonly eventLoopMilliseconds: number;
-  /** The part of it in which that process ran; null: unknown. */
+  /** The part of the longest delay in which the node's process ran; null: unknown. */
   readonly eventLoopOwnMilliseconds: number | null;
 }
 

@@ -5,10 +5,12 @@
 import process from 'node:process';
 import { readCluster } from './cluster-view.ts';
 import { measureMemory, measureStall } from './failures.ts';
+import { type Jobs, jobsPossible, measureJobs } from './jobs.ts';
 import type { Options } from './options.ts';
-import { count, milliseconds, type ProgressLine, tableText } from './report.ts';
+import { count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
 import {
   followerRates,
+  loadSuites,
   type Measurement,
   measure,
   medianOf,
@@ -22,6 +24,7 @@ import {
 /** A line of the table. `reached` is null if it could not be measured. */
 export interface Verdict {
   readonly work: string;
+  /** The goal that this work must reach; empty: none. */
   readonly promise: string;
   readonly found: string;
   readonly reached: boolean | null;
@@ -30,9 +33,11 @@ export interface Verdict {
 const followerShare = 0.7;
 const killStallMillisecondsMax = 300;
 const pauseStallMillisecondsMax = 2500;
+/** Half of the slow worker's job. */
+const waitMillisecondsMax = 100;
 const memoryMegabytesMax = 300;
 const memoryMessages = 1_000_000;
-/** Enough for every node to lead some of them. */
+/** So many queues that every node leads some of them. */
 const stallQueues = 24;
 
 interface RateLine {
@@ -42,8 +47,8 @@ interface RateLine {
 }
 
 const rateLines: readonly RateLine[] = [
-  { name: 'throughput1024', timesRabbitmq: 3, ofCeiling: 0.4 },
   { name: 'throughput16', timesRabbitmq: 5, ofCeiling: 0.3 },
+  { name: 'throughput1024', timesRabbitmq: 3, ofCeiling: 0.4 },
 ];
 
 export async function compare(options: Options, progress: ProgressLine): Promise<Verdict[]> {
@@ -55,10 +60,21 @@ export async function compare(options: Options, progress: ProgressLine): Promise
   for (const line of rateLines) {
     const shape = scaled(shapes[line.name], options);
     const name = title(line.name, shape);
-    verdicts.push(rateVerdict(line, await measure(name, shape, [...targets, ...ceiling], options, progress)));
+    const measurement = await measure(name, shape, [...targets, ...ceiling], options, progress);
+    verdicts.push(rateVerdict(line, measurement));
+    // Only the first line meets a cluster whose code may not be compiled yet.
+    if (line === rateLines[0]) verdicts.push(coldVerdict(measurement));
   }
   const latency = scaled(shapes.latency, options);
   verdicts.push(latencyVerdict(await measure(title('latency', latency), latency, targets, options, progress)));
+  const everyNode = [warren];
+  if (options.rabbitmq.length > 0) everyNode.push({ name: 'rabbitmq', urls: options.rabbitmq });
+  for (const name of [...loadSuites.workers!, ...loadSuites.large!]) {
+    const shape = scaled(shapes[name], options);
+    const sides = loadSuites.workers!.includes(name) ? everyNode : targets;
+    verdicts.push(besideVerdict(await measure(title(name, shape), shape, sides, options, progress)));
+  }
+  verdicts.push(...jobVerdicts(await measureJobs(everyNode, options, progress)));
   verdicts.push(await followerVerdict(warren, options, progress));
   verdicts.push(...(await memoryVerdict(options, progress)));
   verdicts.push(...(await stallVerdicts(options, progress)));
@@ -67,10 +83,11 @@ export async function compare(options: Options, progress: ProgressLine): Promise
 }
 
 export function verdictsText(verdicts: readonly Verdict[]): string {
-  const word = (reached: boolean | null) => (reached === null ? 'not measured' : reached ? 'reached' : 'MISSED');
+  const word = ({ promise, reached }: Verdict) =>
+    promise === '' ? '' : reached === null ? 'not measured' : reached ? 'reached' : 'MISSED';
   return tableText(
     ['work', 'promise', 'found', ''],
-    verdicts.map((one) => [one.work, one.promise, one.found, word(one.reached)]),
+    verdicts.map((one) => [one.work, one.promise, one.found, word(one)]),
     'text',
   );
 }
@@ -97,6 +114,42 @@ function rateVerdict(line: RateLine, measurement: Measurement): Verdict {
     found: found.join(', '),
     reached: missed ? false : rabbitmq === null || ceiling === null ? null : true,
   };
+}
+
+function coldVerdict({ sides }: Measurement): Verdict {
+  const { messages } = sides[0]!.cold;
+  const found = sides.map(({ target, cold }) => `${target.name} ${count(cold.messagesPerSecond)}`).join(', ');
+  return { work: `  its first ${count(messages)} messages`, promise: '', found: `${found} msg/s`, reached: null };
+}
+
+/** The verdict for work without a goal of its own. */
+function besideVerdict({ title: work, sides }: Measurement): Verdict {
+  const [warren, rabbitmq] = sides.map((side) => rateOf(side.runs));
+  const found = `${count(warren!)} msg/s`;
+  const promise = 'at least rabbitmq';
+  if (rabbitmq === undefined) return { work, promise, found, reached: null };
+  const ratio = `${(warren! / rabbitmq).toFixed(1)} x rabbitmq (${count(rabbitmq)})`;
+  return { work, promise, found: `${found}, ${ratio}`, reached: warren! >= rabbitmq };
+}
+
+function jobVerdicts(sides: readonly Jobs[]): Verdict[] {
+  const rates = sides.map(({ rates: all }) => median(all));
+  const waits = sides.map(({ waits: all }) => median(all));
+  const list = (values: readonly string[]) => sides.map(({ target }, i) => `${target.name} ${values[i]}`).join(', ');
+  return [
+    {
+      work: `10 workers of 5 ms a job, prefetch 1 (${count(jobsPossible)} a second are possible)`,
+      promise: 'at least rabbitmq',
+      found: `${list(rates.map(count))} jobs/s`,
+      reached: rates.length < 2 ? null : rates[0]! >= rates[1]!,
+    },
+    {
+      work: 'one of 10 workers takes 200 ms a job, prefetch 1: longest wait of a message while a worker is free',
+      promise: `at most ${waitMillisecondsMax} ms`,
+      found: `${list(waits.map(milliseconds))} ms`,
+      reached: waits[0]! <= waitMillisecondsMax,
+    },
+  ];
 }
 
 function latencyVerdict(measurement: Measurement): Verdict {

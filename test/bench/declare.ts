@@ -6,12 +6,13 @@ import { queueNames } from './load.ts';
 import type { Options } from './options.ts';
 import { count, median, type ProgressLine, tableText } from './report.ts';
 import type { Target } from './suites.ts';
+import { warmUp } from './warm-up.ts';
 
 type Work = (client: Client, name: string) => Promise<unknown>;
 
 interface Step {
   readonly title: string;
-  /** Each group has new names in each run, shared by its steps. */
+  /** The steps of a group share their names, which are new in each run. */
   readonly group: 'single' | 'pipelined';
   readonly isPipelined: boolean;
   readonly work: Work;
@@ -49,7 +50,7 @@ export interface Declarations {
 }
 
 const declarationsDefault = 200;
-/** New ones take longest, so existing ones are declared repeatedly for at least this time to give a stable figure. */
+/** New queues take longest, so existing ones are declared repeatedly for at least this time to give a stable figure. */
 const repeatedMilliseconds = 300;
 
 export async function measureDeclarations(
@@ -62,22 +63,29 @@ export async function measureDeclarations(
     title,
     sides: targets.map(({ name }) => ({ name, perSecond: [] as number[] })),
   }));
-  for (let run = 0; run <= runs; run++)
+  /** Does every step once with new names; returns the rate of each. */
+  const runOnce = async (target: Target, label: string): Promise<number[]> => {
+    const n = messages ?? declarationsDefault;
+    const client = await Client.connect(target.urls[0]!);
+    const names = { single: queueNames(n), pipelined: queueNames(n) };
+    const rates: number[] = [];
+    for (const step of steps) {
+      progress.show(`declare · ${target.name} · ${label} · ${step.title}`);
+      rates.push(await rateOf(client, names[step.group], step));
+    }
+    for (const name of [...names.single, ...names.pipelined]) {
+      client.deleteQueue(name);
+      await client.deleteExchange(exchangeOf(name));
+    }
+    await client.close();
+    return rates;
+  };
+  const secondsOf = (rates: readonly number[]) => rates.reduce((sum, rate) => sum + 1 / rate, 0);
+  for (const target of targets) await warmUp(async () => secondsOf(await runOnce(target, 'warming up')));
+  for (let run = 1; run <= runs; run++)
     for (const [side, target] of targets.entries()) {
-      const label = `${target.name} · ${run === 0 ? 'warming up' : `run ${run}/${runs}`}`;
-      const n = messages ?? declarationsDefault;
-      const client = await Client.connect(target.urls[0]!);
-      const names = { single: queueNames(n), pipelined: queueNames(n) };
-      for (const [at, step] of steps.entries()) {
-        progress.show(`declare · ${label} · ${step.title}`);
-        const rate = await rateOf(client, names[step.group], step);
-        if (run > 0) works[at]!.sides[side]!.perSecond.push(rate);
-      }
-      for (const name of [...names.single, ...names.pipelined]) {
-        client.deleteQueue(name);
-        await client.deleteExchange(exchangeOf(name));
-      }
-      await client.close();
+      const rates = await runOnce(target, `run ${run}/${runs}`);
+      for (const [at, rate] of rates.entries()) works[at]!.sides[side]!.perSecond.push(rate);
     }
   progress.clear();
   return works;

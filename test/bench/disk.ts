@@ -13,10 +13,11 @@ import { openLog } from '../../cluster/log/index.ts';
 import type { Liveness, Log, LogEntry } from '../../cluster/log/types.ts';
 import { OriginKind, remainsOf } from '../../cluster/machine/batch.ts';
 import { BatchBuilder } from '../../cluster/machine/batch-builder.ts';
-import { SettleOperation } from '../../cluster/machine/commands.ts';
+import { PublishFlag, SettleOperation } from '../../cluster/machine/commands.ts';
 import type { PipeSink } from '../../cluster/machine/machine.ts';
 import { ShardMachine } from '../../cluster/machine/shard/shard.ts';
 import { createClock, createDisk } from '../../cluster/os.ts';
+import { newMessage } from '../support/new-message.ts';
 import { bytes, count, type ProgressLine, tableText } from './report.ts';
 
 const messagesDefault = 4_000_000;
@@ -27,7 +28,7 @@ const keptEvery = 10_000;
 const group = 1;
 const queue = 1;
 const entriesInFlightMax = 8;
-/** As often as the host does it, in addition to every snapshot. */
+/** The log is collected this often, as by a node, in addition to every snapshot. */
 const collectMilliseconds = 1_000;
 const sampleMilliseconds = 250;
 const configuration = initialConfiguration([1]);
@@ -38,8 +39,9 @@ export interface DiskResult {
   readonly messagesPerSecond: number;
   /** Processor time of this process. */
   readonly microsecondsPerMessage: number;
-  /** Size during the run, and at rest afterwards. */
+  /** Bytes on the disk at most during the run. */
   readonly mostBytes: number;
+  /** Bytes on the disk at rest, after the run. */
   readonly bytes: number;
   readonly boundBytes: number;
   /** Bodies of the unsettled messages. */
@@ -101,7 +103,6 @@ export function diskText(results: readonly DiskResult[]): string {
 class Replica {
   readonly machine = new ShardMachine(group);
   readonly #log: Log;
-  readonly #bodyBytes: number;
   readonly #builder = new BatchBuilder();
   readonly #body: Buffer;
   /** Lease ordinals to settle, as ranges. */
@@ -116,13 +117,12 @@ class Replica {
 
   constructor(log: Log, bodyBytes: number) {
     this.#log = log;
-    this.#bodyBytes = bodyBytes;
     this.#body = Buffer.alloc(bodyBytes, 'warren');
     const nothing = () => {};
     const sink: PipeSink = {
       batchApplied: nothing,
       result: nothing,
-      lease: (_consumer, leaseOrdinal) => {
+      lease: ({ leaseOrdinal }) => {
         if (this.handedOut++ % keptEvery > 0) this.#leases.push(leaseOrdinal);
       },
       consumerCancelled: nothing,
@@ -143,9 +143,8 @@ class Replica {
 
   /** Appends one more batch: publishes, and settles the leased messages. */
   async publish(messages: number): Promise<void> {
-    const key = Buffer.from([0, 1, 0x71]);
-    for (let i = 0; i < messages; i++)
-      this.#builder.addPublish([queue], 1, 0, 0xffff_ffff, key, Buffer.alloc(2), [this.#body], this.#bodyBytes);
+    const message = newMessage(this.#body, { flags: PublishFlag.persistent });
+    for (let i = 0; i < messages; i++) this.#builder.addPublish([queue], message);
     const leases = this.#leases;
     this.#leases = [];
     for (let from = 0, to = 1; from < leases.length; from = to, to++) {
@@ -155,7 +154,7 @@ class Replica {
     await this.#append(this.#seal());
   }
 
-  /** As often as a node's group does it. */
+  /** Saves a snapshot as often as a node's group does. */
   snapshotIfDue(isUrgent: boolean): void {
     const { snapshotEveryBytes, snapshotEveryEntries } = defaultLimits;
     const index = this.machine.appliedIndex;
@@ -184,7 +183,7 @@ class Replica {
     remains: remainsOf,
   };
 
-  /** As the host does it: periodically, and after each saved snapshot. */
+  /** Collects the log as a node does: periodically, and after each saved snapshot. */
   collect(): Promise<void> {
     this.#collecting ??= this.#collect().finally(() => {
       this.#collecting = null;

@@ -19,7 +19,7 @@ export interface Disturbance {
   readonly urls: readonly string[];
   /** Messages in the queue. */
   readonly messages: number;
-  /** Longest time until they expire. */
+  /** Longest time until the messages expire. */
   readonly milliseconds: number;
 }
 

@@ -20,9 +20,9 @@ export interface StallOptions {
 export interface StallResult {
   /** The longest time of any queue with unconfirmed messages and no confirm. */
   readonly longestGapMilliseconds: number;
-  /** End of that time, in seconds from the start. */
+  /** End of the longest gap, in seconds from the start. */
   readonly longestGapAtSeconds: number;
-  /** The same, by `performance.now()`. */
+  /** End of the longest gap, by `performance.now()`. */
   readonly longestGapEndedAt: number;
   readonly confirmed: number;
   readonly refused: number;
@@ -72,7 +72,7 @@ export async function measureStall(
     await sleep(pace);
   const worst = streams.reduce((a, b) => (a.longestGap >= b.longestGap ? a : b));
   await Promise.all(streams.map((stream) => stream.client.close()));
-  await removeQueues(setup, queues);
+  await removeQueues(setup, queues, options.queueType);
   return {
     longestGapMilliseconds: worst.longestGap,
     longestGapAtSeconds: (worst.longestGapAt - started) / 1000,
@@ -180,7 +180,7 @@ export async function measureMemory(
     after: residentMegabytes(pid),
   }));
   await client.close();
-  await removeQueues(setup, queues);
+  await removeQueues(setup, queues, options.queueType);
   return {
     messages: options.messages,
     bodyBytes: options.bodyBytes,

@@ -3,6 +3,7 @@
 import { type LoadOptions, runLoad } from './load.ts';
 import type { Options } from './options.ts';
 import { count, median, type ProgressLine, tableText } from './report.ts';
+import { warmUp } from './warm-up.ts';
 
 export interface GroupedRates {
   /** Messages per second, medians. */
@@ -16,19 +17,22 @@ export async function measureGrouped(options: Options, progress: ProgressLine): 
     bodyBytes: options.size ?? 1024,
     messages: options.messages ?? 100_000,
     window: options.window ?? 2000,
-    prefetch: options.prefetch,
+    prefetch: options.prefetch ?? 500,
     publishers: options.publishers ?? 1,
     consumers: options.consumers ?? 1,
     queues: options.queues ?? 1,
     queueType: options.queueType,
   };
   const rates = { plain: [] as number[], grouped: [] as number[] };
-  for (let run = 0; run <= options.runs; run++)
-    for (const kind of ['plain', 'grouped'] as const) {
-      progress.show(`${kind} queue · ${run === 0 ? 'warming up' : `run ${run}/${options.runs}`}`);
-      const { messagesPerSecond } = await runLoad({ ...load, isGrouped: kind === 'grouped' });
-      if (run > 0) rates[kind].push(messagesPerSecond);
-    }
+  const kinds = ['plain', 'grouped'] as const;
+  const runOnce = async (kind: (typeof kinds)[number], label: string): Promise<number> => {
+    progress.show(`${kind} queue · ${label}`);
+    const { messagesPerSecond } = await runLoad({ ...load, isGrouped: kind === 'grouped' });
+    return messagesPerSecond;
+  };
+  for (const kind of kinds) await warmUp(async () => 1 / (await runOnce(kind, 'warming up')));
+  for (let run = 1; run <= options.runs; run++)
+    for (const kind of kinds) rates[kind].push(await runOnce(kind, `run ${run}/${options.runs}`));
   return { plain: median(rates.plain), grouped: median(rates.grouped) };
 }
 

@@ -3,8 +3,8 @@
 const stepsPerDoubling = 64;
 const doublings = 32;
 
+/** Percentiles of the recorded times, in milliseconds. */
 export interface Percentiles {
-  /** All in milliseconds. */
   readonly p50: number;
   readonly p99: number;
   readonly p999: number;

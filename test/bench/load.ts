@@ -5,7 +5,7 @@ import { Client } from './client.ts';
 import { Histogram, type Percentiles } from './histogram.ts';
 
 export interface LoadOptions {
-  /** Publisher i uses URL i; consumer i the next one. */
+  /** Publisher i uses URL i; consumer i uses the URL after it. */
   readonly urls: readonly string[];
   readonly bodyBytes: number;
   readonly messages: number;
@@ -14,7 +14,7 @@ export interface LoadOptions {
   /** Unsettled messages per consumer. */
   readonly prefetch: number;
   readonly publishers: number;
-  /** 0: publish only. */
+  /** Number of consumers; 0: publish only. */
   readonly consumers: number;
   /** Publisher i sends to queue i, modulo. */
   readonly queues: number;
@@ -28,10 +28,10 @@ export interface LoadOptions {
 export interface LoadResult {
   readonly messages: number;
   readonly seconds: number;
-  /** Messages that were published and confirmed, and delivered if there are consumers. */
+  /** Messages a second until all were confirmed, and delivered if there are consumers. */
   readonly messagesPerSecond: number;
   readonly megabytesPerSecond: number;
-  /** Time until the last confirm, without regard to consumers. */
+  /** Messages a second until the last confirm, without regard to consumers. */
   readonly confirmedPerSecond: number;
   readonly confirmMilliseconds: Percentiles;
   readonly refused: number;
@@ -39,7 +39,9 @@ export interface LoadResult {
 }
 
 const blockBytes = 65_536;
-/** In the place of a deduplication id. */
+/** Queues of this type cannot be purged. */
+const stream = 'stream';
+/** Stands in a message where its deduplication id will be. */
 const noId = '############';
 let runs = 0;
 
@@ -58,13 +60,13 @@ export async function prepareQueues(
   const type = queueType === '' ? {} : { 'x-queue-type': queueType };
   for (const queue of queues) {
     await client.declareQueue(queue, isGrouped ? { ...type, 'x-message-groups': true } : type);
-    await client.purgeQueue(queue);
+    if (queueType !== stream) await client.purgeQueue(queue);
   }
 }
 
-export async function removeQueues(client: Client, queues: readonly string[]): Promise<void> {
+export async function removeQueues(client: Client, queues: readonly string[], queueType = ''): Promise<void> {
   for (const queue of queues) {
-    await client.purgeQueue(queue);
+    if (queueType !== stream) await client.purgeQueue(queue);
     client.deleteQueue(queue);
   }
   await client.close();
@@ -78,7 +80,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   try {
     return await drive(options, queues);
   } finally {
-    await removeQueues(setup, queues);
+    await removeQueues(setup, queues, options.queueType);
   }
 }
 
@@ -137,7 +139,7 @@ export class Publisher {
   /** Sending time of each tag, modulo the size; NaN once confirmed. Limits how late a confirm may be. */
   readonly #sentAt: Float64Array;
   #sent = 0;
-  /** Every tag up to this one is confirmed. */
+  /** The last confirmed tag: all tags before it are confirmed too. */
   #settled = 0;
   #resolve: () => void = () => {};
   done = 0;

@@ -6,14 +6,19 @@ import { declarationsText, measureDeclarations } from './declare.ts';
 import { diskText, measureDisk } from './disk.ts';
 import { measureMemory, measureStall } from './failures.ts';
 import { groupedText, measureGrouped } from './grouped.ts';
+import { jobsText, measureJobs } from './jobs.ts';
+import { kafkaText, measureKafka } from './kafka.ts';
 import { measureMoves, movesText } from './moves.ts';
 import { type Options, parseOptions, usage } from './options.ts';
+import { measureProcesses, processesText } from './processes.ts';
 import { measureQueues, queuesText } from './queues.ts';
 import { measureReplies, repliesText } from './replies.ts';
 import { count, environment, environmentText, milliseconds, ProgressLine, tableText } from './report.ts';
 import { measureRequests, requestsText } from './requests.ts';
+import { measureSecurity, securityText } from './security.ts';
 import { measureSnapshots, snapshotsText } from './snapshot.ts';
 import { measureStalls, stallsText } from './stalls.ts';
+import { measureStreams, streamsText } from './streams.ts';
 import {
   adjusted,
   followerRates,
@@ -68,8 +73,11 @@ async function main(options: Options): Promise<void> {
 }
 
 function targets(options: Options): Target[] {
-  const sides: Target[] = [{ name: hosts(options.urls), urls: options.urls }];
-  if (options.against.length > 0) sides.push({ name: hosts(options.against), urls: options.against });
+  const sides: Target[] = [{ name: hosts(options.urls), urls: options.urls, pids: options.pids }];
+  if (options.against.length > 0) {
+    const { against: urls, againstPids: pids } = options;
+    sides.push({ name: hosts(urls), urls, pids });
+  }
   return sides;
 }
 
@@ -88,6 +96,10 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'reply': {
       const replies = await measureReplies(targets(options), options.messages ?? 2000, options.runs, progress);
       return { suite, result: replies, text: repliesText(replies) };
+    }
+    case 'jobs': {
+      const jobs = await measureJobs(targets(options), options, progress);
+      return { suite, result: jobs, text: jobsText(jobs) };
     }
     case 'declare': {
       const works = await measureDeclarations(targets(options), options, progress);
@@ -109,6 +121,18 @@ async function special(suite: string, options: Options, progress: ProgressLine):
       const stalls = await measureStalls(options, progress);
       return { suite, result: stalls, text: stallsText(stalls) };
     }
+    case 'streams': {
+      const costs = await measureStreams(options, progress);
+      return { suite, result: costs, text: streamsText(costs) };
+    }
+    case 'kafka': {
+      const costs = await measureKafka(options, progress);
+      return { suite, result: costs, text: kafkaText(costs) };
+    }
+    case 'security': {
+      const costs = await measureSecurity(options, progress);
+      return { suite, result: costs, text: securityText(costs) };
+    }
     case 'snapshot': {
       const phases = await measureSnapshots(options.messages ?? undefined, progress);
       return { suite, result: phases, text: snapshotsText(phases) };
@@ -121,6 +145,10 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'moves': {
       const moves = await measureMoves(options.messages ?? undefined, progress);
       return { suite, result: moves, text: movesText(moves) };
+    }
+    case 'processes': {
+      const costs = await measureProcesses(options, progress);
+      return { suite, result: costs, text: processesText(costs) };
     }
     case 'compare': {
       const verdicts = await compare(options, progress);

@@ -10,21 +10,24 @@ export interface Options {
   readonly size: number | null;
   readonly messages: number | null;
   readonly window: number | null;
-  readonly prefetch: number;
+  readonly prefetch: number | null;
   readonly publishers: number | null;
   readonly consumers: number | null;
   readonly queues: number | null;
   readonly queueType: string;
-  /** Only for the suite `stalls`; empty: all. */
+  /** Trials of the suite `stalls`; empty: all. */
   readonly trials: readonly string[];
   readonly runs: number;
   readonly seconds: number;
   readonly rate: number;
   readonly json: boolean;
-  /** Processes whose memory is read. */
+  /** Processes whose memory and processor time are read. */
   readonly pids: readonly number[];
-  /** Only for the suite `compare`. */
+  /** Processes of the second broker, of which only the processor time is read. */
+  readonly againstPids: readonly number[];
+  /** URLs of the Warren nodes in the suite `compare`. */
   readonly warren: readonly string[];
+  /** URLs of the RabbitMQ nodes in the suite `compare`. */
   readonly rabbitmq: readonly string[];
   readonly ceiling: string | null;
   readonly http: string | null;
@@ -40,6 +43,10 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
   publish     publish only: 1 KiB, window 2000
   latency     confirm times: 1 KiB, window 1
   fanin       10 publishers to 10 queues, publish only: 1 KiB, window 200 each
+  workers     workers that share a queue: 100 B, 1 and 10 of them, prefetch 1 and 10; --url for every node spreads them
+  jobs        ten workers with prefetch 1 whose jobs take time: 5 ms each, so 2,000 jobs a second are possible; and 1 ms each but 200 ms for
+              one worker: the longest time a message waited while a worker was free
+  large       publish and consume: 64 KiB, and 250 and 1,000 messages of 1 MiB, window 100
   follower    publish to one queue through each --url in turn, slowest against fastest
   stall       publish through the first --url for --seconds and report the longest time without a confirm;
               kill or pause another node meanwhile
@@ -55,22 +62,32 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
   stalls      what one queue's heavy work costs the others: purge and expiry of --n messages (default 5 million), a consumer of all of them
               without a limit, a message of 128 MiB (nodes that take such: amqp.message.bytes.max); with --http of one node also how long
               event loops stood still
+  streams     no broker: what a node does for streams of 1 KiB records: publish and replay --n of them (default 2 million), start with them, keep
+              --queues idle streams (default 10,000)
+  kafka       starts clusters of its own: Warren beside three brokers of Kafka (the first run says how to install them), with Kafka's tools: produce and
+              fetch --n records (default 500,000), an idle cluster, and the death of a leader
+  security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
   snapshot    no broker: what taking, sending and installing a snapshot of --n ready messages (default 10 million) costs the event loop
   disk        no broker: what a log keeps of --n messages (default 4 million) of which one in 10,000 is never settled, with compaction and
               without
   moves       starts a cluster of its own: what a fourth node that joins costs publishers, with --n messages (default 600,000) waiting
-  compare     Warren beside RabbitMQ and the ceiling, line by line of the table in README.md
+  processes   starts clusters of its own: what nodes with two processes cost beside nodes with one, with --n messages (default 20,000) for each
+              process; a consumer at a process without a replica; an idle process; and declarations after the death of a node's processes
+  compare     Warren beside RabbitMQ and the ceiling, line by line of the first table in node/docs/performance.md
 
 Options
   --url URL        amqp://user:password@host:port/vhost; repeat it to spread publishers and consumers over nodes
   --against URL    a second broker, measured in turn with the first (A B A B ...); repeatable
   --size BYTES  --n MESSAGES  --window N  --prefetch N  --publishers N  --consumers N  --queues N
-                   instead of what the suite says; --prefetch is 500 by default
-  --queue-type T   x-queue-type of the queues: quorum (default), classic, or '' for none
-  --runs N         measured runs of each line, the median is shown (default 3); one more warms up
-  --trials T       which of the stalls, comma separated: nothing, purge, consume, large, expire, remove (default: all)
+                   instead of what the suite says
+  --queue-type T   x-queue-type of the queues: quorum (default), stream, classic, or '' for none
+  --runs N         measured runs of each line, the median is shown (default 3), after a warm-up until they no
+                   longer get faster
+  --trials T       which of the stalls, comma separated: nothing, purge, consume, large, expire, remove; or which parts of processes:
+                   messages, consumers, deaths, idle (default: all)
   --seconds N      how long a stall is watched (default 20);  --rate N: messages a second meanwhile (default 2000)
-  --pid PID        a node's process id, for memory; repeatable
+  --pid PID        a process of the broker at --url, for memory, and for the processor time of a message; repeatable
+  --against-pid PID  the same of the broker at --against, for the processor time
   --json           one JSON document instead of tables
 
 Only for compare
@@ -89,7 +106,7 @@ export function parseOptions(args: readonly string[]): Options | null {
       size: { type: 'string' },
       n: { type: 'string' },
       window: { type: 'string' },
-      prefetch: { type: 'string', default: '500' },
+      prefetch: { type: 'string' },
       publishers: { type: 'string' },
       consumers: { type: 'string' },
       queues: { type: 'string' },
@@ -99,6 +116,7 @@ export function parseOptions(args: readonly string[]): Options | null {
       seconds: { type: 'string', default: '20' },
       rate: { type: 'string', default: '2000' },
       pid: { type: 'string', multiple: true, default: [] },
+      'against-pid': { type: 'string', multiple: true, default: [] },
       json: { type: 'boolean', default: false },
       warren: { type: 'string', multiple: true },
       rabbitmq: { type: 'string', multiple: true, default: [] },
@@ -117,7 +135,7 @@ export function parseOptions(args: readonly string[]): Options | null {
     size: optionalNumber('size', values.size, 0),
     messages: optionalNumber('n', values.n),
     window: optionalNumber('window', values.window),
-    prefetch: number('prefetch', values.prefetch, 0),
+    prefetch: optionalNumber('prefetch', values.prefetch, 0),
     publishers: optionalNumber('publishers', values.publishers),
     consumers: optionalNumber('consumers', values.consumers, 0),
     queues: optionalNumber('queues', values.queues),
@@ -128,6 +146,7 @@ export function parseOptions(args: readonly string[]): Options | null {
     rate: number('rate', values.rate),
     json: values.json,
     pids: values.pid.map((pid) => number('pid', pid)),
+    againstPids: values['against-pid'].map((pid) => number('against-pid', pid)),
     warren: values.warren ?? urls,
     rabbitmq: values.rabbitmq,
     ceiling: values.ceiling ?? null,

@@ -17,8 +17,9 @@ const page = '/api/queues?page=1&page_size=100&sort=messages&sort_reverse=true';
 const polledPaths = { '/metrics': '/metrics', 'the overview': '/api/overview', 'a page of the list': page };
 
 export interface QueueCosts {
-  /** In milliseconds: the first page of the list, asked for the first time, and once more. */
+  /** Milliseconds until the first page of the list comes, asked for the first time. */
   readonly firstPage: number;
+  /** Milliseconds until the first page of the list comes, asked for once more. */
   readonly nextPage: number;
   /** Percent of a processor that each request takes if it comes every second; below 0 if that is less than the node's own ups and downs. */
   readonly polled: readonly { readonly title: string; readonly percent: number }[];

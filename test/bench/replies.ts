@@ -6,6 +6,7 @@ import { Client } from './client.ts';
 import { Histogram, type Percentiles } from './histogram.ts';
 import { queueNames } from './load.ts';
 import { median, milliseconds, type ProgressLine, tableText } from './report.ts';
+import { warmUp } from './warm-up.ts';
 
 interface Kind {
   readonly requests: 'durable' | 'transient';
@@ -37,14 +38,14 @@ export async function measureReplies(
   const sides = targets.flatMap(({ name, urls }) =>
     kinds.map((kind) => ({ name, urls, kind, runs: [] as Percentiles[] })),
   );
-  for (let run = 0; run <= runs; run++)
-    for (const side of sides) {
-      progress.show(
-        `request and reply · ${side.name} · requests ${side.kind.requests}, replies ${side.kind.replies} · ${run === 0 ? 'warming up' : `run ${run}/${runs}`}`,
-      );
-      const times = await callAndReply(side.urls, side.kind, run === 0 ? Math.ceil(calls / 5) : calls);
-      if (run > 0) side.runs.push(times);
-    }
+  const runOnce = ({ name, urls, kind }: (typeof sides)[number], wanted: number, label: string) => {
+    const { requests, replies } = kind;
+    progress.show(`request and reply · ${name} · requests ${requests}, replies ${replies} · ${label}`);
+    return callAndReply(urls, kind, wanted);
+  };
+  for (const side of sides) await warmUp(async () => (await runOnce(side, Math.ceil(calls / 5), 'warming up')).p50);
+  for (let run = 1; run <= runs; run++)
+    for (const side of sides) side.runs.push(await runOnce(side, calls, `run ${run}/${runs}`));
   return sides.map(({ name, kind, runs: measured }) => ({ name, kind, runs: measured }));
 }
 

@@ -64,7 +64,7 @@ export function bytes(value: number): string {
   return value >= 1024 && value % 1024 === 0 ? `${value / 1024} KiB` : `${value} B`;
 }
 
-/** One line on the terminal that is overwritten; no output without a terminal. */
+/** One line on the terminal that is overwritten. Without a terminal only the result of each work, as a whole run can take half an hour. */
 export class ProgressLine {
   readonly #out = process.stderr;
   #text = '';
@@ -73,6 +73,12 @@ export class ProgressLine {
     if (!this.#out.isTTY) return;
     this.#text = text.slice(0, this.#out.columns - 1);
     this.#out.write(`\r\x1b[2K${this.#text}`);
+  }
+
+  /** Some work has ended with this result. */
+  done(result: string): void {
+    this.clear();
+    if (!this.#out.isTTY) this.#out.write(`${result}\n`);
   }
 
   clear(): void {

@@ -5,6 +5,7 @@ import { WarrenClient } from 'warren-client';
 import type { Options } from './options.ts';
 import { count, median, type ProgressLine, tableText } from './report.ts';
 import { type AccessKey, SqsClient } from './sqs-client.ts';
+import { warmUp } from './warm-up.ts';
 
 const batch = 10;
 const programsDefault = 16;
@@ -35,19 +36,25 @@ export async function measureRequests(options: Options, progress: ProgressLine):
   for (const url of options.against)
     sides.push(await sqsSide(`Amazon SQS by ${new URL(url).host}`, [url], key, body, programs));
   sides.push(await httpSide(urls, body, programs));
-  const rates = sides.map((): number[] => []);
   const messages = options.messages ?? messagesDefault;
-  for (let run = 0; run <= options.runs; run++)
-    for (const [i, side] of sides.entries()) {
-      progress.show(`${side.name} · ${run === 0 ? 'warming up' : `run ${run}/${options.runs}`}`);
-      const wanted =
-        batch * Math.ceil((run === 0 ? messages / 20 : Math.min(messages, rates[i]![0]! * secondsMax)) / batch);
-      const began = performance.now();
-      await side.run(wanted);
-      rates[i]!.push((wanted / (performance.now() - began)) * 1000);
-    }
+  const runOnce = async ({ name, run }: Side, wanted: number, label: string): Promise<number> => {
+    progress.show(`${name} · ${label}`);
+    const whole = batch * Math.ceil(wanted / batch);
+    const began = performance.now();
+    await run(whole);
+    return (whole / (performance.now() - began)) * 1000;
+  };
+  const measured = sides.map((side) => ({ side, warm: 0, runs: [] as number[] }));
+  for (const one of measured)
+    await warmUp(async () => {
+      one.warm = await runOnce(one.side, messages / 20, 'warming up');
+      return 1 / one.warm;
+    });
+  for (let run = 1; run <= options.runs; run++)
+    for (const { side, warm, runs } of measured)
+      runs.push(await runOnce(side, Math.min(messages, warm * secondsMax), `run ${run}/${options.runs}`));
   for (const side of sides) await side.close();
-  return sides.map(({ name }, i) => ({ name, runs: rates[i]!.slice(1) }));
+  return measured.map(({ side, runs }) => ({ name: side.name, runs }));
 }
 
 export function requestsText(rates: readonly RequestRates[]): string {

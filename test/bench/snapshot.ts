@@ -2,7 +2,7 @@
 // Prints for each phase: its duration, the longest pause of the event loop, and the parts of that pause in which this process ran (on a shared
 // machine the rest belongs to others) and collected garbage.
 //
-// A node's garbage collector runs in steps, rarely and in one thread (`node/launch.ts`). For comparable figures:
+// A node's garbage collector runs in steps, rarely and in one thread (`node/launch/launch.ts`). For comparable figures:
 //
 //   node --single-threaded-gc --heap-growing-percent=300 --max-semi-space-size=4 --v8-pool-size=1 dist/test/bench/main.js --suite snapshot
 
@@ -22,7 +22,8 @@ import type { Machine } from '../../cluster/machine/machine.ts';
 import { MetadataMachine } from '../../cluster/machine/metadata.ts';
 import { ShardMachine } from '../../cluster/machine/shard/shard.ts';
 import { createClock, createDisk } from '../../cluster/os.ts';
-import { openSchedule } from '../../node/schedule.ts';
+import { openSchedule } from '../../node/statistics/schedule.ts';
+import { newMessage } from '../support/new-message.ts';
 import { count, milliseconds, type ProgressLine, tableText } from './report.ts';
 
 const messagesDefault = 10_000_000;
@@ -45,7 +46,7 @@ export interface Phase {
   readonly busyMilliseconds: number;
   readonly ownMilliseconds: number;
   readonly collectorMilliseconds: number;
-  /** Pauses with more than ten milliseconds of its own work, without the collector. */
+  /** Number of pauses with more than ten milliseconds of the process's own work, without the collector. */
   readonly long: number;
   readonly residentMegabytes: number;
 }
@@ -136,7 +137,7 @@ async function measureMetadata(folder: string, queues: number, phases: Phase[], 
   await Promise.all([source.log.close(), target.log.close()]);
 }
 
-/** Taken, sent to another log, installed there, and loaded as at a start. */
+/** Takes a snapshot, sends it to another log, installs it there, and loads it as at a start. */
 async function exchange(
   source: Replica,
   target: Replica,
@@ -195,8 +196,8 @@ class Replica {
 
   publish(): void {
     this.apply((builder) => {
-      const body = [Buffer.alloc(bodyBytes)];
-      for (let i = 0; i < perEntry; i++) builder.addPublish([1], 0, 0, 0xffff_ffff, none, none, body, bodyBytes);
+      const message = newMessage(Buffer.alloc(bodyBytes), { key: none, properties: none });
+      for (let i = 0; i < perEntry; i++) builder.addPublish([1], message);
     });
   }
 }
@@ -247,7 +248,7 @@ interface Span {
 }
 
 interface Block extends Span {
-  /** Without the time in which other processes had its processor. */
+  /** Time in which the process worked, without the time in which other processes had its processor. */
   readonly busy: number;
 }
 

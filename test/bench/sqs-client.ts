@@ -18,7 +18,7 @@ export class SqsClient {
   readonly #url: URL;
   readonly #key: AccessKey;
   readonly #agent = new Agent({ keepAlive: true });
-  /** Of the present day. */
+  /** The key for signatures of the present day. */
   #signer: { readonly day: string; readonly key: Buffer } = { day: '', key: Buffer.alloc(0) };
 
   constructor(url: string, key: AccessKey) {

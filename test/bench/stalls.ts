@@ -39,8 +39,9 @@ export interface Stall {
   readonly p50: number;
   readonly p99: number;
   readonly max: number;
-  /** Longest delay of any node's event loop, and the part in which that node ran; NaN: unknown. */
+  /** Longest delay of any node's event loop; NaN: unknown. */
   readonly eventLoop: number;
+  /** The part of the longest delay in which the delayed node ran; NaN: unknown. */
   readonly eventLoopOwn: number;
   /** Processor time taken by the machine's host, over all processors; NaN: unknown. */
   readonly stolen: number;
@@ -56,7 +57,7 @@ interface Trial {
   readonly name: string;
   /** Number of messages in the queue; 0: none. */
   readonly messages: number;
-  /** As in `--trials`. Expiring messages are due all at once, soon after the last one was published. */
+  /** The kind of operation, as in `--trials`. Expiring messages are due all at once, soon after the last one was published. */
   readonly kind: DisturbanceKind | 'nothing';
 }
 
@@ -87,7 +88,7 @@ export async function measureStalls(options: Options, progress: ProgressLine): P
   return stalls;
 }
 
-/** The other trials, with fewer messages. */
+/** Runs the other trials with fewer messages. */
 async function warmUp({ urls, queueType }: Options): Promise<void> {
   const setup = await Client.connect(urls[0]!);
   for (const messages of warmUpRounds)
@@ -175,7 +176,7 @@ const streamOptions = ({ urls, queueType }: Options) => ({
   rate: ratePerSecond,
 });
 
-/** Long enough that no message expires before the last one is published. */
+/** Time to publish the messages, long enough that none expires before the last one is published. */
 const fillSeconds = (messages: number): number => Math.ceil(messages / 40_000) + 5;
 
 /** `dueAt`: the time when all of them expire, by this machine's wall clock; null: never. */

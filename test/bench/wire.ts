@@ -94,12 +94,12 @@ export function methodFrame(channel: number, id: number, ...fields: Buffer[]): B
 }
 
 /**
- * One persistent message to the default exchange: publish, header and as many body frames as `frameMax` requires. `expiration`: milliseconds in
+ * One persistent message: publish, header and as many body frames as `frameMax` requires. `expiration`: milliseconds in
  * digits, as in AMQP; omitted: it does not expire. `headers`: omitted: none.
  */
 export function messageFrames(
   channel: number,
-  queue: string,
+  to: { readonly exchange: string; readonly key: string },
   bodyBytes: number,
   frameMax: number,
   expiration?: string,
@@ -116,7 +116,7 @@ export function messageFrames(
   ];
   const header = [uint16(60), uint16(0), uint32(0), uint32(bodyBytes), ...properties];
   const frames = [
-    methodFrame(channel, method.basicPublish, uint16(0), shortString(''), shortString(queue), octet(0)),
+    methodFrame(channel, method.basicPublish, uint16(0), shortString(to.exchange), shortString(to.key), octet(0)),
     frame(frameType.header, channel, Buffer.concat(header)),
   ];
   const bodyBytesPerFrame = frameMax - frameHeaderBytes - 1;

@@ -19,6 +19,8 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 /** Light load and long timeouts, because a small machine may be busy. */
 const rate = 200;
 export const scenarioMilliseconds = 150_000;
+/** The original Toxiproxy may need a second run, see below. */
+export const realScenarioMilliseconds = 2 * scenarioMilliseconds + 100_000;
 
 const real = join(cacheFolder, 'toxiproxy-server');
 /** The original Toxiproxy, for the option `toxiproxy`. */
@@ -30,7 +32,7 @@ export async function expectCleanRun(
 ): Promise<void> {
   const about = { warren: 'test', replay: 'test', target: 'local' };
   const context = {
-    open: () => openTarget('local', { toxiproxy }),
+    open: (nodesMin: number) => openTarget('local', { toxiproxy, nodes: Math.max(3, nodesMin) }),
     observer: quietObserver,
     signal: new AbortController().signal,
   };
@@ -46,7 +48,10 @@ export async function expectCleanRun(
     ledgers: folder,
     run: `test-${name}`,
   };
-  const report = await runChaos(options, about, context);
+  let report = await runChaos(options, about, context);
+  // The original Toxiproxy can hang for ever when it removes a fault of a link whose receiver has died (Shopify/toxiproxy#558), which says nothing of Warren.
+  if (toxiproxy !== 'embedded' && report.scenarios[0]!.reason.endsWith('status code 503'))
+    report = await runChaos(options, about, context);
   const scenario = report.scenarios[0]!;
   console.log(
     `${name}, seed ${seed}: ${scenario.outcome} ${scenario.reason}; ${scenario.counts?.confirmed} confirmed, ` +

@@ -69,7 +69,7 @@ test.skipIf(process.platform !== 'linux')(
       const [answer] = (await once(child.stdout, 'data')) as [Buffer];
       return JSON.parse(String(answer));
     };
-    /** The kind that a pause was reported as: the thread takes one that begins during a sync for a slow disk. */
+    /** Pauses the thread, and returns the kind of delay that it reports. It takes a pause that begins during a sync for a slow disk. */
     const stop = async (): Promise<'pause' | 'sync' | null> => {
       const [from] = await told(0);
       child.kill('SIGSTOP');

@@ -2,7 +2,7 @@
 
 import type { ChaosReport, FaultSpan, Sample, ScenarioReport, Stall } from '../../chaos/types.ts';
 
-/** The same numbers in every run. */
+/** Returns random numbers that are the same in every run. */
 export function randomFrom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -102,7 +102,7 @@ export function madeUpReport(scenarios: readonly ScenarioReport[], over: Partial
   };
 }
 
-/** One of every kind. */
+/** Returns a scenario's report for every possible outcome. */
 export function everyOutcome(): ScenarioReport[] {
   const nothing = { counts: null, confirms: null, deliveries: null, samples: [], spans: [], stalls: [] };
   const nowhere = { ...nothing, longestStallMilliseconds: 0, reconnects: 0, ledger: null };

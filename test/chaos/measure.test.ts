@@ -177,13 +177,13 @@ describe('stalls', () => {
     tape.open('publisher-0.0', 1);
     const first = tape.publish('publisher-0.0', 'a', 1000);
     for (let at = 1000; at <= 1200; at += 10) tape.meter.noteAlive(at);
-    // No sign of life from 1200 on; the confirm is seen before the next one.
+    // The process gives no sign of life from 1200 on; the confirm is seen before the next sign of life.
     tape.answer(first, 1500);
     expect(tape.meter.longestStall).toBe(200);
     tape.meter.noteAlive(1501);
     const second = tape.publish('publisher-0.0', 'a', 1501);
     for (let at = 1501; at <= 1801; at += 10) tape.meter.noteAlive(at);
-    // No sign of life from 1801 on; the confirm is seen right after the next one.
+    // The process gives no sign of life from 1801 on; the confirm is seen right after the next sign of life.
     tape.meter.noteAlive(2200);
     tape.answer(second, 2205);
     expect(tape.meter.longestStall).toBe(300);

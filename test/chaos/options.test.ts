@@ -20,6 +20,7 @@ test('no flags: all scenarios on a local cluster of three nodes', () => {
     rate: 600,
     seed: null,
     features: [],
+    protocol: 'amqp',
     toxiproxy: null,
   });
   expect(optionsOf().scenarios).toEqual(scenarios);
@@ -44,7 +45,7 @@ test.each([
   [['--nodes', '2'], /--nodes = "2": must be one of 1, 3, 5/],
   [['--rate', 'fast'], /--rate = "fast".*or full/],
   [['--features', 'dedup'], /the ledger counts them/],
-  [['--features', 'magic'], /no such feature; it may be dlx, ttl, delay, priorities/],
+  [['--features', 'magic'], /no such feature; it may be dlx, ttl, delay, priorities, streams/],
   [['--target', 'http://h'], /--target = "http:\/\/h": must be local, compose, or AMQP URLs/],
   [['--toxiproxy', 'any'], /--toxiproxy = "any"/],
   [['--judge', ''], /--judge/],

@@ -119,7 +119,8 @@ describe('the wait for a processor', () => {
 
 function viewOf(leaders: Readonly<Record<string, number>>): ClusterView {
   const groups = Object.entries(leaders).map(([name, leader]) => ({ name, leader, term: 1 }));
-  return { node: 1, ready: true, nodes: [], groups };
+  const encryption = { isOn: false, filesLeft: 0 };
+  return { node: 1, ready: true, nodes: [], zones: { losses: [] }, encryption, groups };
 }
 
 describe('followers', () => {

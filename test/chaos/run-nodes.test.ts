@@ -5,13 +5,19 @@ import { expectCleanRun, scenarioMilliseconds } from './clean-run.ts';
 
 test('kill-leader', () => expectCleanRun('kill-leader'), scenarioMilliseconds);
 
-// Minutes longer: only in CI.
+// Full scenarios take minutes longer, so only CI runs them.
 describe.skipIf(!process.env.CI)('at length', () => {
   test.each(['pause-leader', 'failing-disk'])('%s', (name) => expectCleanRun(name), scenarioMilliseconds);
 
   test(
     'dead letters and expiring messages, while all nodes die',
     () => expectCleanRun('kill-all', { features: ['dlx', 'ttl'] }),
+    scenarioMilliseconds,
+  );
+
+  test(
+    'a stream that readers at every node replay, while all nodes die',
+    () => expectCleanRun('kill-all', { features: ['streams'] }),
     scenarioMilliseconds,
   );
 

@@ -37,7 +37,7 @@ function lossy(history: History): void {
   history.left('q', 1, 0);
 }
 
-const drained = { unanswered: 0, leftovers: [], incomplete: null };
+const drained = { unanswered: 0, leftovers: [], incomplete: null, violations: [] };
 
 function endingOf(more: Partial<Ending>): Ending {
   const counts = { ...checkHistory([]).counts, confirmed: 1000 };
@@ -60,6 +60,14 @@ describe('the result of a scenario', () => {
 
   test('is a violation when publishes get no answer', () => {
     expect(conclude(endingOf({ drained: { ...drained, unanswered: 3 } })).outcome).toBe('violation');
+  });
+
+  test('is a violation when readers of the stream saw one', () => {
+    const lost = { kind: 'lost', place: 0, subject: 's: p1.0:7', text: 'was confirmed' } as const;
+    expect(conclude(endingOf({ drained: { ...drained, violations: [lost] } }))).toMatchObject({
+      outcome: 'violation',
+      reason: 'lost: s: p1.0:7 was confirmed',
+    });
   });
 
   test.each([

@@ -34,7 +34,7 @@ test.each(scenarios.map((scenario) => [scenario.name, scenario] as const))('%s',
       expect(again.stage.faults).toEqual(stage.faults);
     }
   }
-  // Much too short: runs one round, and ends it in order.
+  // The time is much too short for the scenario: it runs one round, and ends it in order.
   const { target, stage } = await play(scenario, 1, 3, 1);
   expect([...target.wrong]).toEqual([]);
   expect(stage.faults.length > 0).toBe(scenario !== calm);

@@ -58,6 +58,8 @@ export class RecordingTarget implements Target {
     return node;
   }
   leave = (node: number) => this.#note(`member ${node}: leave`, false);
+  zones = () => Promise.resolve([0, 1, 2].map((zone) => this.#numbers().filter((node) => node % 3 === zone)));
+  #numbers = () => this.nodes.map(({ number }) => number);
 
   #end(how: string, node: number): Promise<void> {
     this.#down.add(node);

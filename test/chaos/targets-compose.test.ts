@@ -13,7 +13,7 @@ import type { Target } from '../../chaos/types.ts';
 
 const proxies = ['client-1', 'client-2', 'link-1-2', 'link-2-1'];
 
-/** In place of `docker-compose`; the file `ports` has the published ports. */
+/** A program that stands for `docker-compose`; the file `ports` has the published ports. */
 const program = (folder: string) => `#!/bin/sh
 [ "$1" = --profile ] && shift 2
 echo "$*" >> '${folder}/commands'

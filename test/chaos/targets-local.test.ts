@@ -10,7 +10,7 @@ import { openTarget } from '../../chaos/targets/index.ts';
 import { abilities, type Target } from '../../chaos/types.ts';
 import { leastOf } from '../support/timed.ts';
 
-/** For busy machines. */
+/** Longest time until the nodes are ready, for busy machines. */
 const readyMilliseconds = 60_000;
 
 describe('a local target', { timeout: 180_000 }, () => {
@@ -176,7 +176,7 @@ describe('a local target', { timeout: 180_000 }, () => {
     const lastLine = () => JSON.parse(readFileSync(join(folder!, 'n3.log'), 'utf8').trimEnd().split('\n').at(-1)!);
     await target.clock(3, 600_000);
     await target.stop(3);
-    // The node reported it after its clock was moved forward.
+    // The node logged its stop after its clock was moved forward.
     expect(lastLine()).toMatchObject({ node: 'n3', msg: 'the node has stopped' });
     expect(Math.abs(lastLine().time - Date.now() - 600_000)).toBeLessThan(30_000);
     await target.start(3);

@@ -12,7 +12,7 @@ const candidates = [...folders.map((folder) => join(folder, 'toxiproxy-server'))
 /** The real server's path, or where it should be. */
 export const realPath = candidates.find(existsSync) ?? join(cacheFolder, 'toxiproxy-server');
 
-/** Whether tests that need it are skipped, with a message; CI skips none. */
+/** Whether tests that need the real server are skipped, with a message; CI skips none. */
 export const isRealMissing = (): boolean => isMissing('toxiproxy-server', { command: realPath, args: ['--version'] });
 
 const waitMillisecondsMax = 20_000;
@@ -20,7 +20,7 @@ const waitMillisecondsMax = 20_000;
 export class Client {
   readonly socket: Socket;
   bytes = 0;
-  /** The code of the error that ended it. */
+  /** The code of the error that ended the connection. */
   error: string | null = null;
   isClosed = false;
   readonly #chunks: Buffer[] = [];
@@ -41,7 +41,7 @@ export class Client {
     socket.on('close', () => (this.isClosed = true));
   }
 
-  /** The first bytes that it received. */
+  /** The first bytes that the connection received. */
   get text(): string {
     return Buffer.concat(this.#chunks).toString();
   }

@@ -295,7 +295,7 @@ describe.each(servers.filter((server) => !server.isMissing))('$name', ({ open })
       client.socket.write(sent);
       await until(() => Buffer.concat(pieces).length === sent.length);
       expect(Buffer.concat(pieces)).toEqual(sent);
-      // At least 60 pieces. If this process pauses, several arrive as one, so their number varies.
+      // At least 60 pieces arrive. If this process pauses, several arrive as one, so their number varies.
       expect(pieces.length).toBeGreaterThan(4);
       expect(performance.now() - begin).toBeGreaterThan(59 * 20);
     });

@@ -156,7 +156,7 @@ describe('damage on a majority', () => {
       const status = groupOf(row, broken.shard);
       expect(status.halted).toContain(paths.find((path) => path.startsWith(`snapshots/${broken.shard}-`)));
       expect(status.waitsFor).toContain('no other node');
-      // The log still has its content.
+      // The log's files still have their content.
       const now = new Set(row.disk.paths().map(({ path }) => path));
       for (const { path, bytes } of before.get(row.node)!)
         if (bytes > 400) expect([path, now.has(path)]).toEqual([path, true]);

@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { defaultLimits, ResultCode } from '../../cluster/index.ts';
 import { MemoryCluster, type MemoryNode } from '../support/memory-cluster.ts';
 import { rounds } from '../support/rounds.ts';
+import { newSeed } from '../support/seed.ts';
 
 const leaseMilliseconds = defaultLimits.lease.milliseconds;
 
@@ -145,7 +146,7 @@ describe('a declaration', () => {
 
 describe('with random faults', () => {
   test('no node that may route misses a queue, or finds a deleted one', async () => {
-    const base = Math.floor(Math.random() * 1e6);
+    const base = newSeed(1_000_000);
     const end = performance.now() + rounds(1_500, 4_000);
     let [runs, answers, looks] = [0, 0, 0];
     for (; runs === 0 || performance.now() < end; runs++) {

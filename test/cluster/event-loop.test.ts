@@ -64,7 +64,7 @@ describe('after a pause of the whole process', () => {
     await withPeer(
       () => events.push('heartbeat'),
       async (sendAfter) => {
-        // As the host's timer does it.
+        // The timer is armed again as the host does it.
         let ticks = 0;
         const finished = gate();
         const arm = () =>

@@ -7,14 +7,13 @@ import { type ConfirmTarget, defaultLimits } from '../../cluster/index.ts';
 import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { MemoryCluster, type MemoryNode } from '../support/memory-cluster.ts';
 import { declareQueue } from '../support/messages.ts';
+import { newMessage } from '../support/new-message.ts';
 
-const key = Buffer.from([0, 1, 0x71]);
-const properties = Buffer.alloc(2);
 const body = Buffer.alloc(1024);
 const everyMilliseconds = 40;
 /** A round trip over links of 0.1 ms, and a write of 0.2 ms on two disks; leaves room for a batch that gathers meanwhile. */
 const confirmMillisecondsMax = 3;
-/** Time for other nodes to take over its groups. */
+/** Time for other nodes to take over the groups of a silent node. */
 const suspectedMilliseconds = 1_500;
 const goneMilliseconds = defaultLimits.nodeDeadMilliseconds + 1_000;
 
@@ -40,9 +39,7 @@ class Stream implements ConfirmTarget {
     const number = this.#sentAt.length;
     // Without a metadata lease the node would have to pause its publishers.
     expect(this.#row.cluster.isFresh).toBe(true);
-    this.#row.cluster
-      .pipe(shard)
-      .publish(this, [uid], 0, 0, 0xffff_ffff, key, properties, [body], body.length, this, number);
+    this.#row.cluster.pipe(shard).publish(this, [uid], newMessage(body), this, number);
   }
 
   confirmed(first: number, last: number, ok: boolean): void {
@@ -146,7 +143,7 @@ test.each(Object.entries(faults))(
     await load(how.includes('gone') ? goneMilliseconds : suspectedMilliseconds);
     expectServed();
     const ended = end();
-    // Wait until it has caught up, and leads its groups again.
+    // Wait until the node has caught up, and leads its groups again.
     await load(2_000);
     await ended;
     expectServed();

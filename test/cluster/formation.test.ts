@@ -85,7 +85,7 @@ class Founders {
     );
   }
 
-  /** Like a formatted node: the transport listens at the address of the formation. */
+  /** Serves as a formatted node does: the transport listens at the address of the formation. */
   async #serve(node: number, ports: Parameters<typeof createTransport>[0]): Promise<void> {
     const format = this.row(node).committed!;
     const transport = createTransport(
@@ -224,7 +224,7 @@ describe('a node without its data', () => {
     for (const node of [1, 2, 3]) founders.start(node);
     expect(await founders.formed(1, 2, 3)).toBe(true);
     await founders.run(1_000);
-    // With an empty folder; also while another node is down, which must not look like a new cluster.
+    // The node starts with an empty folder, also while another node is down. That must not look like a new cluster.
     founders.crash(2);
     founders.crash(1);
     const row = founders.row(1);

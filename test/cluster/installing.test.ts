@@ -39,7 +39,7 @@ test('files are collected between the installation in the log and that in the ma
   expect(await cluster.until(() => groupOf(leader, queue.shard).snapshotIndex > had, 5_000)).toBe(true);
   await cluster.clock.run(3_000);
 
-  // Its disk reads so slowly that the snapshot arrives before it has applied its entries.
+  // The late node's disk reads so slowly that the snapshot arrives before the node has applied its entries.
   Store.prototype.read = function (this: Store, group, first, last, bytesMax, done) {
     read.call(this, group, first, last, bytesMax, (error, entries) => {
       cluster.clock.after(500, () => done(error, entries));

@@ -10,6 +10,7 @@ import {
   type Membership,
   parseMembership,
 } from '../../cluster/joining.ts';
+import { ResultCode } from '../../cluster/machine/commands.ts';
 import type { MetadataCommand } from '../../cluster/machine/metadata-types.ts';
 import type { CommandReply } from '../../cluster/origin/pipe-types.ts';
 import { createTransport } from '../../cluster/transport.ts';
@@ -32,6 +33,8 @@ class Cluster {
   /** The result of a change; its reply may be lost. */
   onChange: (reply: CommandReply, run: () => void) => void = (_reply, run) => run();
   isReady = true;
+  /** Nodes that the others cannot reach. */
+  readonly down = new Set<number>();
 
   constructor() {
     this.bench.run(openNode(1, 1), openNode(1, 2), openNode(1, 3));
@@ -51,6 +54,13 @@ class Cluster {
       report: () => {},
       isReady: () => this.isReady,
       change: (command, reply) => this.onChange(reply, () => this.#change(command, reply)),
+      isUp: (other) => !this.down.has(other),
+      leave: (other) =>
+        new Promise((resolve) =>
+          this.#change({ kind: 'leaveNode', node: other }, (result) =>
+            resolve(result?.code === ResultCode.ok ? null : 'refused'),
+          ),
+        ),
       addressOf: (other) => at(`n${other}`),
     });
     const transport = createTransport(
@@ -225,6 +235,61 @@ describe('A node that joins', () => {
     expect(await cluster.refusal('n4', { replaces: 'n9' })).toContain('there is no node n9 to replace');
     expect(await cluster.refusal('x1', { uuid: 'uuid-2' })).toContain('another data folder');
     expect([...cluster.bench.machine.members()].length).toBe(3);
+  });
+
+  it('hears which nodes must be upgraded before there can be more than seven', async () => {
+    const cluster = new Cluster();
+    await cluster.open(1);
+    for (const name of ['n4', 'n5', 'n6', 'n7'])
+      cluster.bench.run({ kind: 'joinNode', name, uuid: name, address: at(name), replaces: null });
+    expect(await cluster.refusal('n8')).toContain(
+      'a cluster of more than 7 nodes is available once every node runs this release (not yet: n1, n2, n3, n4, n5, n6, n7)',
+    );
+  });
+
+  it('waits as a further process of a node until every node runs this release, and hears which one does not', async () => {
+    const cluster = new Cluster();
+    await cluster.open(1);
+    const asked = cluster.ask('n1/2', { firstProcess: 'n1', contacts: [at('n1')] });
+    await cluster.run(1_000);
+    expect(asked.outcome).toBeNull();
+    expect(asked.joining.waitingFor()).toContain(
+      'more than one process for a node (node.processes) is available once every node runs this release (not yet: n1, n2, n3)',
+    );
+    expect([...cluster.bench.machine.members()].length).toBe(3);
+    const opened = [1, 2, 3].map((node) => ({ ...openNode(1, node), machineVersion: 11 }));
+    cluster.bench.run(...opened, { kind: 'raiseVersion', version: 11 });
+    cluster.bench.version = 11;
+    await cluster.run(2_000, () => asked.outcome !== null);
+    expect(asked.outcome).toMatchObject({ node: 4 });
+    expect(cluster.bench.machine.member(4)!.described).toMatchObject({ processOf: 1 });
+  });
+
+  it('lets a process that has lost its folder leave for good, once it is down, and then join without data', async () => {
+    const cluster = new Cluster();
+    await cluster.open(1);
+    const opened = [1, 2, 3].map((node) => ({ ...openNode(1, node), machineVersion: 11 }));
+    cluster.bench.run(...opened, { kind: 'raiseVersion', version: 11 });
+    cluster.bench.version = 11;
+    const process = { firstProcess: 'n1', contacts: [at('n1')] };
+    const first = cluster.ask('n1/2', process);
+    await cluster.run(2_000, () => first.outcome !== null);
+    cluster.bench.run({ kind: 'memberJoined', node: 4 });
+
+    const asked = cluster.ask('n1/2', { ...process, uuid: 'of an empty folder' });
+    await cluster.run(1_000);
+    expect(asked.joining.waitingFor()).toContain('n1/2 still runs with other data');
+    const stateOf = (node: number) => cluster.bench.machine.member(node)?.state;
+    expect(stateOf(4)).toBe('member');
+
+    cluster.down.add(4);
+    await cluster.run(1_000);
+    expect(asked.joining.waitingFor()).toContain('the data of n1/2 is lost');
+    expect([stateOf(4), asked.outcome]).toEqual(['leaving', null]);
+
+    cluster.bench.run({ kind: 'memberGone', node: 4 });
+    await cluster.run(2_000, () => asked.outcome !== null);
+    expect(asked.outcome).toMatchObject({ node: 5 });
   });
 
   it('is refused without the right secret, and keeps asking', async () => {

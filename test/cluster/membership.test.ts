@@ -88,7 +88,7 @@ describe('nodes that join and leave', () => {
   /** A node leaves, and its process ends with that reason. */
   const leave = async (node: number) => {
     const through = alive().find((row) => row.node !== node)!;
-    expect(await cluster.leave(through.node, node)).toBeNull();
+    expect(await cluster.leave(through.node, node, alive().length <= 2)).toBeNull();
     const row = cluster.node(node);
     expect(await cluster.until(() => row.fatal !== null, 60_000), `n${node} ends`).toBe(true);
     expect(row.fatal!.message).toContain(`n${node}) has left the cluster for good`);
@@ -124,10 +124,42 @@ describe('nodes that join and leave', () => {
     for (const node of [1, 2, 3, 4]) {
       await leave(node);
       const staying = alive().length;
-      await settled(staying >= 3 ? 3 : 1);
+      await settled(Math.min(staying, 3));
     }
     expect(alive().map(({ node }) => node)).toEqual([5]);
     await expectNothingLost();
+  });
+
+  test('shards are made as nodes join, take new queues, and stay sealed with their queues when nodes leave', async () => {
+    await started(3, 7, { shardsPerNode: 2 });
+    const inState = (wanted: string) =>
+      [...metadata().placements()].flatMap(([group, { state: its }]) => (its === wanted ? [group] : []));
+    const hasOpen = (count: number) => cluster.until(() => inState('open').length === count, 30_000);
+    expect(await hasOpen(6), 'six shards for three nodes').toBe(true);
+    await declare();
+    publish();
+    await join();
+    await join();
+    expect(await hasOpen(10), 'ten for five').toBe(true);
+    await settled(3);
+    for (let i = 0; i < 7; i++) queues.push(await declareQueue(cluster, member().node, `later ${i}`));
+    expect(new Set(queues.map(({ shard }) => shard)).size, 'each shard has a queue').toBe(10);
+    for (const row of alive()) cluster.crash(row.node);
+    for (const row of cluster.nodes) await cluster.restart(row.node);
+    const isBack = () => cluster.nodes.every((row) => row.cluster.isReady);
+    expect(await cluster.until(isBack, 20_000), 'the cluster is back').toBe(true);
+    await leave(4);
+    expect(await hasOpen(8), 'eight for four').toBe(true);
+    await settled(3);
+    expect(inState('sealed')).toEqual([9, 10]);
+    await expectNothingLost();
+    // The queue of one of the two sealed shards is deleted: that shard goes, the other one stays.
+    const last = queues.find(({ shard }) => shard === 10)!;
+    member().cluster.changeMetadata({ kind: 'deleteQueue', uid: last.uid }, () => {});
+    expect(await cluster.until(() => metadata().isDropped(10), 30_000), 'an empty shard is dropped').toBe(true);
+    expect(inState('sealed')).toEqual([9]);
+    const holds = () => alive().some((row) => row.cluster.status().groups.some(({ group }) => group === 10));
+    expect(await cluster.until(() => !holds(), 10_000)).toBe(true);
   });
 
   test('a node that replaces a dead one gets its replicas; the dead one ends with the reason when it restarts', async () => {
@@ -179,7 +211,7 @@ describe('nodes that join and leave', () => {
     expect(await cluster.until(() => state(3) === 'gone', 30_000)).toBe(true);
     await cluster.clock.run(2_000);
     cluster.crash(victim);
-    // It joins while the victim is down, which knows node 3 instead, as it learned when it joined.
+    // A new node joins while the victim is down. The victim knows node 3 instead, as it learned when it joined.
     await join();
     await settled(3);
     const { disk } = cluster.node(victim);
@@ -194,6 +226,17 @@ describe('nodes that join and leave', () => {
     expect(await cluster.until(isWell, 60_000)).toBe(true);
     await settled(3);
     await expectNothingLost();
+  });
+
+  test('a node stays if every message would have a single copy without it, unless it is forced to leave', async () => {
+    await started(2, 5);
+    await declare();
+    expect(await cluster.leave(1, 2)).toMatch(/single copy.*warren cluster replace n2.*leave n2 --force/);
+    expect(state(2)).toBe('member');
+    expect(await cluster.leave(1, 2, true)).toBeNull();
+    expect(await cluster.until(() => state(2) === 'gone', 60_000)).toBe(true);
+    cluster.kill(2);
+    expect(await cluster.leave(1, 1), 'the last node').toMatch(/last node/);
   });
 
   test('a node that the cluster needs stays, with the reason', async () => {
@@ -263,7 +306,8 @@ describe('nodes that join and leave', () => {
       await cluster.clock.run(cluster.random.integer(600));
       await fault();
     }
-    expect(await cluster.until(() => state(4) === 'member' && isSettled(3), 60_000), 'it joins').toBe(true);
+    const hasJoined = () => state(4) === 'member' && isSettled(3) && cluster.leaderOf(0) !== undefined;
+    expect(await cluster.until(hasJoined, 60_000), 'it joins').toBe(true);
     const through = cluster.leaderOf(0)!.node;
     const leaving = [1, 2, 3].find((node) => node !== through)!;
     expect(await cluster.until(() => cluster.nodes.every((row) => row.cluster.isReady), 20_000)).toBe(true);

@@ -2,12 +2,12 @@
 
 import { execFileSync } from 'node:child_process';
 import { constants, fstatSync, readdirSync, readFileSync } from 'node:fs';
-import { mkdtemp, rm, symlink } from 'node:fs/promises';
+import { link, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { createDisk } from '../../cluster/os.ts';
-import { blockBytesOf, durableWriteFlag } from '../../cluster/os-disk.ts';
+import { blockBytesOf, blockBytesOfTotal, durableWriteFlag } from '../../cluster/os-disk.ts';
 import type { Disk, DiskFile } from '../../cluster/ports.ts';
 import { createMemoryDisk } from '../support/memory-disk.ts';
 
@@ -102,6 +102,20 @@ for (const [name, create] of Object.entries(subjects)) {
       expect((await read(opened, 0, 100)).toString()).toBe('first and second!');
       await opened.close();
       await expect(writeDurably(opened, [Buffer.from('x')], 0)).rejects.toMatchObject({ code: 'EBADF' });
+    });
+
+    it('overwrites an existing file durably, and keeps its length', async () => {
+      const disk = await create();
+      await disk.makeFolder('');
+      const file = await disk.open('old', 'create');
+      await write(file, [Buffer.alloc(10_000, 'a')], 0);
+      await file.close();
+      const again = await disk.open('old', 'overwrite');
+      await writeDurably(again, [Buffer.from('new')], 0);
+      expect(again.size).toBe(10_000);
+      expect(`${await read(again, 0, 5)}`).toBe('newaa');
+      await again.close();
+      await expect(disk.open('none', 'overwrite')).rejects.toMatchObject({ code: 'ENOENT' });
     });
 
     it('accepts more buffers than one system call does', async () => {
@@ -275,6 +289,15 @@ describe('disk: real', () => {
     expect(sizes.size).toBeGreaterThan(2);
   });
 
+  it('does not overwrite a file that has another name, such as in a copy made of links', async () => {
+    const disk = await subjects.real!();
+    await disk.makeFolder('');
+    await (await disk.open('log', 'create')).close();
+    const folder = join(folders.at(-1)!, 'data');
+    await link(join(folder, 'log'), join(folder, 'copy'));
+    await expect(disk.open('log', 'overwrite')).rejects.toMatchObject({ code: 'EMLINK' });
+  });
+
   it('closes after pending operations, and refuses later ones', async () => {
     const disk = await prepare();
     const file = await disk.open('file', 'create');
@@ -302,6 +325,16 @@ describe('disk: real', () => {
     expect(blockBytesOf('4096\n', 1_048_576)).toBe(4096);
     for (const printed of ['', '0\n', '-c\n', '%S', '4096 4096', 'stat: unknown option'])
       expect(blockBytesOf(printed, 8192)).toBe(8192);
+    // BusyBox: a disk of 4 KiB blocks, of which a million are 4,000,000 KiB, behind transfers of 1 MiB.
+    const table =
+      'Filesystem           1024-blocks    Used Available Capacity Mounted on\nmac        4000000   1000   3999000   0% /data\n';
+    expect(blockBytesOfTotal(table, 1_000_000, 2 ** 20)).toBe(4096);
+    for (const [printed, blocks] of [
+      ['', 1_000_000],
+      [table, 0],
+      [table, 1],
+    ] as const)
+      expect(blockBytesOfTotal(printed, blocks, 2 ** 20)).toBe(2 ** 20);
   });
 
   it('relies on O_DSYNC where it reaches the platter, and on a sync elsewhere', () => {

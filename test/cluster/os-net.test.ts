@@ -1,9 +1,13 @@
 // Requirements for every Net, on real sockets and in memory, and then the faults of the memory network.
 
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { createNet } from '../../cluster/os.ts';
+import { createNet, createPeerNet, type PeerTls } from '../../cluster/os.ts';
 import type { Address, Connection, Net } from '../../cluster/ports.ts';
+import { createAuthority, createCertificate } from '../support/certificates.ts';
 import { createMemoryClock } from '../support/memory-clock.ts';
 import { createMemoryNetwork } from '../support/memory-net.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
@@ -13,17 +17,31 @@ interface Subject {
   until(condition: () => boolean): Promise<void>;
 }
 
+const limits = { connectMilliseconds: 500, lingerMilliseconds: 200 };
+
+/** The identity of a node. */
+function createIdentity(): PeerTls {
+  const folder = mkdtempSync(join(tmpdir(), 'warren-net-'));
+  createAuthority(folder, 'authority');
+  createCertificate(folder, 'n1', { authority: 'authority' });
+  const read = (name: string) => readFileSync(join(folder, name));
+  const files = { certificate: read('n1.pem'), key: read('n1.key'), authorities: read('authority.pem') };
+  rmSync(folder, { recursive: true });
+  return { ...files, takesPlain: false, handshakeMilliseconds: 5_000 };
+}
+const identity = createIdentity();
+
+async function untilTrue(condition: () => boolean): Promise<void> {
+  const end = Date.now() + 10_000;
+  while (!condition()) {
+    if (Date.now() > end) throw new Error('waited too long');
+    await new Promise((resolve) => setTimeout(resolve, 1));
+  }
+}
+
 const subjects: Record<string, () => Subject> = {
-  real: () => ({
-    net: createNet({ connectMilliseconds: 500, lingerMilliseconds: 200 }),
-    async until(condition) {
-      const end = Date.now() + 10_000;
-      while (!condition()) {
-        if (Date.now() > end) throw new Error('waited too long');
-        await new Promise((resolve) => setTimeout(resolve, 1));
-      }
-    },
-  }),
+  real: () => ({ net: createNet(limits), until: untilTrue }),
+  'real, with TLS between nodes': () => ({ net: createPeerNet(identity, limits), until: untilTrue }),
   memory: () => {
     const clock = createMemoryClock();
     return {
@@ -318,7 +336,7 @@ describe('memory network', () => {
     dial();
     clock.advance(10);
     expect(errors.splice(0)).toEqual(['ETIMEDOUT', 'EHOSTUNREACH', 'ECONNREFUSED']);
-    // Its machine runs, but the refusal does not arrive.
+    // The machine of `b` runs, but its refusal does not arrive.
     network.cut('b', 'a', 'drop');
     dial();
     clock.advance(5_000);

@@ -6,6 +6,7 @@ import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { Pipe } from '../../cluster/origin/pipe.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher, type ReadMessage, readMessage } from '../support/messages.ts';
+import { newMessage } from '../support/new-message.ts';
 
 const dlx = 'graveyard';
 
@@ -110,21 +111,8 @@ describe('dead letters', () => {
     await change(cluster, { kind: 'bind', vhost: '/', source: dlx, destination, routingKey: '', arguments: table });
     const source = await declareQueue(cluster, 2, 'source', { 'x-dead-letter-exchange': dlx });
     const publish = (body: string, colour: string) => {
-      const bytes = Buffer.from(body);
-      const pipe = cluster.node(2).cluster.pipe(source.shard);
-      pipe.publish(
-        cluster,
-        [source.uid],
-        0,
-        0,
-        0xffff_ffff,
-        Buffer.from([0, 0]),
-        Buffer.from(colour),
-        [bytes],
-        bytes.length,
-        null,
-        0,
-      );
+      const message = newMessage(Buffer.from(body), { key: Buffer.alloc(2), properties: Buffer.from(colour) });
+      cluster.node(2).cluster.pipe(source.shard).publish(cluster, [source.uid], message, null, 0);
     };
     publish('1', 'red');
     publish('2', 'blue');
@@ -226,7 +214,7 @@ test('a redrive returns dead letters to the queue that they died in, each once, 
   }
   expect(await cluster.until(() => isSettled(cluster, [source], 50), 20_000)).toBe(true);
   expect(statusOf(cluster.node(3), dead!)).toMatchObject({ ready: 0, redrive: { state: 'done', moved: 50 } });
-  // The consumer that refused them gets them again.
+  // The consumer that refused the messages gets them again.
   const leases = cluster.node(3).feed.leases.filter((lease) => lease.shard === source.shard && lease.consumer === 7);
   const bodies: string[] = [];
   for (const lease of leases.slice(50)) {

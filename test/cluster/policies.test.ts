@@ -64,7 +64,7 @@ describe('a policy', () => {
       for (const [name, lengthMax] of lengthsOf(row))
         expect(lengthMax, name).toBe(name.startsWith('limited-') ? 2 : undefined);
 
-    // The shards apply it.
+    // The shards apply the policy.
     const queue = others[0]!.cluster.metadata.queue('/', 'limited-1')!;
     const publisher = new Publisher();
     for (let i = 0; i < 5; i++) publisher.publish(others[0]!, queue);

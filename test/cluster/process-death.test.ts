@@ -49,7 +49,7 @@ describe('a living node is not fenced before its timeout', () => {
   const cutOff = (how: 'drop' | 'reset') => (cluster: MemoryCluster) => {
     for (const node of [1, 3]) cluster.network.partition('n2', `n${node}`, how);
   };
-  /** Its own frames are stopped too, or others would hear it. */
+  /** Puts node 2 behind a proxy that refuses connections. The node's own frames are stopped too, or others would hear it. */
   const behindProxy = ({ network }: MemoryCluster) => {
     network.refuse('n2', true);
     for (const node of [1, 3]) {
@@ -121,24 +121,24 @@ describe('the sign of a dead process', () => {
     for (let i = 0; i < 3; i++) expect(peers.dialRefused(2, 0)).toBe(false);
   });
 
-  test('needs two nodes that see it, and that are heard', () => {
+  test('counts for those that see it, and that are heard', () => {
     const peers = new Peers([2, 3, 4], 50);
     for (const node of [3, 4]) peers.heard(node, 1, true);
-    const agree = () => peers.agreeThatDied(2, 5, 200);
+    const witnesses = () => peers.witnessesOf(2, 5, 200, 1);
     peers.dialRefused(2, 5);
     peers.dialRefused(2, 5);
-    expect(agree()).toBe(false);
+    expect(witnesses()).toEqual([1]);
     peers.received(3, told);
-    expect(agree()).toBe(true);
-    expect(peers.agreeThatDied(2, 6, 200)).toBe(false);
+    expect(witnesses()).toEqual([1, 3]);
+    expect(peers.witnessesOf(2, 6, 200, 1)).toEqual([]);
     for (let tick = 0; tick < 5; tick++) peers.tick();
-    expect(agree()).toBe(false);
+    expect(witnesses()).toEqual([1]);
     peers.heard(3, 1, true);
-    expect(agree()).toBe(true);
+    expect(witnesses()).toEqual([1, 3]);
     peers.heard(2, 4, true);
-    expect(agree()).toBe(false);
+    expect(witnesses()).toEqual([3]);
     peers.received(4, told);
     peers.heard(4, 1, true);
-    expect(agree()).toBe(true);
+    expect(witnesses()).toEqual([3, 4]);
   });
 });

@@ -4,10 +4,8 @@ import { describe, expect, test } from 'vitest';
 import { type ConfirmTarget, ResultCode, SettleOperation } from '../../cluster/index.ts';
 import { replicasOf } from '../../cluster/machine/groups.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
+import { newMessage } from '../support/new-message.ts';
 import { rounds } from '../support/rounds.ts';
-
-const key = Buffer.from([0, 1, 0x71]);
-const properties = Buffer.alloc(2);
 
 class Publisher implements ConfirmTarget {
   confirmedCount = 0;
@@ -22,9 +20,7 @@ class Publisher implements ConfirmTarget {
   }
   publish(row: MemoryNode, queue: { shard: number; uid: number }): void {
     const body = Buffer.from(String(this.#next));
-    row.cluster
-      .pipe(queue.shard)
-      .publish(row, [queue.uid], 0, 0, 0xffff_ffff, key, properties, [body], body.length, this, this.#next++);
+    row.cluster.pipe(queue.shard).publish(row, [queue.uid], newMessage(body), this, this.#next++);
   }
 }
 
@@ -105,7 +101,7 @@ describe('three nodes, and the link between a leader and another node', () => {
       const declared = await declare(cluster, other.node, 'q2');
       expect(leader.cluster.metadata.queue('/', 'q2')).toEqual(declared);
       await declare(cluster, leader.node, 'q3');
-      // Long enough for the lanes to break, and for a node to be fenced.
+      // The partition lasts long enough for the lanes to break, and for a node to be fenced.
       for (let i = 0; i < 20; i++) {
         await cluster.clock.run(500);
         expect(leaderships(cluster)).toEqual(before);
@@ -116,7 +112,7 @@ describe('three nodes, and the link between a leader and another node', () => {
       cluster.network.heal();
       expect(await cluster.until(() => isUp(leader, other) && isUp(other, leader), 3_000)).toBe(true);
       await publish(20, 500);
-      // Direct again: it works without the third node.
+      // Frames go directly again: without the third node, too.
       await cluster.clock.run(500);
       cluster.kill(third.node);
       await publish(20, 3_000);

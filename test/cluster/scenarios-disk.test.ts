@@ -8,7 +8,8 @@ import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { ShardMachine } from '../../cluster/machine/shard/shard.ts';
 import { groupOf, machineOf } from '../support/machines.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
-import { consume, declareQueue, key, Publisher, properties } from '../support/messages.ts';
+import { consume, declareQueue, Publisher } from '../support/messages.ts';
+import { newMessage } from '../support/new-message.ts';
 
 const started = async (seed: number, limits = {}) => {
   const cluster = new MemoryCluster(3, seed, limits);
@@ -29,7 +30,7 @@ async function queueInEach(cluster: MemoryCluster, shards: number): Promise<Queu
 /** A large body, so that a few messages fill a batch. */
 function publishLarge(row: MemoryNode, { shard, uid }: QueueRecord, bytes: number, publisher: Publisher, tag: number) {
   const body = Buffer.alloc(bytes);
-  row.cluster.pipe(shard).publish(row, [uid], 0, 0, 0xffff_ffff, key, properties, [body], bytes, publisher, tag);
+  row.cluster.pipe(shard).publish(row, [uid], newMessage(body), publisher, tag);
 }
 
 describe('B2: a settlement', () => {
@@ -56,7 +57,7 @@ describe('B2: a settlement', () => {
     expect(batches.findIndex(({ settles }) => settles > 0)).toBe(0);
     expect(await cluster.until(() => publisher.confirmedTags.size === 70, 5_000)).toBe(true);
     expect(batches.length).toBeGreaterThan(20);
-    // Later, with all places taken by batches in flight, it is in the first one that is sealed.
+    // Later, all places are taken by batches in flight. The settlement is then in the first batch that is sealed.
     batches.length = 0;
     for (let tag = 2_000; tag < 2_060; tag++) publishLarge(row, queue, 128 * 1024, publisher, tag);
     await cluster.clock.run(1);
@@ -73,7 +74,7 @@ describe('B2: a settlement', () => {
 
 describe('B5: a process that was paused', () => {
   test('is one tick older when it resumes: it starts no election, and does not lead groups that others lead by now', async () => {
-    // Rare enough that no peer asks it to lead again before this check.
+    // Leaderships are balanced so rarely that no peer asks the node to lead again before this check.
     const cluster = await started(205, { shards: 3, balanceMilliseconds: 2_000 });
     const terms = () => [0, 1, 2, 3].map((group) => Math.max(...cluster.nodes.map((row) => groupOf(row, group).term)));
     const { logs, feed } = cluster.node(2);
@@ -83,7 +84,7 @@ describe('B5: a process that was paused', () => {
     const slept = logs.length;
     cluster.resume(2);
     await cluster.clock.run(200);
-    // The frames of other nodes come after its late tick, and still in time.
+    // The frames of other nodes come after the node's late tick, and still in time.
     const campaigns = logs.slice(slept).filter(({ details }) => /candidate/i.test(String(details.role)));
     expect(campaigns).toEqual([]);
     expect(terms()).toEqual(before);
@@ -100,7 +101,7 @@ describe('B8: a hanging disk', () => {
     const victim = cluster.node(2);
     victim.disk.stalled = true;
     const publisher = new Publisher();
-    // One of them is led there, so a write waits for the disk.
+    // The victim leads one of the queues, so a write waits for its disk.
     for (const queue of queues) publisher.publish(cluster.node(1), queue);
     expect(await cluster.until(() => publisher.confirmedTags.size === 3, 200)).toBe(true);
     const { nodeDeadMilliseconds } = defaultLimits;
@@ -132,7 +133,7 @@ describe('B8: a hanging disk', () => {
     };
     victim.disk.stalled = true;
     publish();
-    // Also through the leader whose own disk does not answer: the two others have stored it.
+    // Messages are confirmed even through the leader whose own disk does not answer: the two others have stored them.
     const areConfirmed = (count: number, meant = rows) =>
       meant.every(({ publisher }) => publisher.confirmedTags.size === count);
     expect(await cluster.until(() => areConfirmed(1), 200)).toBe(true);

@@ -2,12 +2,20 @@
 // that are half done when a leader dies (A6), durable auto-delete queues (A9).
 
 import { describe, expect, test } from 'vitest';
-import { type ConfirmTarget, defaultLimits, RemoveFlag, ResultCode, SettleOperation } from '../../cluster/index.ts';
+import {
+  type ConfirmTarget,
+  defaultLimits,
+  PublishFlag,
+  RemoveFlag,
+  ResultCode,
+  SettleOperation,
+} from '../../cluster/index.ts';
 import { isVolatileGroup } from '../../cluster/machine/groups.ts';
 import type { MetadataCommand, QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { groupOf, machineOf } from '../support/machines.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
-import { consume, declareQueue, key, Publisher, properties, readMessage } from '../support/messages.ts';
+import { consume, declareQueue, Publisher, readMessage } from '../support/messages.ts';
+import { newMessage } from '../support/new-message.ts';
 
 const started = async (seed: number, limits = {}) => {
   const cluster = new MemoryCluster(3, seed, { shards: 3, ...limits });
@@ -27,7 +35,7 @@ class Mandatory implements ConfirmTarget {
   }
   publish(row: MemoryNode, { shard, uid }: Pick<QueueRecord, 'shard' | 'uid'>, tag: number) {
     const body = Buffer.from(String(tag));
-    row.cluster.pipe(shard).publish(row, [uid], 2, 0, 0xffff_ffff, key, properties, [body], body.length, this, tag);
+    row.cluster.pipe(shard).publish(row, [uid], newMessage(body, { flags: PublishFlag.mandatory }), this, tag);
   }
 }
 
@@ -69,7 +77,7 @@ describe('A3: an incarnation that has ended', () => {
     const second = consume(other, queue, 7);
     expect(await cluster.until(() => second().length === 5, 10_000)).toBe(true);
     expect(second().every(({ redelivered }) => redelivered)).toBe(true);
-    // It resumes with its old state: its sessions acknowledge before it has received any frame.
+    // The paused node resumes with its old state: its sessions acknowledge before it has received any frame.
     cluster.resume(zombie.node);
     for (let turn = 0; turn < 20 && zombie.feed.fencedCount === 0; turn++) {
       zombie.cluster.pipe(queue.shard).settle(SettleOperation.accept, 0, 7, 1, 5);
@@ -98,7 +106,7 @@ describe('A3: an incarnation that has ended', () => {
     const from = cluster.clock.now();
     for (const queue of queues) {
       const leases = consume(cluster.node(2), queue, queue.uid);
-      // Long before any node would have missed it.
+      // The messages return long before any node would have missed the killed one.
       expect(await cluster.until(() => leases().length === 4, 2_000)).toBe(true);
       expect(leases().every(({ redelivered }) => redelivered)).toBe(true);
     }
@@ -139,7 +147,7 @@ describe('A5: metadata and shards at different versions', () => {
     const [old, row] = [await declareQueue(cluster, 1, 'q'), cluster.node(1)];
     const shardLeader = cluster.leaderOf(old.shard)!;
     const stale = cluster.nodes.find((other) => other !== shardLeader && other !== cluster.leaderOf(0))!;
-    // Its metadata does not change, but the frames that it sends arrive.
+    // The stale node's metadata does not change, but the frames that it sends arrive.
     for (const { node } of cluster.nodes)
       if (node !== stale.node) cluster.network.cut(`n${node}`, `n${stale.node}`, 'drop');
     const through = stale === row ? cluster.node(2) : row;
@@ -166,7 +174,7 @@ describe('A5: metadata and shards at different versions', () => {
 });
 
 describe('A6: a deletion that its shard has decided', () => {
-  /** The way of the decision, through a node that is not the shard's leader. */
+  /** Ways in which the shard decides to delete a queue, each by a request through a node that is not the shard's leader. */
   const ways: Record<string, (cluster: MemoryCluster, row: MemoryNode) => Promise<QueueRecord>> = {
     'by the last consumer of an auto-delete queue': async (cluster, row) => {
       const code = ask(row, declaration(row, 'q', { autoDelete: true }));
@@ -203,7 +211,7 @@ describe('A6: a deletion that its shard has decided', () => {
       const isSealed = () => machineOf(row, 1).pendingRemovals().includes(queue.uid);
       expect(await cluster.until(isSealed, 2_000)).toBe(true);
       expect(isKnownTo(row, queue.uid)).toBe(true);
-      // From now on it accepts nothing, though all nodes still route to it.
+      // From now on the queue accepts nothing, though all nodes still route to it.
       const target = new Mandatory();
       target.publish(row, queue, 1);
       expect(await cluster.until(() => target.told.length === 2, 1_000)).toBe(true);

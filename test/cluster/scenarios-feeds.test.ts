@@ -81,14 +81,14 @@ describe('A1: results', () => {
     const consumer = await furnish(cluster, other, away);
     const heard = groupOf(awayRow, 1).applied;
     deafen(cluster, awayRow.node);
-    // As much as its leader sends without an answer; the replica gets the rest by a snapshot.
+    // The leader sends this much without an answer; the replica gets the rest by a snapshot.
     for (let i = 0; i < 20; i++) {
       other.publish('full', `${i}`);
       await cluster.clock.run(4);
     }
     const asked = askAll(away);
     await cluster.clock.run(10);
-    // Sealed, and deleted for the other nodes.
+    // Both queues are sealed, and deleted for the other nodes.
     for (const name of ['sealed', 'gone']) void keep((reply) => other.channel.deleteQueue(name, false, false, reply));
     await cluster.clock.run(10);
     away.publish('q', 'third');
@@ -108,7 +108,7 @@ describe('A1: results', () => {
     expect(away.returned).toEqual(['nobody takes it']);
     expect(await cluster.until(() => away.cancelled.length > 0, 1_000)).toBe(true);
     expect([away.cancelled, away.nacked, away.shutdowns]).toEqual([[consumer], [], 0]);
-    // The consumer that got it holds it, and no other.
+    // The consumer that got the message holds it, and no other.
     expect(statusOf(otherRow, { shard: 1, uid: cluster.node(1).cluster.metadata.queue('/', 'q')!.uid })).toMatchObject({
       ready: 2,
       unsettled: 1,
@@ -238,7 +238,7 @@ describe('B10: a leased message that was never shown', () => {
     const queue = cluster.node(1).cluster.metadata.queue('/', 'q')!;
     const out = () => statusOf(cluster.node(1), queue)!.unsettled;
     const first = await hoarder.consume('q');
-    // No more than its window, however many messages there are.
+    // The consumer gets no more than its window, however many messages there are.
     expect(await cluster.until(() => out() === 20, 1_000)).toBe(true);
     await cluster.clock.run(500);
     expect(out()).toBe(20);
@@ -274,7 +274,7 @@ describe('A12: a consumer that reads nothing', () => {
       await other.consume('q', { noAck: true });
       expect(await cluster.until(() => other.delivered.length === 180, 2_000)).toBe(true);
       await cluster.clock.run(50);
-      // It is settled when the socket has taken it, and not before.
+      // A delivery without acknowledgement is settled when the socket has taken it, and not before.
       expect(statusOf(cluster.node(1), queue)).toMatchObject({ unsettled: 20 });
       stuck.canDeliver = true;
       stuck.channel.deliveriesResumed();

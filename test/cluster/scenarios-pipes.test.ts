@@ -9,7 +9,8 @@ import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { Mail } from '../../cluster/peers/mail.ts';
 import { followersOf, machineOf } from '../support/machines.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
-import { consume, declareQueue, key, Publisher, properties, readMessage } from '../support/messages.ts';
+import { consume, declareQueue, Publisher, readMessage } from '../support/messages.ts';
+import { newMessage } from '../support/new-message.ts';
 
 const { sendBatch } = Mail.prototype;
 afterEach(() => {
@@ -75,7 +76,7 @@ describe('B1: a batch that is lost on its way', () => {
     const sequences = entries.filter(ofNode).map(({ header }) => header.sequence);
     expect(sequences).toEqual(Array.from({ length: sequences.length }, (_, i) => i + sequences[0]!));
     expect(machineOf(row, 1).refusals).toEqual({ malformed: 0, gaps: 0, ignored: 0 });
-    // The leader's answer reports it; no timer is needed.
+    // The leader's answer reports the lost batch; no timer is needed.
     expect(cluster.clock.now() - from).toBeLessThan(defaultLimits.pipe.resendMilliseconds / 2);
     expect(publisher.nackedTags.size).toBe(0);
     expect(await readAll(cluster, row, queue, 200)).toEqual(Array.from({ length: 200 }, (_, i) => i + 1));
@@ -103,7 +104,7 @@ describe('B1: a batch that is lost on its way', () => {
 describe('B3: a large message', () => {
   const large = (row: MemoryNode, queue: QueueRecord, bytes: number, publisher: Publisher, tag: number) => {
     const body = Buffer.alloc(bytes, String(tag));
-    row.cluster.pipe(1).publish(row, [queue.uid], 0, 0, 0xffff_ffff, key, properties, [body], bytes, publisher, tag);
+    row.cluster.pipe(1).publish(row, [queue.uid], newMessage(body), publisher, tag);
   };
 
   test('is never a large entry, and a small one published after it follows it, in order', async () => {

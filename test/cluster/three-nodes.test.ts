@@ -4,10 +4,8 @@
 import { describe, expect, test } from 'vitest';
 import { CancelFlag, type ConfirmTarget, defaultLimits, ResultCode, SettleOperation } from '../../cluster/index.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
+import { newMessage } from '../support/new-message.ts';
 import { rounds } from '../support/rounds.ts';
-
-const key = Buffer.from([0, 1, 0x71]);
-const properties = Buffer.alloc(2);
 
 class Publisher implements ConfirmTarget {
   readonly confirmedTags = new Set<number>();
@@ -24,7 +22,7 @@ class Publisher implements ConfirmTarget {
   publish(row: MemoryNode, shard: number, queue: number): number {
     const tag = this.#next++;
     const body = Buffer.from(String(tag));
-    row.cluster.pipe(shard).publish(row, [queue], 0, 0, 0xffff_ffff, key, properties, [body], body.length, this, tag);
+    row.cluster.pipe(shard).publish(row, [queue], newMessage(body), this, tag);
     return tag;
   }
 }

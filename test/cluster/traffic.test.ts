@@ -10,8 +10,8 @@ const large = 256 * 1024;
 function run(ticks: readonly (readonly [small: number, large: number])[]): boolean[] {
   const traffic = new Traffic();
   return ticks.map(([smalls, larges]) => {
-    for (let i = 0; i < smalls; i++) traffic.applied(small);
-    for (let i = 0; i < larges; i++) traffic.applied(large);
+    for (let i = 0; i < smalls; i++) traffic.applied(small, false);
+    for (let i = 0; i < larges; i++) traffic.applied(large, false);
     traffic.tick();
     return traffic.isBusy;
   });
@@ -40,5 +40,19 @@ describe('the traffic of a node', () => {
         [0, 5],
       ]),
     ).toEqual([true, true, true, true, false]);
+  });
+  test('remembers small messages for 10 s, and for 10 s more with each further one', () => {
+    const traffic = new Traffic();
+    const hasSmallAfter = (ticks: number): boolean => {
+      for (let i = 0; i < ticks; i++) traffic.tick();
+      return traffic.hasSmallMessages;
+    };
+    traffic.applied(large, false);
+    expect(hasSmallAfter(0)).toBe(false);
+    traffic.applied(small, true);
+    expect(hasSmallAfter(199)).toBe(true);
+    traffic.applied(small, true);
+    expect(hasSmallAfter(199)).toBe(true);
+    expect(hasSmallAfter(1)).toBe(false);
   });
 });

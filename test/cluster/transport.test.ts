@@ -92,7 +92,7 @@ async function startPair(changes: Partial<TransportOptions> = {}, seed = 1) {
   return { ...world, a, b };
 }
 
-/** The same network, but `change` sees every outgoing connection first. */
+/** A network like `net`, in which `change` sees every outgoing connection first. */
 const createNetThat = (net: Net, change: (connection: Connection) => void): Net => ({
   ...net,
   connect: (address, done) =>
@@ -137,7 +137,7 @@ describe('transport: connections', () => {
     expect([...a.news].sort()).toEqual(['down 2', 'down 3']);
     expect(a.transport.send(2, 'bulk', 1, [Buffer.from('lost')])).toBe(false);
     clock.advance(5_000);
-    // It does not connect to a peer that is new meanwhile either.
+    // The isolated node does not connect to a peer that is added meanwhile.
     a.transport.setPeers([]);
     a.transport.setPeers(optionsOf(1, [1, 2, 3], (peer) => 7000 + peer).peers);
     clock.advance(5_000);
@@ -234,7 +234,7 @@ describe('transport: connections', () => {
       connection.close = () => void clock.after(1_000, () => close.call(connection));
     });
     const a = create({ net: first, clock, random }, optionsOf(1, [1, 2], port));
-    // So node 1 is up again first, and then sees the new lanes before the end of the old ones.
+    // Node 2 redials late. So node 1 is up again first, and then sees the new lanes before the end of the old ones.
     const late = { ...optionsOf(2, [1, 2], port), redialMilliseconds: 300 };
     const b = create({ net: second, clock, random }, late);
     await a.transport.start();
@@ -342,7 +342,7 @@ describe('transport: connections', () => {
     );
     await member.transport.start();
     clock.advance(10_000);
-    // Two lanes, each after 50, 100, 200 and then 400 ms, plus up to half of it.
+    // Two lanes are dialled, each after 50, 100, 200 and then 400 ms, plus up to half of it.
     expect(dials).toBeGreaterThan(34);
     expect(dials).toBeLessThan(60);
     const before = clock.now();
@@ -500,11 +500,41 @@ describe('transport: identity', () => {
       expect([a.news, b.news]).toEqual([[], []]);
       expect(a.refusals).toContain(`127.0.0.1 ${reason}`);
       expect(b.refusals).toContain(`127.0.0.1 refused by the other side: ${reason}`);
-      // Reported once in ten seconds, not at every attempt.
+      // A refusal is reported once in ten seconds, not at every attempt.
       expect(new Set(a.refusals).size).toBe(a.refusals.length);
       clock.advance(11_000);
       expect(a.refusals.filter((text) => text === `127.0.0.1 ${reason}`).length).toBe(2);
     }
+  });
+
+  it('says which peer shows a wrong certificate, until it shows a right one or is gone', async () => {
+    const { clock, network, random, start } = simulate([1, 2]);
+    const wrong = [
+      { problem: 'the certificate of CN=n2 has expired' },
+      { subject: 'CN=n3', isFor: (name: string) => name === 'n3' },
+    ];
+    let proof: object = wrong[0]!;
+    const net = createNetThat(network.endpoint('node1'), (connection) => void Object.assign(connection, { proof }));
+    const a = create(
+      { net, clock, random },
+      optionsOf(1, [1, 2], (node) => 7000 + node),
+    );
+    await a.transport.start();
+    const b = await start(2);
+    clock.advance(1_000);
+    expect(a.transport.certificateProblem(2)).toBe('the certificate of CN=n2 has expired');
+    proof = wrong[1]!;
+    clock.advance(1_000);
+    expect(a.transport.certificateProblem(2)).toBe('the certificate of CN=n3 is not for node n2');
+    await b.transport.close();
+    clock.advance(1_000);
+    expect(a.transport.certificateProblem(2)).toBe(null);
+    await start(2, { incarnation: 2 });
+    clock.advance(1_000);
+    expect(a.transport.certificateProblem(2)).not.toBe(null);
+    proof = { subject: 'CN=n2', isFor: (name: string) => name === 'n2' };
+    clock.advance(1_000);
+    expect([a.transport.certificateProblem(2), a.news]).toEqual([null, ['up 2.2']]);
   });
 
   it('needs a secret, unless a node is alone', async () => {
@@ -590,7 +620,7 @@ describe('transport: identity', () => {
 
   it('ends the older of two processes that claim to be the same node', async () => {
     const { a, b, network, clock, random } = await startPair();
-    // The second one has its own place in the network, and listens where no peer connects.
+    // The second process has its own place in the network, and listens where no peer connects.
     const options = optionsOf(2, [1, 2], (peer) => 7000 + peer);
     const twin = create(
       { net: network.endpoint('elsewhere'), clock, random },

@@ -9,7 +9,7 @@ import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-clus
 import { declareQueue, Publisher } from '../support/messages.ts';
 
 const one: MachineVersions = { shard: [storeBounds], metadata: [{ debtItemsPerEntry: 4_096 }] };
-/** The second one does less of the remaining work with each entry. */
+/** Two machine versions, of which the second does less of the remaining work with each entry. */
 const both: MachineVersions = {
   shard: [...one.shard, { ...storeBounds, debtPerEntryMax: 5 }],
   metadata: [...one.metadata, { debtItemsPerEntry: 5 }],
@@ -54,7 +54,7 @@ describe('a machine version', () => {
     for (const node of [1, 2]) {
       await upgrade(cluster, node);
       await cluster.clock.run(3_000);
-      // The third node could not apply it.
+      // The third node could not apply the new version.
       expect(cluster.nodes.map(inForce)).toEqual([1, 1, 1]);
       await publish(cluster, node, 'b', 30);
     }
@@ -65,7 +65,7 @@ describe('a machine version', () => {
       await cluster.until(() => cluster.nodes.every((row) => versions(row).every((one) => one === 2)), 5_000),
     ).toBe(true);
 
-    // Also after restarts, from snapshots and from the log, and with another leader.
+    // The version stays in force after restarts, from snapshots and from the log, and with another leader.
     for (const node of [1, 2, 3]) {
       cluster.crash(node);
       await cluster.restart(node);

@@ -1,7 +1,7 @@
 // The profile monitoring, for test/compose.sh, which starts this program:
 //
-//   monitoring.js shown URL DASHBOARD      the Prometheus there hears three nodes, can tell all rules, and has an answer for each panel
-//   monitoring.js alarmed URL ALERT NODE   it finds that alert at that node, soon
+//   monitoring.js shown URL DASHBOARD      the Prometheus at URL gets figures of three nodes, evaluates all rules, and has an answer for each panel
+//   monitoring.js alarmed URL ALERT NODE   that Prometheus soon reports the alert for the node
 //
 // Exit code 0 only if it succeeds within a minute. Source of the API: https://prometheus.io/docs/prometheus/latest/querying/api/
 

@@ -2,7 +2,8 @@
 //
 //   pods.js IMAGE      starts them with the environment, arguments and probes of the manifest, and moves one to another address
 //
-// Names, user, read-only files and missing rights are the manifest's too. Removes all that it made. Exit code 0 only if everything was as it should be.
+// Names, user, read-only files and missing rights are the manifest's too. Removes all that it made. Exit code 0 only if everything was as it should
+// be.
 
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -92,7 +93,7 @@ async function test(): Promise<void> {
   const code = await docker('inspect', '--format', '{{.State.ExitCode}}', containerOf(third));
   if (code !== '0') throw new Error(`${third.name} ended with exit code ${code}`);
   await docker('rm', containerOf(third));
-  // Takes the old address.
+  // Another container takes the removed container's address.
   await docker(
     'run',
     '--detach',
@@ -109,7 +110,7 @@ async function test(): Promise<void> {
   await start(third);
   await untilReady([third]);
   if ((await addressOf(third)) === before) throw new Error(`${third.name} has its old address`);
-  // Both others dial it by its name, and need it once one of them is gone.
+  // The other two nodes dial the third one by its name, and need it once one of them is gone.
   await docker('kill', containerOf(second));
   await messages(third, 'publish', 'second:300');
   await messages(third, 'drain', 'first:300', 'second:300');

@@ -1,10 +1,11 @@
 // The manifest for Kubernetes: valid by Kubernetes' schema, and in agreement with what a node and its image do. test/compose.sh runs its pods.
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { defaultSettings } from '../../node/config.ts';
-import { readConfig } from '../../node/config-sources.ts';
-import { plainRoutes } from '../../node/http/server.ts';
+import { plainRoutes } from '../../node/http/plain-routes.ts';
+import { leaveMilliseconds } from '../../node/kubernetes/before-stop.ts';
+import { defaultSettings } from '../../node/settings/config.ts';
+import { readConfig } from '../../node/settings/config-sources.ts';
 import { type Document, manifestText, podsOf, readManifest } from '../kubernetes/manifest.ts';
 
 interface Field {
@@ -71,9 +72,10 @@ describe('the manifest for Kubernetes', () => {
       if (!read.ok) continue;
       expect([read.config.name, read.config.node]).toEqual([name, at + 1]);
       expect(environment.WARREN_CLUSTER_NODES).toContain(`${at + 1}=${name}@${host}:25672`);
+      expect(read.config.settings['kafka.address']).toBe(`${host}.default.svc:${read.config.settings['kafka.port']}`);
     }
     expect(pods[0]!.environment.WARREN_CLUSTER_NODES!.split(',')).toHaveLength(pods.length);
-    // Other nodes find one that is not ready yet, or no cluster would ever form.
+    // Other nodes find a node that is not ready yet, or no cluster would ever form.
     const { spec } = find('Service', find('StatefulSet').spec.serviceName);
     expect([spec.clusterIP, spec.publishNotReadyAddresses]).toEqual(['None', true]);
   });
@@ -89,15 +91,23 @@ describe('the manifest for Kubernetes', () => {
 
   it('probes addresses that no lost majority fails, and stops one node at a time, with the time that it takes', () => {
     const { liveness, readiness, graceSeconds } = podsOf(documents, secret);
-    const paths = plainRoutes.map(([, path]) => path);
+    const paths = plainRoutes.map(({ path }) => path);
     expect([liveness.path, readiness.path]).toEqual(['/health/live', '/health/ready']);
     expect(paths).toEqual(expect.arrayContaining([liveness.path, readiness.path]));
     const settings = defaultSettings();
     const { minReadySeconds, template } = find('StatefulSet').spec;
-    const before = template.spec.containers[0].lifecycle.preStop.sleep.seconds;
-    expect(graceSeconds - before).toBeGreaterThan((2 * settings['stop.milliseconds']) / 1000);
+    const [, script = ''] = template.spec.containers[0].lifecycle.preStop.exec.command;
+    expect(script).toMatch(/^\/warren\/dist\/.*\.js$/);
+    const source = script.replace('/warren/dist/', '../../').replace(/js$/, 'ts');
+    expect(existsSync(new URL(source, import.meta.url))).toBe(true);
+    // The wait for other nodes, and then the stop.
+    expect(graceSeconds * 1000).toBeGreaterThan(60_000 + leaveMilliseconds + 2 * settings['stop.milliseconds']);
     expect(minReadySeconds).toBeGreaterThan(settings['start.lead.after.milliseconds'] / 1000);
     expect(find('PodDisruptionBudget').spec.maxUnavailable).toBe(1);
+  });
+
+  it('sets no variables for services, whose names may look like settings', () => {
+    expect(find('StatefulSet').spec.template.spec.enableServiceLinks).toBe(false);
   });
 
   it('selects the pods by the labels that they have', () => {

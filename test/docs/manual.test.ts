@@ -3,19 +3,41 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { commands } from '../../node/cli/commands.ts';
+import { parseCall } from '../../node/cli/parse.ts';
+import { readConfig } from '../../node/settings/config-sources.ts';
+import { keys } from '../../node/settings/index.ts';
 import { generated, root } from './generated.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const manual = readdirSync(join(root, 'node/docs')).filter((name) => name.endsWith('.md'));
-const readmes = [
-  'README.md',
-  'node/README.md',
-  'cluster/README.md',
-  'cluster/docs/decisions.md',
-  'cluster/raft-ts/README.md',
-  'chaos/README.md',
-];
-const pages = [...readmes, ...manual.map((name) => `node/docs/${name}`)];
+/** Every file of the source folders, below the root. */
+const files = ['node', 'cluster', 'chaos', 'test'].flatMap((folder) =>
+  readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((path) => `${folder}/${path}`),
+);
+const pages = ['README.md', ...files.filter((path) => path.endsWith('.md') && !path.includes('node_modules/'))];
+
+/** The anchor that GitHub gives a heading. */
+const anchorOf = (heading: string): string =>
+  heading
+    .toLowerCase()
+    .replace(/[^\w\s-]/g, '')
+    .replaceAll(' ', '-');
+const anchorsOf = (path: string): string[] =>
+  [...read(path).matchAll(/^#+ (.+)$/gm)].map((match) => anchorOf(match[1]!));
+
+/** Code blocks of a language, without their fences. */
+const blocks = (text: string, language: string): string[] =>
+  [...text.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'gms'))].map((match) => match[1]!);
+
+/** The words after `warren` in a line for a shell, up to a comment, a pipe or the next command. */
+function wordsOf(line: string): string[] {
+  const words: string[] = [];
+  for (const [word] of line.matchAll(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g)) {
+    if (/^([#|;&<>])/.test(word)) break;
+    words.push(word.replace(/["']/g, ''));
+  }
+  return words;
+}
 
 it.each(Object.entries(generated))('%s matches the code; else run `npm run docs`', (path, page) => {
   expect(read(path)).toBe(page());
@@ -30,17 +52,77 @@ describe.each(pages)('%s', (path) => {
     expect(dead).toEqual([]);
   });
 
+  it('links to headings that exist', () => {
+    const links = [...text.matchAll(/\]\(([^)#:]*)#([^)]+)\)/g)].map((match) => [match[1]!, match[2]!] as const);
+    const dead = links.filter(
+      ([page, anchor]) => !anchorsOf(page === '' ? path : join(dirname(path), page)).includes(anchor),
+    );
+    expect(dead).toEqual([]);
+  });
+
+  it('shows commands that the parser takes', () => {
+    const lines = blocks(text, 'sh').flatMap((block) => block.replaceAll('\\\n', ' ').split('\n'));
+    for (const line of lines) {
+      const [, name, rest = ''] = /^(?:\$ )?npx warren ([a-z]+)(.*)$/.exec(line) ?? [];
+      if (name === undefined || name === 'node') continue;
+      expect(commands, line).toHaveProperty(name);
+      expect(() => parseCall(name, commands[name]!, wordsOf(rest)), line).not.toThrow();
+    }
+    for (const [, name, action] of text.matchAll(/`npx warren ([a-z]+)(?: ([a-z]+))?/g)) {
+      expect(commands, name).toHaveProperty(name!);
+      const actions = Object.keys(commands[name!]!.actions);
+      if (action !== undefined && actions[0] !== '') expect(actions).toContain(action);
+    }
+  });
+
+  it('shows settings that a node takes', () => {
+    for (const block of blocks(text, 'ini')) {
+      const files: Readonly<Record<string, string>> = { 'warren.conf': block };
+      const result = readConfig({
+        flags: ['--config', 'warren.conf', '--node.name', 'n1'],
+        environment: {},
+        readFile: (name) => files[name] ?? 'a-secret-of-a-file',
+      });
+      expect(result, block).toMatchObject({ ok: true });
+    }
+    const flags = [...text.matchAll(/ --([a-z]+(?:\.[a-z]+)+)/g)].map((match) => match[1]!);
+    expect(flags.filter((flag) => !(flag in keys))).toEqual([]);
+  });
+
+  it('names settings that exist', () => {
+    if (path.endsWith('/rabbitmq.md') || path in generated) return;
+    const prefixes = new Set(Object.keys(keys).map((key) => key.split('.')[0]));
+    const named = [...text.matchAll(/`([a-z]+(?:\.[a-z]+)+)(?: = [^`]*)?`/g)].map((match) => match[1]!);
+    const asked = named.filter((name) => prefixes.has(name.split('.')[0]) && !/\.[jt]s$/.test(name));
+    expect(asked.filter((name) => !(name in keys))).toEqual([]);
+  });
+
   it('names tests and scripts that exist', () => {
     const scripts = Object.keys(JSON.parse(read('package.json')).scripts);
     const asked = [...text.matchAll(/npm run ([a-z:]+)/g)].map((match) => match[1]!);
     expect(asked.filter((name) => !scripts.includes(name))).toEqual([]);
     const named = [...text.matchAll(/`((?:test|node|chaos|cluster)\/[\w./-]+)`/g)].map((match) => match[1]!);
     expect(named.filter((name) => !existsSync(join(root, name)))).toEqual([]);
+    const modules = [...text.matchAll(/`([\w./-]+\.ts)`/g)].map((match) => match[1]!);
+    expect(modules.filter((name) => !files.some((file) => `/${file}`.endsWith(`/${name}`)))).toEqual([]);
   });
 
-  it('describes the present, without dates', () => {
+  it('describes the present, without dates and numbers of issues', () => {
     expect(text).not.toMatch(/\b20\d\d-\d\d(-\d\d)?\b/);
+    expect(text).not.toMatch(/(^|[\s(])#\d+\b/m);
   });
+});
+
+it.each([...pages, 'node/kubernetes/warren.yaml'])('%s names the present version', (path) => {
+  const { version } = JSON.parse(read('package.json'));
+  const named = [...read(path).matchAll(/warren(?:-client)?[-:](\d+\.\d+\.\d+)/g)].map((match) => match[1]);
+  expect(named.filter((each) => each !== version)).toEqual([]);
+});
+
+it('the README lists every page of the manual', () => {
+  const text = read('README.md');
+  const manual = pages.filter((path) => path.startsWith('node/docs/'));
+  expect(manual.filter((path) => !text.includes(`](${path})`))).toEqual([]);
 });
 
 it('the README fits on a screen or two', () => {

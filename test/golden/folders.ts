@@ -6,11 +6,11 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync }
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { NodeConfig } from '../../node/config.ts';
-import { readConfig } from '../../node/config-sources.ts';
+import type { NodeConfig } from '../../node/settings/config.ts';
+import { readConfig } from '../../node/settings/config-sources.ts';
 import { clusterName, format } from './scene.ts';
 
-/** Beside the source, also when this runs compiled. */
+/** The folder beside this file's source, also when this runs compiled. */
 const root = fileURLToPath(
   new URL(import.meta.url.includes('/dist/') ? '../../../test/golden/' : './', import.meta.url),
 );

@@ -4,14 +4,14 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { MessageView } from '../../cluster/index.ts';
+import { isStream, type MessageView } from '../../cluster/index.ts';
 import { openLog } from '../../cluster/log/index.ts';
 import type { MetadataMachine } from '../../cluster/machine/metadata.ts';
 import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { createClock, createDisk } from '../../cluster/os.ts';
 import type { Disk } from '../../cluster/ports.ts';
-import type { NodeConfig } from '../../node/config.ts';
-import { openDataFolder, processName, storeFolder } from '../../node/data-folder.ts';
+import { openDataFolder, processName, storeFolder } from '../../node/process/data-folder.ts';
+import type { NodeConfig } from '../../node/settings/config.ts';
 import { machineOf } from '../support/machines.ts';
 import { type Lease, MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
@@ -24,18 +24,25 @@ import {
   exchanges,
   format,
   goldenLimits,
+  groupOf,
   laterBodies,
   laterQueues,
   laterSince,
   leasedHeld,
   nodes,
+  openedAfter,
+  openedLater,
+  repeatKey,
   team,
   teamBodies,
   tenantsSince,
+  type WorkQueue,
+  workCount,
+  workSince,
 } from './scene.ts';
 
 const bytesMax = 300 * 1024;
-/** Higher than any incarnation in the folders. */
+/** An incarnation that is higher than any in the folders. */
 const laterIncarnation = 10_000;
 
 const folders: string[] = [];
@@ -77,7 +84,7 @@ async function put(disk: Disk, path: string, bytes: Buffer): Promise<void> {
   await file.close();
 }
 
-/** Advances the cluster's time until this has finished. */
+/** Advances the cluster's time until `work` has finished. */
 async function run(cluster: MemoryCluster, work: () => Promise<void>): Promise<void> {
   let isDone = false;
   const working = work().then(() => {
@@ -87,18 +94,25 @@ async function run(cluster: MemoryCluster, work: () => Promise<void>): Promise<v
   await working;
 }
 
-/** Starts a cluster on these folders. */
+/** Starts a cluster on these folders, some time after they were written. */
 async function opened(version: number): Promise<MemoryCluster> {
   const cluster = new MemoryCluster(nodes, 7, goldenLimits);
   await cluster.start();
   for (const row of cluster.nodes) cluster.kill(row.node);
   for (const row of cluster.nodes) await load(cluster, version, row);
-  for (const row of cluster.nodes) {
-    row.incarnation = laterIncarnation;
-    await cluster.restart(row.node);
-  }
-  expect(await cluster.until(() => cluster.nodes.every((row) => row.cluster.isReady), 20_000)).toBe(true);
+  for (const row of cluster.nodes) row.incarnation = laterIncarnation;
+  await restartAt(cluster, openedAfter);
   return cluster;
+}
+
+/** Ends all nodes and starts them again, with clocks that are ahead by this many milliseconds. */
+async function restartAt(cluster: MemoryCluster, wallOffset: number): Promise<void> {
+  for (const row of cluster.nodes) {
+    if (row.alive) cluster.kill(row.node);
+    row.wallOffset = wallOffset;
+  }
+  for (const row of cluster.nodes) await cluster.restart(row.node);
+  expect(await cluster.until(() => cluster.nodes.every((row) => row.cluster.isReady), 20_000)).toBe(true);
 }
 
 async function bodyOf(cluster: MemoryCluster, { cluster: node }: MemoryNode, lease: Lease): Promise<string> {
@@ -139,6 +153,57 @@ async function checkTeam(cluster: MemoryCluster): Promise<void> {
   expect(metadata.policies.appliedToQueue(queue.uid).definition).toEqual(policy.definition);
   const found = await readAll(cluster, cluster.node(3), queue, 99, teamBodies.length);
   expect(found.map(({ body }) => body)).toEqual(teamBodies);
+}
+
+const allOf = (name: string): string[] => Array.from({ length: workCount }, (_, i) => `${name} ${i + 1}`);
+
+/** Throws unless messages are still grouped, known by their ids, delayed, retried, leased for a time, moved and kept for a full queue. */
+async function checkWork(cluster: MemoryCluster): Promise<void> {
+  const queue = (name: WorkQueue) => cluster.node(1).cluster.metadata.queue('/', name)!;
+  const status = (name: WorkQueue) => statusOf(cluster.node(2), queue(name));
+  const bodies = async (name: WorkQueue, consumer: number, count: number) =>
+    (await readAll(cluster, cluster.node(2), queue(name), consumer, count)).map(({ body }) => body);
+
+  expect(status('once')?.ready).toBe(1);
+  const publisher = new Publisher();
+  publisher.publish(cluster.node(3), queue('once'), 'a repeat', { extras: { repeatKey } });
+  expect(await cluster.until(() => publisher.confirmedTags.size === 1, 5_000)).toBe(true);
+  expect(await bodies('once', 200, 1)).toEqual(['once 1']);
+
+  // A consumer that may hold one message gets the first group, and the other group is for others.
+  const { uid, shard } = queue('grouped');
+  const { cluster: node, feed } = cluster.node(3);
+  const one = { consumer: 201, queue: uid, unsettledMax: 1, grantedTo: 1e9, priority: 0, flags: 0, tag: 'one' };
+  node.pipe(shard).consume(cluster.node(3), one, () => {});
+  expect(await cluster.until(() => feed.leases.some(({ consumer }) => consumer === 201), 5_000)).toBe(true);
+  const others = allOf('grouped').filter((_, i) => groupOf(i + 1) !== groupOf(1));
+  expect(await bodies('grouped', 202, others.length)).toEqual(others);
+  node.pipe(shard).cancel(cluster.node(3), 201, 1, null);
+
+  expect(await cluster.until(() => status('delayed')?.ready === workCount - 1, 5_000)).toBe(true);
+  expect(status('delayed')?.delayed).toBe(1);
+  expect(await bodies('delayed', 203, workCount - 1)).toEqual(allOf('delayed').slice(0, -1).reverse());
+  expect(await cluster.until(() => status('retried')?.ready === workCount, 5_000)).toBe(true);
+  const retried = await readAll(cluster, cluster.node(1), queue('retried'), 204, workCount);
+  expect(retried).toEqual(allOf('retried').map((body) => ({ body, redelivered: true })));
+  expect(await cluster.until(() => status('moved')?.ready === 2 * workCount, 10_000)).toBe(true);
+  expect(await bodies('moved', 205, 2 * workCount)).toEqual([...allOf('moved'), ...allOf('moving')]);
+
+  // Dead letters enter the full queue one after the other, as there is room.
+  for (let n = 1; n <= workCount; n++) {
+    expect(await cluster.until(() => status('full')?.ready === 1, 70_000)).toBe(true);
+    expect(await bodies('full', 210 + n, 1)).toEqual([`stuck ${n}`]);
+    node.pipe(queue('full').shard).purge(cluster.node(3), queue('full').uid, 0, () => {});
+    expect(await cluster.until(() => status('full')?.ready === 0, 5_000)).toBe(true);
+  }
+
+  // Messages whose lease has ended come again; the others some days later.
+  expect(await cluster.until(() => status('lent')?.ready === workCount / 2, 20_000)).toBe(true);
+  expect(status('lent')?.unsettled).toBe(workCount / 2);
+  await restartAt(cluster, openedLater);
+  expect(await cluster.until(() => status('lent')?.ready === workCount, 20_000)).toBe(true);
+  const lent = await readAll(cluster, cluster.node(1), queue('lent'), 206, workCount);
+  expect(lent).toEqual(allOf('lent').map((body) => ({ body, redelivered: true })));
 }
 
 const halted = (cluster: MemoryCluster) =>
@@ -220,18 +285,22 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
     }
 
     if (version >= tenantsSince) await checkTeam(cluster);
+    if (version >= workSince) await checkWork(cluster);
 
     const publisher = new Publisher();
     const after = await declareQueue(cluster, 2, 'after');
-    for (const queue of [after, metadata.queue('/', 'plain')!])
+    const stream = await declareQueue(cluster, 1, 'records', { 'x-queue-type': 'stream' });
+    expect(isStream(cluster.node(1).cluster.metadata, stream.shard)).toBe(true);
+    for (const queue of [after, stream, metadata.queue('/', 'plain')!])
       for (let n = 0; n < 100; n++) publisher.publish(cluster.node(3), queue, `later ${n}`);
-    expect(await cluster.until(() => publisher.confirmedTags.size === 200, 10_000)).toBe(true);
+    expect(await cluster.until(() => publisher.confirmedTags.size === 300, 10_000)).toBe(true);
     for (const row of cluster.nodes) {
       cluster.kill(row.node);
       await cluster.restart(row.node);
     }
     const isThere = (row: MemoryNode) =>
       statusOf(row, after)?.ready === 100 &&
+      statusOf(row, stream)?.ready === 100 &&
       statusOf(row, metadata.queue('/', 'plain')!)?.ready === 100 + bodies.plain.length;
     expect(await cluster.until(() => cluster.nodes.every((row) => row.cluster.isReady && isThere(row)), 20_000)).toBe(
       true,

@@ -9,21 +9,23 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
-import { SettleOperation, settleFailed } from '../../cluster/index.ts';
+import { ConsumeFlag, type Extras, SettleOperation, settleFailed } from '../../cluster/index.ts';
 import type { MetadataCommand, QueueRecord } from '../../cluster/machine/metadata-types.ts';
-import { openDataFolder, processName, storeFolder } from '../../node/data-folder.ts';
+import { openDataFolder, processName, storeFolder } from '../../node/process/data-folder.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { goldenBytes, goldenConfig, listFiles, writeGolden } from './folders.ts';
 import {
   bindings,
   deadLettered,
+  delays,
   deletedQueue,
   exchanges,
   failuresLeft,
   format,
   goldenLimits,
   goldenVersion,
+  groupOf,
   type LaterQueue,
   largeBody,
   laterCount,
@@ -31,16 +33,21 @@ import {
   leasedAccepted,
   leasedCount,
   leasedHeld,
+  leaseMilliseconds,
   letterCount,
   nodes,
   plainCount,
   queueNames,
   rankedReturned,
+  repeatKey,
   sparseCount,
   sparseLeft,
   team,
   teamBodies,
   teamPublished,
+  type WorkQueue,
+  workCount,
+  workQueues,
 } from './scene.ts';
 
 const patience = 20_000;
@@ -62,8 +69,9 @@ class Scene {
     await this.#leaveSparse();
     await this.#heed();
     await this.#invite();
+    await this.#work();
     await this.#hold();
-    // Entries after the last snapshots.
+    // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
   }
 
@@ -96,7 +104,7 @@ class Scene {
     if (code !== 0) throw new Error(`${command.kind} came to ${code}`);
   }
 
-  /** Each in an entry of its own. */
+  /** Publishes messages, each in an entry of its own. */
   async #publish(name: string, first: number, last: number, through = 1): Promise<void> {
     for (let i = first; i <= last; i++) {
       this.publisher.publish(this.cluster.node(through), this.queue(name), `${name} ${i}`);
@@ -124,7 +132,7 @@ class Scene {
     await this.#until(() => this.#status('letters')?.ready === letterCount, 'dead letters');
   }
 
-  /** While a node is down: so many entries that it gets a snapshot afterwards, and so few live ones that they come in a file of their own. */
+  /** Adds entries while a node is down: so many that it gets a snapshot afterwards, and so few live ones that they come in a file of their own. */
   async #leaveSparse(): Promise<void> {
     const { cluster } = this;
     cluster.kill(3);
@@ -204,8 +212,88 @@ class Scene {
     await this.#until(() => this.#status('team')?.ready === teamBodies.length, 'the policy to drop messages');
   }
 
-  /** Gives a consumer this many messages, which it returns, this many times. */
-  async #giveBack(name: string, consumer: number, count: number, flags: number, times: number): Promise<void> {
+  /** Features of machine version 7: groups, deduplication, delays, retries, leases for a time, redrives; and dead letters that their target refuses. */
+  async #work(): Promise<void> {
+    for (const [i, name] of (Object.keys(workQueues) as WorkQueue[]).entries())
+      this.queues.set(name, await declareQueue(this.cluster, 1 + (i % nodes), name, workQueues[name]));
+    for (const name of Object.keys(workQueues))
+      for (let n = 1; name !== 'full' && n <= workCount; n++) await this.#ask(name, n);
+    await this.#giveBack('retried', 7, workCount, settleFailed, 1, 0);
+    await this.#lend();
+    await this.#discard('stuck', 10, workCount);
+    await this.#until(() => this.#status('full')?.ready === 1, 'a dead letter in the full queue');
+    await this.#fill();
+    // Each message moves a second after the one before: some are still there when the nodes stop.
+    const { uid, shard } = this.queue('moving');
+    this.cluster
+      .node(1)
+      .cluster.pipe(shard)
+      .redrive(this, { queue: uid, to: 'moved', perSecond: 1 }, () => {});
+    await this.#until(() => (this.#status('moving')?.ready ?? 0) < workCount, 'the redrive to begin');
+  }
+
+  /** Publishes message `n` of a queue as that needs it. The queue `once` gets a repeat of its first message each time. */
+  async #ask(name: string, n: number): Promise<void> {
+    const asked: Readonly<Record<string, Partial<Extras>>> = {
+      grouped: { group: groupOf(n) },
+      once: { repeatKey },
+      delayed: { delay: delays[n - 1]! },
+    };
+    const extras = asked[name];
+    const options = extras === undefined ? {} : { extras };
+    this.publisher.publish(this.cluster.node(1), this.queue(name), `${name} ${n}`, options);
+    await this.#confirmed();
+  }
+
+  /** Two receivers take half of the messages each, and never settle them. */
+  async #lend(): Promise<void> {
+    const { uid, shard } = this.queue('lent');
+    const { cluster, feed } = this.cluster.node(2);
+    const half = workCount / 2;
+    for (const [i, milliseconds] of leaseMilliseconds.entries()) {
+      const consumer = 8 + i;
+      const receive = { consumer, queue: uid, unsettledMax: half, grantedTo: half, priority: 0, tag: 'receiver' };
+      const command = { ...receive, flags: ConsumeFlag.receives, leaseMilliseconds: milliseconds };
+      cluster.pipe(shard).consume(this, command, () => {});
+      const given = () => feed.leases.filter((lease) => lease.shard === shard && lease.consumer === consumer).length;
+      await this.#until(() => given() === half, 'leases for a time');
+      cluster.pipe(shard).cancel(this, consumer, 0, null);
+    }
+  }
+
+  /** Rejects all messages of a queue. */
+  async #discard(name: string, consumer: number, count: number): Promise<void> {
+    const queue = this.queue(name);
+    const leases = consume(this.cluster.node(2), queue, consumer);
+    await this.#until(() => leases().length === count, `messages of ${name}`);
+    const pipe = this.cluster.node(2).cluster.pipe(queue.shard);
+    pipe.settle(SettleOperation.discard, settleFailed, consumer, 1, count);
+  }
+
+  /** Enough entries in each shard for one more snapshot, which then holds all of this. */
+  async #fill(): Promise<void> {
+    for (const shard of [1, 2, 3]) {
+      const name = `filler ${shard}`;
+      const queue = await declareQueue(this.cluster, shard, name, {}, { near: [shard] });
+      this.queues.set(name, queue);
+      await this.#publish(name, 1, goldenLimits.snapshotEveryEntries!);
+      this.cluster
+        .node(shard)
+        .cluster.pipe(queue.shard)
+        .purge(this, queue.uid, 0, () => {});
+      await this.#until(() => this.#status(name)?.ready === 0, 'the filler to be purged');
+    }
+  }
+
+  /** Gives a consumer this many messages, which it returns, this many times. `left`: ready messages afterwards. */
+  async #giveBack(
+    name: string,
+    consumer: number,
+    count: number,
+    flags: number,
+    times: number,
+    left = laterCount,
+  ): Promise<void> {
     const { uid, shard } = this.queue(name);
     const { cluster, feed } = this.cluster.node(2);
     const pipe = cluster.pipe(shard);
@@ -217,7 +305,10 @@ class Scene {
       if (time < times) pipe.credit(consumer, 0, (time + 1) * count);
       pipe.settle(SettleOperation.requeue, flags, consumer, (time - 1) * count + 1, count);
     }
-    await this.#until(() => this.#status(name)?.ready === laterCount, `messages back in ${name}`);
+    await this.#until(
+      () => this.#status(name)?.ready === left && this.#status(name)?.unsettled === 0,
+      `messages back in ${name}`,
+    );
     pipe.cancel(this, consumer, 0, null);
   }
 

@@ -4,7 +4,7 @@ import { Buffer } from 'node:buffer';
 import { type ClusterLimits, defaultLimits } from '../../cluster/index.ts';
 
 /** The folder of the version that last changed the layout of data folders. Folders of earlier versions stay beside it. */
-export const goldenVersion = 3;
+export const goldenVersion = 4;
 export const nodes = 3;
 
 /** Small files and frequent snapshots, so that a small folder has files of every kind. */
@@ -72,7 +72,7 @@ export const team = {
   queue: 'orders',
   exchange: { name: 'spread', type: 'x-consistent-hash' },
 } as const;
-/** The policy drops the first ones. */
+/** The policy drops the first of these messages. */
 export const teamPublished = 8;
 export const teamBodies = ['orders 4', 'orders 5', 'orders 6', 'orders 7', 'orders 8'];
 
@@ -81,14 +81,15 @@ const numbered = (name: string, first: number, last: number): string[] =>
 
 export const plainCount = 50;
 export const leasedCount = 20;
-/** Held by a consumer when the nodes stop: the first of the unacknowledged messages. These are delivered again with the next one, flagged. */
+/** Messages that a consumer holds when the nodes stop. They are the first of the queue to be delivered again, with the redelivered flag. */
 export const leasedHeld = 10;
+/** Messages that the consumer acknowledged before. */
 export const leasedAccepted = 4;
 export const letterCount = 10;
 /** Messages published to the sparse queue, of which every fiftieth was kept. */
 export const sparseCount = 400;
 export const sparseLeft = 50;
-/** More than fits into one piece. */
+/** A body that does not fit into one piece. */
 export const largeBody = Buffer.alloc(300_000, 'a large message, ');
 
 /** The bodies in each queue, in order. */
@@ -112,3 +113,38 @@ export const laterBodies = (version: number): Readonly<Record<LaterQueue, readon
   lasting: numbered('lasting', 1, laterCount),
   kept: numbered('kept', 1, laterCount),
 });
+
+/** In folders from version 4 on, with features of machine version 7: queues whose messages are grouped, repeated, delayed, retried, leased or moved. */
+export const workSince = 4;
+const never = 2 ** 49;
+export const workQueues = {
+  grouped: { 'x-message-groups': true },
+  once: { 'x-deduplication-window': never },
+  delayed: {},
+  retried: { 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 600_000 },
+  lent: {},
+  moved: {},
+  moving: {},
+  full: { 'x-max-length': 1, 'x-overflow': 'reject-publish' },
+  stuck: {
+    'x-dead-letter-exchange': '',
+    'x-dead-letter-routing-key': 'full',
+    'x-dead-letter-strategy': 'at-least-once',
+    'x-overflow': 'reject-publish',
+  },
+} as const;
+export type WorkQueue = keyof typeof workQueues;
+/** Messages in each of these queues but `full`. */
+export const workCount = 6;
+export const groupOf = (n: number): number => 1 + (n % 2);
+export const repeatKey = Buffer.alloc(16, 'golden');
+const minute = 60_000;
+const day = 24 * 60 * minute;
+/** Delays of the messages in `delayed`: the last one is not due when the folders are opened. */
+export const delays = [5, 4, 3, 2, 1, 1_000_000].map((minutes) => minutes * minute);
+/** How long the first half of the messages in `lent` is leased, and the second half. */
+export const leaseMilliseconds = [minute, 10 * day] as const;
+/** How far the clocks of the nodes that open the folders are ahead. */
+export const openedAfter = 60 * minute;
+/** How far the nodes' clocks are ahead when all nodes start once more. */
+export const openedLater = 20 * day;

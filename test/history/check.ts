@@ -44,7 +44,7 @@ export interface Counts {
 
 export interface Verdict {
   readonly ok: boolean;
-  /** Sorted by place. */
+  /** The violations, in the order of their places. */
   readonly violations: readonly Violation[];
   readonly counts: Counts;
 }

@@ -72,7 +72,7 @@ function checkHolders({ id }: Message, copies: readonly Copy[], lifetimes: Lifet
     const before = deliveries[i - 1];
     const channel = before && lifetimes.channels.get(before.channel);
     if (before === undefined || channel?.trusted !== true) continue;
-    // It may have been in flight for a long time from a node that was given up.
+    // The delivery may have been in flight for a long time from a node that was given up.
     if (lifetimes.channels.get(delivery.channel)?.trusted !== true && delivery.asked < before.place) continue;
     const settlement = before.settled < delivery.place ? before.settlement : null;
     if (settlement === 'ack')

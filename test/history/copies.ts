@@ -13,12 +13,12 @@ export interface SeenDelivery {
   readonly redelivered: boolean;
   /** Place of the request: of its get, or of the start of its consumer. */
   readonly asked: number;
-  /** Null: the client did not settle it. */
+  /** How the client settled the delivery. Null: the client did not settle it. */
   settlement: Settlement | null;
   settled: number;
-  /** As in the event; null: it was not leased for a time. */
+  /** How often the message was received, as in the event; null: it was not leased for a time. */
   readonly receives: number | null;
-  /** Requests about its lease for a time. */
+  /** Requests to settle or extend the delivery's lease for a time. */
   readonly changes: SeenChange[];
 }
 
@@ -32,9 +32,9 @@ export interface SeenChange {
 export interface Copy {
   readonly message: Message;
   readonly queue: string;
-  /** It was not published to this queue, but may arrive as a dead letter from its other queues. */
+  /** The message was not published to this queue, but may arrive as a dead letter from its other queues. */
   readonly isDeadLetter: boolean;
-  /** How often it may have been stored here; infinite if dead letters may return to a queue where they were. */
+  /** How often the message may have been stored here; infinite if dead letters may return to a queue where they were. */
   attempts: number;
   /** The last confirmed publish during which the queue certainly existed; -1: none. */
   surePublish: number;
@@ -45,12 +45,12 @@ export interface Message {
   readonly id: string;
   readonly channel: string;
   readonly priority: number;
-  /** In milliseconds; 0: none. */
+  /** The message's delay in milliseconds; 0: none. */
   readonly delay: number;
-  /** Null: none. */
+  /** The message's ordered group; null: none. */
   readonly group: string | null;
   expires: boolean;
-  /** Published in a transaction: it may arrive late, and behind later messages. */
+  /** The message was published in a transaction: it may arrive late, and behind later messages. */
   readonly inTransaction: boolean;
   attempts: number;
   /** Place of the first attempt. */
@@ -77,7 +77,7 @@ export interface Attempt {
 export interface Gathered {
   readonly messages: ReadonlyMap<string, Message>;
   readonly attempts: ReadonlyMap<number, Attempt>;
-  /** By the place of the delivery. Excludes deliveries of unknown messages. */
+  /** Copies by the place of their delivery. Excludes deliveries of unknown messages. */
   readonly copyAt: ReadonlyMap<number, Copy>;
   readonly deliveryAt: ReadonlyMap<number, SeenDelivery>;
 }
@@ -163,7 +163,7 @@ export function gatherCopies(events: readonly HistoryEvent[], lifetimes: Lifetim
         delivery?.changes.push(change);
         changeAt.set(place, change);
         if (delivery === undefined || event.change !== 'accept') break;
-        // Without an answer it may or may not be applied, like an ack.
+        // A request without an answer may or may not be applied, like an ack.
         delivery.settlement = 'ack';
         delivery.settled = place;
         break;
@@ -181,7 +181,7 @@ export function gatherCopies(events: readonly HistoryEvent[], lifetimes: Lifetim
         break;
     }
   }
-  // As many as were published to the sources of dead letters, even after the first dead letter arrived.
+  // A dead letter may arrive as often as it was published to its sources, even after the first one arrived.
   for (const { copies } of messages.values())
     for (const copy of copies) if (copy.isDeadLetter) copy.attempts = deadLetterAttempts(copies, lifetimes, copy.queue);
   return { messages, attempts, copyAt, deliveryAt };
@@ -249,7 +249,7 @@ export function isReached(
   return presence?.isThere(from, to) === true;
 }
 
-/** Null: no message with this id can be in that queue. */
+/** Finds the copy of a message in a queue. Null: no message with this id can be there. */
 function findCopy(
   messages: ReadonlyMap<string, Message>,
   lifetimes: Lifetimes,

@@ -30,7 +30,7 @@ export function checkDelays(events: readonly HistoryEvent[], { messages }: Gathe
           );
         const before = deliveries[i - 1];
         const isReturned = before?.settlement === 'requeue' || before?.settlement === 'reject';
-        // If it was sent twice, the queue may have two of it.
+        // If the message was sent twice, the queue may have it twice.
         if (!isReturned || attempts > 1) continue;
         const since = passed(before.settled, place);
         if (isEarly(since, retry))

@@ -20,7 +20,7 @@ export function checkDeliveries(
   for (const { copies } of messages.values()) {
     for (const copy of copies) {
       checkHidden(copy, lifetimes, emptiness.get(copy.queue) ?? [], report);
-      // In a circle, `circles.ts` follows the message through all its queues.
+      // If dead letters move in a circle, `circles.ts` follows the message through all its queues.
       if (!deadLetterChain(lifetimes, copy.queue).isCircle) checkHolders(copy, lifetimes, report);
       checkRemoved(copy, lifetimes, report);
     }
@@ -77,7 +77,7 @@ function isDeadLetterSafe({ message, queue }: Copy, to: string, lifetimes: Lifet
   const deadLetter = message.copies.find((copy) => copy.queue === to);
   if (deadLetterChain(lifetimes, queue).isCircle) return true;
   const lifetime = lifetimes.queues.get(to)!;
-  // Messages that are dropped there, or forwarded from there, are not followed further.
+  // Messages that the dead-letter queue drops or forwards are not followed further.
   if (lifetime.traits.drops || lifetime.traits.deadLetterTo !== null || mayBeRemoved(lifetime, message.published))
     return true;
   if (mayBeConsumedUnseen(lifetime, message.published)) return true;
@@ -125,7 +125,7 @@ function checkHolders(
     if (before === undefined || attempts > 1) continue;
     const channel = lifetimes.channels.get(before.channel);
     if (channel?.trusted !== true) continue;
-    // It may have been in flight for a long time from a node that was given up, and have been sent before the other one.
+    // The delivery may have been in flight for a long time from a node that was given up, and have been sent before the other one.
     if (lifetimes.channels.get(delivery.channel)?.trusted !== true && delivery.asked < before.place) continue;
     const settlement = before.settled < delivery.place ? before.settlement : null;
     if (settlement === 'requeue' || settlement === 'reject') continue;

@@ -35,7 +35,7 @@ export type Operation =
       readonly queue: string;
       readonly consumer: string;
       readonly noAck: boolean;
-      /** It may return messages that it never showed: under a channel-wide prefetch. */
+      /** The consumer may return messages that it never showed: under a channel-wide prefetch, or if its node has messages ready for it beyond its own. */
       readonly releases: boolean;
     }
   | { readonly kind: 'cancel'; readonly consumer: string }
@@ -54,7 +54,7 @@ export interface Target {
 export interface Publication {
   readonly id: string;
   readonly channel: string;
-  /** All queues that it may reach. */
+  /** All queues that the message may reach. */
   readonly targets: readonly Target[];
   readonly mandatory: boolean;
   /** The channel is in confirm mode. */
@@ -63,12 +63,12 @@ export interface Publication {
   readonly expires?: boolean;
   /** The message has a deduplication id, the same for all its publishes, so each queue stores it once. */
   readonly deduplicates?: boolean;
-  /** It takes effect with a later `commit`, or never. A confirmed one may still be on its way to queues of other shards. */
+  /** The publish takes effect with a later `commit`, or never. A confirmed one may still be on its way to queues of other shards. */
   readonly inTransaction?: boolean;
   readonly priority?: number;
-  /** In milliseconds: it is not delivered before. */
+  /** Milliseconds before which the message is not delivered. */
   readonly delay?: number;
-  /** All of its queues have ordered groups, and this is its group. */
+  /** The message's ordered group; set if all its queues have ordered groups. */
   readonly group?: string;
 }
 
@@ -76,20 +76,20 @@ export interface Delivery {
   readonly id: string;
   readonly queue: string;
   readonly channel: string;
-  /** As in `consume` or `get`. */
+  /** The consumer's name, as in `consume` or `get`. */
   readonly consumer: string;
   readonly redelivered: boolean;
   /** x-delivery-count; 0 if there is none. */
   readonly count: number;
   /** The body and properties equal those sent under this id. */
   readonly intact: boolean;
-  /** Leased for a time, to a client without a channel: how often the message was received, this time included. */
+  /** For a message leased for a time, to a client without a channel: how often it was received, this time included. */
   readonly receives?: number;
 }
 
 /** What a client does with a lease for a time. */
 export type LeaseChange = 'accept' | 'requeue' | 'extend';
-/** As `LeaseOutcome` of the broker. */
+/** The answer to a change of a lease, as `LeaseOutcome` of the broker. */
 export type LeaseAnswer = 'done' | 'lost' | 'gone';
 
 export type HistoryEvent = { readonly at: number } & (
@@ -106,12 +106,12 @@ export type HistoryEvent = { readonly at: number } & (
   | { readonly kind: 'returned'; readonly publish: number }
   | { readonly kind: 'outcome'; readonly publish: number; readonly outcome: Outcome }
   | ({ readonly kind: 'deliver' } & Delivery)
-  /** The client sends it; AMQP does not tell whether it arrived. The recorder expands `multiple`. */
+  /** The client sends a settlement; AMQP does not tell whether it arrived. The recorder expands `multiple`. */
   | { readonly kind: 'settle'; readonly deliver: number; readonly settlement: Settlement }
   /** The client asks to end or extend a lease for a time; then the answer, if it comes. `change`: the place of the request. */
   | { readonly kind: 'change'; readonly deliver: number; readonly change: LeaseChange }
   | { readonly kind: 'changed'; readonly change: number; readonly answer: LeaseAnswer }
-  /** The broker cancelled it, because its queue was deleted. */
+  /** The broker cancelled a consumer, because its queue was deleted. */
   | { readonly kind: 'cancelled'; readonly consumer: string }
   /** The other side broke the protocol: a confirm of an unsent publish, or a second one; a delivery without a consumer. Always a violation. */
   | { readonly kind: 'nonsense'; readonly channel: string; readonly what: string }

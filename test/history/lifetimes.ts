@@ -12,7 +12,7 @@ export const never = Number.POSITIVE_INFINITY;
 /** A change that may have happened between two moments. */
 interface Chance {
   readonly from: number;
-  /** `never`: it was not answered. */
+  /** Place of the answer; `never`: there was none. */
   readonly to: number;
   readonly messages: number | null;
   /** The channel of the request. */
@@ -36,11 +36,11 @@ export interface ConsumerLifetime {
   readonly channel: string;
   readonly noAck: boolean;
   readonly releases: boolean;
-  /** Place of its request; for a getter, of the first. */
+  /** Place of the consumer's request; for a getter, of the first. */
   readonly begin: number;
-  /** From here on it may have returned messages that it was not shown. */
+  /** Place from which on the consumer may have returned messages that it was not shown. */
   stopping: number;
-  /** Its cancel was answered: it holds only the messages that it was shown. */
+  /** Place of the answer to the consumer's cancel: from then on it holds only the messages that it was shown. */
   over: number;
 }
 
@@ -48,7 +48,7 @@ export interface ChannelLifetime {
   readonly node: number;
   end: number;
   graceful: boolean;
-  /** The broker never gave it up: it was open long after all faults had ended, and only the client ended it. */
+  /** The broker never gave up the channel: it was open long after all faults had ended, and only the client ended it. */
   trusted: boolean;
 }
 
@@ -103,7 +103,7 @@ export class Presence {
   readonly #there: Spans;
   readonly #gone: Spans;
 
-  /** `lasts`: only those deletions end it. */
+  /** `lasts`: only those deletions end the thing's existence. */
   constructor(makings: readonly Chance[], endings: readonly Chance[], lasts: boolean) {
     this.#there = new Spans(lasts ? lasting(makings, endings) : []);
     const first = Math.min(never, ...makings.map(({ from }) => from));
@@ -118,7 +118,10 @@ export class Presence {
   }
 }
 
-/** From the answer of each cause until an opposite operation may have taken effect that was not over before the cause began. */
+/**
+ * Returns the time for which each cause lasts: from its answer until an opposite operation may have taken effect. Opposite operations that were over
+ * before the cause began do not count.
+ */
 function lasting(causes: readonly Chance[], contraries: readonly Chance[]): { from: number; to: number }[] {
   return causes
     .filter(({ to }) => to !== never)

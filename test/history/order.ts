@@ -1,9 +1,9 @@
 // Checks that a consumer gets first deliveries in the order of the queue. Pure.
 //
-// Messages of one publishing channel (and priority, and ordered group) keep the order in which they were sent; and a message that was confirmed before
-// another was sent comes first. Messages that were sent twice or in a transaction, delayed, delivered before, or are dead letters have no fixed place.
-// Messages that a consumer was leased and not shown return to their old places without a trace when it stops: others may have got later messages
-// meanwhile.
+// Messages of one publishing channel (and priority, and ordered group) keep the order in which they were sent; and a message that was confirmed
+// before another was sent comes first. Messages that were sent twice or in a transaction, delayed, delivered before, or are dead letters have no
+// fixed place. Messages that a consumer was leased and not shown return to their old places without a trace when it stops: others may have got later
+// messages meanwhile.
 
 import type { Copy, Gathered, Message } from './copies.ts';
 import type { HistoryEvent } from './events.ts';
@@ -11,8 +11,9 @@ import type { ConsumerLifetime, Lifetimes } from './lifetimes.ts';
 import type { ReportViolation } from './violations.ts';
 
 interface Reached {
-  /** The latest sent message among those delivered so far, for each priority and group, and for each channel of these. */
+  /** The latest sent message among those delivered so far, for each priority and group. */
   readonly latest: Map<string, Message>;
+  /** The latest sent message among those delivered so far, for each priority, group and channel. */
   readonly ofChannel: Map<string, Message>;
 }
 
@@ -54,7 +55,7 @@ function hasPlace({ message, isDeadLetter, deliveries }: Copy, place: number): b
   return isPlain && deliveries[0]?.place === place;
 }
 
-/** Whether another consumer may have held it unseen, and have stopped or returned it. */
+/** Whether another consumer may have held the message unseen, and have stopped or returned it. */
 function mayHaveReturned(lifetimes: Lifetimes, { message, queue }: Copy, consumer: string, place: number): boolean {
   const had = (other: ConsumerLifetime) =>
     other.name !== consumer &&

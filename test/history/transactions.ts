@@ -12,9 +12,9 @@ import type { ReportViolation } from './violations.ts';
 
 /** What transactions did with one message that they acked. */
 interface Input {
-  /** Number of those that have happened. */
+  /** Number of these transactions that have happened. */
   happened: number;
-  /** By this place the first of them had happened. */
+  /** The place by which the first of these transactions had happened. */
   knownAt: number;
 }
 
@@ -95,7 +95,7 @@ function checkInput(
       `was acked in ${queue} by ${happened} transactions, and each has happened`,
     );
   if (attempts > 1) return;
-  // A consumer that began earlier may have had it in flight for a long time.
+  // A consumer that began earlier may have had the message in flight for a long time.
   const again = deliveries.find(({ asked }) => asked > knownAt);
   if (again !== undefined)
     report('back', again.place, message.id, `was delivered from ${queue} after a transaction had acked it`);

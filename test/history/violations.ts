@@ -1,9 +1,9 @@
 // The violations that the checks of a history report. Types only.
 
 export type ViolationKind =
-  /** Confirmed, but neither delivered nor settled. */
+  /** The message was confirmed, but neither delivered nor settled. */
   | 'lost'
-  /** Delivered, but never sent, or not in the queue. */
+  /** The message was delivered, but never sent, or not in the queue. */
   | 'phantom'
   | 'corrupt'
   /** More first deliveries than attempts to publish. */
@@ -14,18 +14,18 @@ export type ViolationKind =
   | 'torn'
   /** A delivery count without the redelivered flag. */
   | 'flag'
-  /** Delivered while another consumer held it. */
+  /** The message was delivered while another consumer held it. */
   | 'two holders'
-  /** Delivered after it was settled, purged or deleted. */
+  /** The message was delivered after it was settled, purged or deleted. */
   | 'back'
   | 'order'
-  /** Delivered before its time. */
+  /** The message was delivered before its time. */
   | 'early'
-  /** Returned though its queue existed; or delivered though it was returned. */
+  /** The message was returned though its queue existed; or delivered though it was returned. */
   | 'unroutable'
   /** Mandatory, and confirmed without a return though no queue existed. */
   | 'unreturned'
-  /** Returned after the confirm. */
+  /** The message was returned after the confirm. */
   | 'late return'
   /** "No such queue" for an existing one, or the reverse. */
   | 'existence'
@@ -42,7 +42,7 @@ export type ViolationKind =
 
 export interface Violation {
   readonly kind: ViolationKind;
-  /** The event that shows it; the number of events, if the end of the history does. */
+  /** The event that shows the violation; the number of events, if the end of the history does. */
   readonly place: number;
   /** The message or queue. */
   readonly subject: string;

@@ -7,7 +7,7 @@ import { openThree, useConnections } from './connections.ts';
 
 const urls = useBrokers();
 const connections = useConnections(urls);
-/** For each test: one channel at each node, and the name of a queue. */
+/** Channels for each test, one at each node. */
 let first: ConfirmChannel;
 let second: ConfirmChannel;
 let third: ConfirmChannel;

@@ -58,7 +58,7 @@ describe('a queue is declared with', () => {
     [{ [name]: 1 }, { right: 'ok' }],
     [{ [name]: 2 ** 32 }, { right: 'ok' }],
     [{ [name]: tenYears }, { right: 'ok' }],
-    // Warren applies this argument, as it did before.
+    // Warren accepts times of more than ten years, as its earlier releases did.
     [{ [name]: tenYears + 1 }, { right: invalid(name, `{value_too_large,${tenYears + 1}}`), ours: 'ok' }],
     [{ [name]: typed('int64', 2 ** 62) }, { right: invalid(name, `{value_too_large,${2n ** 62n}}`) }],
   ]);
@@ -115,7 +115,7 @@ describe('a queue is declared with', () => {
     ],
     [{ ...quorum, 'x-delivery-limit': -1 }, { right: 'ok' }],
     [{ ...quorum, 'x-delivery-limit': -2 }, { right: 'ok' }],
-    // RabbitMQ accepts it, and then has no limit.
+    // RabbitMQ accepts a text, and then has no limit.
     [
       { ...quorum, 'x-delivery-limit': 'a' },
       { right: 'ok', ours: invalid('x-delivery-limit', noInteger('longstr')) },

@@ -25,7 +25,7 @@ test('completes the whole sequence', async () => {
     });
     await channel.bindQueue(name, name, 'order.*');
   };
-  // Both start at the first node and switch to the next one that answers.
+  // The client starts at the first node and switches to the next one that answers.
   const connection = connect([...harness().urls], { reconnectTimeInSeconds: 1 });
   const publisher = connection.createChannel({ setup, confirm: true, publishTimeout: 30_000 });
   const returned: string[] = [];
@@ -67,7 +67,7 @@ test('completes the whole sequence', async () => {
   const lost = new Promise<void>((resolve) => connection.once('disconnect', () => resolve()));
   await harness().kill(0);
   await lost;
-  // The library keeps it until it has found another node.
+  // The library keeps a publish until it has found another node.
   await publishAll(publisher, name, numbers('after', 20));
   await until(() => new Set(received).size === 140, 20_000);
   expect(new Set(received)).toEqual(

@@ -17,7 +17,7 @@ interface Connection {
   readonly node: string;
 }
 
-/** `node`: from 1. */
+/** Asks a node for JSON. `node`: its number, from 1 on. */
 const ask = (node: number, path: string, options: RequestInit = {}) =>
   fetch(`${cluster().nodes[node - 1]!.http}/api/${path}`, { ...options, headers: { ...headers, ...options.headers } });
 const connections = async (node: number) => (await (await ask(node, 'connections')).json()) as Connection[];

@@ -29,7 +29,7 @@ async function consume(queue: string): Promise<void> {
   });
 }
 
-/** Each declares its exchange and queue, and returns what to publish to. */
+/** Each framework declares its exchange and queue, and returns what to publish to. */
 const frameworks: Readonly<Record<string, () => Promise<readonly [exchange: string, routingKey: string]>>> = {
   // An exchange for delays in front of the queue's own, which is in front of the queue.
   MassTransit: async () => {
@@ -63,7 +63,7 @@ const frameworks: Readonly<Record<string, () => Promise<readonly [exchange: stri
 // RabbitMQ has these exchanges only with a plugin.
 test.skipIf(isForeign).each(Object.keys(frameworks))('%s gets its messages when they are due', async (framework) => {
   const [exchange, routingKey] = await frameworks[framework]!();
-  // Declared again at each start of an application.
+  // An application declares its queues again at each start.
   await frameworks[framework]!();
   await consume(name);
   const delays = [900, 600, 0, 1_200, 600];

@@ -20,7 +20,7 @@ interface Answer {
   readonly body: any;
 }
 
-/** `node`: from 1. */
+/** Asks a node for JSON. `node`: its number, from 1 on. */
 async function ask(node: number, method: string, path: string, body?: object | string, headers = {}): Promise<Answer> {
   const response = await fetch(`${cluster().nodes[node - 1]!.http}/api/${path}`, {
     method,
@@ -34,11 +34,11 @@ async function ask(node: number, method: string, path: string, body?: object | s
 const durable = { durable: true };
 
 test("definitions come back by the manual's commands", async () => {
-  const manual = readFileSync(new URL('../../node/docs/operate.md', import.meta.url), 'utf8');
+  const manual = readFileSync(new URL('../../node/docs/access.md', import.meta.url), 'utf8');
   const commands = [...manual.matchAll(/^curl .*\/api\/definitions.*$/gm)].map(([command]) => command);
   expect(commands).toHaveLength(2);
   const folder = mkdtempSync(join(tmpdir(), 'warren-definitions-'));
-  /** At a node of this cluster. */
+  /** Runs a command of the manual at a node of this cluster. */
   const run = (command: string, node: number) =>
     execFileSync('sh', ['-c', command.replace('http://127.0.0.1:15672', cluster().nodes[node]!.http)], { cwd: folder });
   await ask(1, 'PUT', 'vhosts/kept');
@@ -57,6 +57,18 @@ test("definitions come back by the manual's commands", async () => {
   expect(await queue.json()).toMatchObject({ name: 'letters', durable: true, arguments: { 'x-max-length': 7 } });
   await ask(1, 'DELETE', 'vhosts/kept');
   await ask(1, 'DELETE', 'users/keeper');
+});
+
+test('the name of the cluster can be changed, and every node and Prometheus show it', async () => {
+  const { body: before } = await ask(1, 'GET', 'cluster-name');
+  expect((await ask(1, 'PUT', 'cluster-name', { name: 'shop@eu' })).status).toBe(204);
+  expect((await ask(2, 'GET', 'cluster-name')).body).toEqual({ name: 'shop@eu' });
+  expect((await ask(3, 'GET', 'overview')).body.cluster_name).toBe('shop@eu');
+  expect((await ask(3, 'GET', 'global-parameters')).body).toContainEqual({ name: 'cluster_name', value: 'shop@eu' });
+  const metrics = await (await fetch(`${cluster().nodes[1]!.http}/metrics`)).text();
+  expect(metrics).toContain('rabbitmq_cluster="shop@eu"');
+  await ask(1, 'DELETE', 'global-parameters/cluster_name');
+  expect((await ask(2, 'GET', 'cluster-name')).body).toEqual(before);
 });
 
 describe('the management API', () => {
@@ -191,7 +203,7 @@ describe('the management API', () => {
       exchanges: [{ name: 'late', vhost: '/', type: 'x-recent-history', ...durable }],
       queues: [
         { name: 'taken', vhost: '/', ...durable },
-        { name: 'history', vhost: '/', ...durable, arguments: { 'x-queue-type': 'stream' } },
+        { name: 'history', vhost: '/', ...durable, arguments: { 'x-queue-type': 'rabbit_mqtt_qos0_queue' } },
       ],
       bindings: [
         { ...binding, destination: 'taken' },
@@ -203,7 +215,7 @@ describe('the management API', () => {
       'policies[1].definition: Warren has no federation-upstream',
       'parameters[0]: Warren has no shovel: its messages would not be moved',
       expect.stringMatching(/^exchanges\[0\]: unknown exchange type 'x-recent-history'/),
-      "queues[1]: unsupported queue type 'stream'",
+      "queues[1]: unsupported queue type 'rabbit_mqtt_qos0_queue'",
       'bindings[1]: what it binds is not taken',
     ];
     const refused = await ask(1, 'POST', 'definitions', document);
@@ -232,9 +244,12 @@ describe('the management API', () => {
     expect([status, body.reason]).toEqual([
       400,
       expect.stringMatching(
-        /^nothing was changed: queues\[1\]: must be an object; queues\[2\]: invalid arg.*; queues\[3\]: inequivalent arg 'durable'.*; queues\[4\]: there is no vhost 'none'; bindings\[0\]: no queue 'nowhere'/,
+        /^nothing was changed: queues\[1\]: must be an object; queues\[2\]: invalid arg.*; queues\[4\]: there is no vhost 'none'$/,
       ),
     ]);
+    expect((await ask(1, 'POST', 'definitions', document)).body.reason).toMatch(
+      /queues\[1\]: .*; queues\[4\]: .*; queues\[3\]: inequivalent arg 'durable'.*; bindings\[0\]: no queue 'nowhere' in vhost '\/'$/,
+    );
     expect((await ask(1, 'GET', 'queues/%2F/before')).status).toBe(404);
   });
 
@@ -266,7 +281,9 @@ describe('the management API', () => {
     ['GET', 'healthchecks/node/n9', undefined, 404, /no node 'n9'/],
   ])('%s %s: the error is named', async (method, path, body, status, reason) => {
     const answer = await ask(1, method, path, body);
-    expect([answer.status, answer.body.reason]).toEqual([status, expect.stringMatching(reason)]);
+    // For a thing that is not there `reason` has RabbitMQ's words, which clients in Go compare.
+    const { detail, reason: told } = answer.body;
+    expect([answer.status, detail ?? told]).toEqual([status, expect.stringMatching(reason)]);
   });
 
   test.each([
@@ -333,7 +350,7 @@ describe('the management API', () => {
     expect(new Set(ids).size).toBe(ids.length);
   });
 
-  test('answers a request that is too large, in any encoding, and reads no more than the limit at once', async () => {
+  test('refuses a request that is too large, and answers with whole messages up to about the limit', async () => {
     const pieces = new ReadableStream({
       start(controller) {
         for (let i = 0; i < 64; i++) controller.enqueue(new Uint8Array(64 * 1024));
@@ -355,7 +372,7 @@ describe('the management API', () => {
       return body.map((message: Answer['body']) => [message.payload_bytes / 1024, message.payload.length / 1024]);
     };
     expect([await get(), await get(), await get()]).toEqual([
-      [[100, 64]],
+      [[100, 100]],
       [
         [40, 40],
         [40, 40],
@@ -573,7 +590,7 @@ describe('a login of the web UI', () => {
     });
     expect([signOut.status, signOut.headers.get('set-cookie')]).toEqual([204, expect.stringContaining('Max-Age=0')]);
     expect((await visit('/api/overview')).status).toBe(401);
-    // Otherwise the browser would ask for a password itself.
+    // The header would make the browser ask for a password itself.
     expect((await visit('/api/overview', { 'x-warren-ui': 'user' })).headers.has('www-authenticate')).toBe(false);
   });
 

@@ -183,7 +183,7 @@ describe('monitoring tools', () => {
     const look = async () => {
       for (const path of ['overview', 'queues?page=1&page_size=100', 'nodes']) await get(path);
     };
-    // Once more at first, so that all is compiled.
+    // The first look only compiles the code.
     await spend(look);
     const [busy, busyFor] = await spend(look);
     const [idle, idleFor] = await spend(async () => {});

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect } from 'vitest';
-import type { LocalCluster } from '../../chaos/local-cluster.ts';
+import type { LocalCluster, LocalClusterOptions } from '../../chaos/local-cluster.ts';
 import { useCluster } from '../processes/support.ts';
 import { isForeign, uniqueName, until } from './brokers.ts';
 
@@ -67,11 +67,11 @@ export interface Program {
   /** Lines printed so far, without those for the harness. */
   readonly lines: readonly string[];
   readonly isRunning: boolean;
-  /** Resolves when it prints a line that contains this text; fails if it ends before. */
+  /** Resolves when the program prints a line that contains this text; fails if it ends before. */
   wrote(text: string): Promise<void>;
-  /** Resolves with all its lines when it has ended by itself with exit code 0. */
+  /** Resolves with all lines when the program has ended by itself with exit code 0. */
   finished(): Promise<readonly string[]>;
-  /** Sends SIGKILL; resolves when it has ended. */
+  /** Sends SIGKILL; resolves when the program has ended. */
   kill(): Promise<void>;
 }
 
@@ -87,8 +87,8 @@ export interface Harness {
 }
 
 /** One cluster for the programs of a test file. Call the result after it has started. */
-export function useHarness(): () => Harness {
-  const nodes = isForeign ? useForeignNodes() : useOwnNodes();
+export function useHarness(options: LocalClusterOptions = {}): () => Harness {
+  const nodes = isForeign ? useForeignNodes() : useOwnNodes(options);
   const children = new Set<ChildProcess>();
   afterEach(async () => {
     for (const child of children) child.kill('SIGKILL');
@@ -112,8 +112,8 @@ interface Nodes {
   repair(): Promise<void>;
 }
 
-function useOwnNodes(): Nodes {
-  const cluster: () => LocalCluster = useCluster();
+function useOwnNodes(options: LocalClusterOptions): Nodes {
+  const cluster: () => LocalCluster = useCluster(options);
   return {
     urls: () => cluster().urls,
     http: () => cluster().nodes.map((node) => node.http),

@@ -89,4 +89,31 @@ describe.skipIf(isRabbitMissing())('definitions of a running RabbitMQ', () => {
       expect([kind, new Set(again[kind])]).toEqual([kind, new Set(exported[kind])]);
     }
   });
+
+  test('are taken by RabbitMQ with all that only Warren makes', async () => {
+    const { http } = cluster().nodes[0]!;
+    const queue = { vhost: 'rich', ...durable };
+    const source = { source: 'events', vhost: 'rich', destination_type: 'queue', routing_key: 'a' };
+    await ask(http, 'POST', 'definitions', {
+      vhosts: [{ name: 'rich', description: 'ü', tags: ['a'], default_queue_type: 'quorum' }],
+      users: [{ name: 'warden', password: 'w', tags: 'monitoring' }],
+      permissions: [{ user: 'warden', vhost: 'rich', ...everything }],
+      policies: [{ vhost: 'rich', name: 'p', pattern: '^q', definition: { 'max-length': 9 }, priority: -1 }],
+      exchanges: [{ ...queue, name: 'events', type: 'topic' }],
+      queues: [
+        { ...queue, name: 'amq.gen-q1', arguments: { 'x-max-length-bytes': 2 ** 63 } },
+        { ...queue, name: 'listed', arguments: { list: [1, { a: 1.5 }], nothing: null } },
+      ],
+      bindings: [
+        { ...source, destination: 'amq.gen-q1' },
+        { ...source, destination: 'listed', arguments: { a: true } },
+      ],
+    });
+    const backup = await ask(http, 'GET', 'definitions');
+    await ask(rabbit(), 'POST', 'definitions', backup);
+    const taken: Definitions = await ask(rabbit(), 'GET', 'definitions');
+    expect(taken.queues).toContainEqual(expect.objectContaining({ vhost: 'rich', name: 'listed' }));
+    expect(await ask(rabbit(), 'GET', 'vhosts/rich')).toMatchObject({ description: 'ü', tags: ['a'] });
+    await ask(http, 'POST', 'definitions', taken);
+  });
 });

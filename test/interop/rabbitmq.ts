@@ -14,7 +14,7 @@ import { until } from './brokers.ts';
 const server = '/usr/lib/rabbitmq/bin/rabbitmq-server';
 const startMillisecondsMax = 90_000;
 
-/** For `describe.skipIf`. CI skips nothing. */
+/** True if RabbitMQ is not installed, for `describe.skipIf`. CI skips nothing. */
 export function isRabbitMissing(): boolean {
   if (existsSync(server) || process.env.CI) return false;
   console.log(`skipped: there is no ${server}; .ci/toolchains installs it`);
@@ -49,7 +49,7 @@ export function useRabbit(): () => string {
         `listeners.tcp.default = 127.0.0.1:${amqp}\nmanagement.tcp.ip = 127.0.0.1\nmanagement.tcp.port = ${management}\n`,
       ),
     };
-    // Erlang would start it as a daemon, which nobody ends.
+    // The port mapper is started here, because Erlang would start it as a daemon, which nobody ends.
     children.push(spawn('epmd', { env: environment, stdio: 'ignore' }));
     const output = openSync(join(folder, 'output'), 'w');
     children.push(spawn(server, { env: environment, stdio: ['ignore', output, output], detached: true }));

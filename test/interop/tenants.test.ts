@@ -155,7 +155,7 @@ describe('virtual hosts, users and rights', () => {
 
 describe.each(['management', 'policymaker'])('a user with the tag %s and permissions in one virtual host', (tag) => {
   const clerk = asUser(`${tag}-clerk`, 'p');
-  /** For the names in paths. */
+  /** Values for the names in paths. */
   const names: Record<string, string> = {
     ...{
       vhost: 'hidden',
@@ -174,7 +174,7 @@ describe.each(['management', 'policymaker'])('a user with the tag %s and permiss
     },
     ...{ name: 'hidden-queue', check: 'alarms', about: '1', within: '1', unit: 'days', pattern: '.*' },
   };
-  /** Fits every route. */
+  /** A body that fits every route. */
   const body = {
     ...{ pattern: '.*', definition: { 'max-length': 1 }, value: 1, durable: true, type: 'direct', routing_key: 'k' },
     ...{ payload: 'x', payload_encoding: 'string', properties: {}, count: 1, ackmode: 'ack_requeue_true' },
@@ -253,7 +253,7 @@ test('limits of a user count the connections of all nodes', async () => {
 });
 
 describe('definitions of RabbitMQ', () => {
-  /** As RabbitMQ 3.10.8 exported them. The password of "shop" is x. */
+  /** Definitions as RabbitMQ 3.10.8 exported them. The password of "shop" is x. */
   const exported = {
     rabbit_version: '3.10.8',
     rabbitmq_version: '3.10.8',
@@ -312,7 +312,7 @@ describe('definitions of RabbitMQ', () => {
     await ask(1, 'PUT', 'users/reader', { password: 'r', tags: 'monitoring' });
     const { http } = cluster().nodes[0]!;
     const headers = { authorization: `Basic ${Buffer.from('reader:r').toString('base64')}` };
-    // It has the hashes of all passwords.
+    // Exported definitions have the hashes of all passwords, so a monitoring user may not read them.
     expect((await fetch(`${http}/api/definitions`, { headers })).status).toBe(401);
   });
 });

@@ -25,7 +25,7 @@ export function readManifest(text = manifestText()): readonly Document[] {
 
 export interface Pod {
   readonly name: string;
-  /** The name by which the others find it, whatever its address. */
+  /** The name by which the other nodes find the pod, whatever its address. */
   readonly host: string;
   readonly environment: Readonly<Record<string, string>>;
   /** Arguments in place of the image's own; none: the image's. */
@@ -69,17 +69,29 @@ export function podsOf(documents: readonly Document[], secret: Readonly<Record<s
     return { path: httpGet.path, port };
   };
   const readVariable = (pod: string, { name, value, valueFrom }: Variable): string => {
-    if (valueFrom?.fieldRef?.fieldPath === 'metadata.name') return pod;
+    const { fieldPath } = valueFrom?.fieldRef ?? {};
+    if (fieldPath === 'metadata.name') return pod;
+    if (fieldPath === 'metadata.namespace') return 'default';
+    const label = /^metadata\.labels\['(.+)'\]$/.exec(fieldPath ?? '')?.[1];
+    // A label that the pod does not have is empty.
+    if (label !== undefined) return template.metadata.labels[label] ?? '';
     const found = value ?? secret[valueFrom?.secretKeyRef?.key ?? ''];
     if (found === undefined) throw new Error(`${name} has no value`);
     return found;
+  };
+  /** A value may name variables above it, as $(NAME). */
+  const readVariables = (pod: string, variables: readonly Variable[]) => {
+    const values: Record<string, string> = {};
+    for (const one of variables)
+      values[one.name] = readVariable(pod, one).replace(/\$\((\w+)\)/g, (text, name) => values[name] ?? text);
+    return values;
   };
   const pods = Array.from({ length: replicas }, (_, at): Pod => {
     const name = `${set.metadata.name}-${at}`;
     return {
       name,
       host: `${name}.${serviceName}`,
-      environment: Object.fromEntries(container.env.map((one: Variable) => [one.name, readVariable(name, one)])),
+      environment: readVariables(name, container.env),
       args: container.args ?? [],
       user: `${securityContext.runAsUser}:${securityContext.runAsGroup}`,
       volumePath: container.volumeMounts[0].mountPath,

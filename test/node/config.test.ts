@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { defaultLimits } from '../../cluster/options.ts';
+import { amqpOptions } from '../../node/amqp/door.ts';
 import { defaultAmqpOptions } from '../../node/amqp/options.ts';
 import {
-  amqpOptions,
   clusterLimits,
   defaultSettings,
   type Key,
@@ -13,9 +13,9 @@ import {
   type NodeConfig,
   parseValue,
   valueText,
-} from '../../node/config.ts';
-import { environmentName, nodeHelp, readConfig } from '../../node/config-sources.ts';
-import { owners } from '../../node/settings/index.ts';
+} from '../../node/settings/config.ts';
+import { environmentName, nodeHelp, readConfig } from '../../node/settings/config-sources.ts';
+import { findKey, owners } from '../../node/settings/index.ts';
 
 const secret = 'a-secret-of-the-cluster';
 const three = '1=n1@127.0.0.1:25672,2=n2@127.0.0.1:25673,3=n3@[::1]:25674';
@@ -156,9 +156,27 @@ describe('settings', () => {
     const file = new URL('released-settings.json', import.meta.url);
     const released = JSON.parse(readFileSync(file, 'utf8')) as Record<string, string>;
     const defaults = defaultSettings();
-    const now = Object.keys(keys).map((key) => [key, valueText(key as Key, defaults[key as Key])]);
+    const now = Object.keys(released).map((name) => {
+      const key = findKey(name);
+      return [name, key === null ? 'unknown' : valueText(key, defaults[key])];
+    });
     // Long polls keep their connections, so more are allowed.
-    expect(Object.fromEntries(now)).toMatchObject({ ...released, 'http.connections.max': '4096' });
+    expect(Object.fromEntries(now)).toEqual({ ...released, 'http.connections.max': '4096' });
+  });
+
+  it('of TLS are also taken by their former names', () => {
+    const settings = (sources: Sources) => good(sources).settings['tls.key.file'];
+    expect(settings({ flags: ['--amqp.tls.key.file', 'a.key'] })).toBe('a.key');
+    expect(settings({ environment: { WARREN_AMQP_TLS_KEY_FILE: 'b.key' } })).toBe('b.key');
+    expect(settings({ file: 'amqp.tls.key.file = c.key' })).toBe('c.key');
+    expect(settings({ file: 'tls.key.file = c.key', flags: ['--amqp.tls.key.file', 'a.key'] })).toBe('a.key');
+    const both = { WARREN_AMQP_TLS_KEY_FILE: 'a.key', WARREN_TLS_KEY_FILE: 'b.key' };
+    expect(error({ environment: both })).toBe(
+      'tls.key.file (environment variable WARREN_TLS_KEY_FILE): already given at environment variable WARREN_AMQP_TLS_KEY_FILE',
+    );
+    expect(settings({ environment: { ...both, WARREN_TLS_KEY_FILE: 'a.key' } })).toBe('a.key');
+    expect(error({ file: 'amqp.tls.key.file = a\ntls.key.file = b' })).toMatch(/^tls\.key\.file .*: already given at /);
+    expect(error({ flags: ['--amqp.tls.key.fil', 'a'] })).toMatch(/did you mean tls\.key\.file\?$/);
   });
 
   it('are read from a file in any Unicode encoding, and refused where characters would change', () => {
@@ -248,9 +266,9 @@ describe('an error names the key, the value, what is allowed, and the source', (
   it.each<[Sources, string]>([
     [
       { environment: { WARREN_AMQP_PORT: 'abc' } },
-      'amqp.port = "abc" (environment variable WARREN_AMQP_PORT): must be an integer from 1 to 65535',
+      'amqp.port = "abc" (environment variable WARREN_AMQP_PORT): must be an integer from 0 to 65535',
     ],
-    [{ flags: ['--amqp.port', '65536'] }, 'amqp.port = "65536" (flag --amqp.port): must be an integer from 1 to 65535'],
+    [{ flags: ['--amqp.port', '65536'] }, 'amqp.port = "65536" (flag --amqp.port): must be an integer from 0 to 65535'],
     [{ flags: ['--amqp.port=-1'] }, 'must be an integer'],
     [{ flags: ['--amqp.port='] }, 'must be an integer'],
     [{ flags: ['--amqp.port', '0x10'] }, 'must be an integer'],
@@ -273,6 +291,11 @@ describe('an error names the key, the value, what is allowed, and the source', (
     [{ file: 'amqp.port = 1\namqp.port = 2' }, 'amqp.port (node.conf line 2): already given at node.conf line 1'],
     [{ flags: ['--http.port', '5672'] }, 'http.port = "5672" (flag --http.port): must be another port than amqp.port'],
     [{ flags: ['--amqp.port', '25672'] }, 'peer.port = "0" (default): must be another port than amqp.port'],
+    [{ flags: ['--sqs.port', '5672'] }, 'sqs.port = "5672" (flag --sqs.port): must be another port than amqp.port'],
+    [
+      { flags: ['--prometheus.port', '15672'] },
+      'prometheus.port = "15672" (flag --prometheus.port): must be another port than http.port',
+    ],
     [
       { flags: ['--heartbeat.ticks', '5'] },
       'heartbeat.ticks = "5" (flag --heartbeat.ticks): must be at most 1/4 of election.ticks, which is 12',

@@ -17,8 +17,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { isEndedVolatileGroup, volatileGroupOf } from '../../cluster/machine/groups.ts';
-import type { NodeConfig } from '../../node/config.ts';
-import { readConfig } from '../../node/config-sources.ts';
 import {
   checkDataFolder,
   type DataFolder,
@@ -26,7 +24,9 @@ import {
   openDataFolder,
   processName,
   strangersBeside,
-} from '../../node/data-folder.ts';
+} from '../../node/process/data-folder.ts';
+import type { NodeConfig } from '../../node/settings/config.ts';
+import { readConfig } from '../../node/settings/config-sources.ts';
 
 let root: string;
 beforeEach(() => {
@@ -177,7 +177,7 @@ describe('a data folder', () => {
     };
     const copied = [openCopy(), openCopy(), openCopy()];
     for (const number of copied) expect(Math.floor(number / 2 ** 12)).toBe(4);
-    // Two are equal only by a chance of one in four thousand: then peers could not distinguish them.
+    // Two numbers are equal only by a chance of one in four thousand: then peers could not distinguish them.
     expect(copied.some((number) => number !== next)).toBe(true);
   });
 
@@ -188,6 +188,21 @@ describe('a data folder', () => {
       const group = volatileGroupOf({ node: 1, incarnation });
       for (const [k, fencedTo] of numbers.entries()) expect(isEndedVolatileGroup(group, 1, fencedTo)).toBe(k >= i);
     }
+  });
+
+  it('of a node that went on alone is refused without cluster.rescue, which needs data', () => {
+    const rescue = () => config('--cluster.rescue', 'accept-loss');
+    expect(checkDataFolder(rescue())).toContain('has no data to rescue');
+    const folder = formed();
+    mkdirSync(join(folder.path, 'store'));
+    writeFileSync(join(folder.path, 'store', 'manifest'), '');
+    folder.begin();
+    folder.release();
+    const rescued = open(rescue());
+    rescued.rescue();
+    rescued.release();
+    expect(checkDataFolder(config())).toContain('can never be part of its cluster again');
+    open(rescue()).release();
   });
 
   it('is refused if its store is missing', () => {
@@ -288,7 +303,7 @@ describe('a second process', () => {
   it('gives up when two start at once', () => {
     const of = config();
     const live = processName(process.pid);
-    // The other process came between the check and this one's file.
+    // The other process came between this process' check and its file.
     mkdirSync(of.dataFolder, { recursive: true });
     writeFileSync(join(of.dataFolder, 'incarnation-7'), JSON.stringify(live));
     expect(refusedUntouched(of)).toContain('in use by process');

@@ -1,8 +1,8 @@
 // The delay that a process reports: the longest of the last ten seconds, and the part that was its own work.
 
 import { expect, test } from 'vitest';
-import { EventLoopDelay } from '../../node/event-loop.ts';
-import type { Scheduled } from '../../node/schedule.ts';
+import { EventLoopDelay } from '../../node/statistics/event-loop.ts';
+import type { Scheduled } from '../../node/statistics/schedule.ts';
 
 class Times {
   time = 0;
@@ -41,7 +41,7 @@ test('a process that was paused with its machine has done no work, whatever the 
   pass(300, 20, 5);
   pass(300, 20, 100, 5);
   expect(delay.longest).toEqual({ milliseconds: 290, ownMilliseconds: 5 });
-  // It is unknown whether it waited before its work or during it.
+  // The process may have waited before its work or during it.
   pass(60, 20, 40);
   expect(delay.longest.ownMilliseconds).toBe(30);
 });

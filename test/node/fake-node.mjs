@@ -32,7 +32,10 @@ server.listen({ host: '127.0.0.1', port: Number(flags['http.port']) });
 const log = (msg) =>
   process.stdout.write(`${JSON.stringify({ level: 30, time: Date.now(), pid: process.pid, node: name, msg })}\n`);
 log('the fake runs');
-process.on('message', (message) => log(`told ${JSON.stringify(message)}`));
+process.on('message', (message) => {
+  if (message.kill) process.kill(process.pid, 'SIGKILL');
+  log(`told ${JSON.stringify(message)}`);
+});
 process.on('SIGTERM', () => {
   if (process.env.FAKE_STUBBORN !== name) process.exit(0);
 });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type Launch, launch } from '../../node/launch.ts';
+import { type Launch, launch } from '../../node/launch/launch.ts';
 import { freeBasePort } from './ports.ts';
 
 const script = fileURLToPath(new URL('fake-node.mjs', import.meta.url));

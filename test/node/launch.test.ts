@@ -1,15 +1,15 @@
 // The launcher, with scripts instead of nodes.
 
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
+import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { readConfig } from '../../node/config-sources.ts';
-import { openDataFolder } from '../../node/data-folder.ts';
-import { type Launch, type LaunchTimes, launch } from '../../node/launch.ts';
-import { type LaunchOptions, parseLaunchFlags, planNodes } from '../../node/launch-options.ts';
+import { type Launch, type LaunchTimes, launch } from '../../node/launch/launch.ts';
+import { type LaunchOptions, parseLaunchFlags, planNodes } from '../../node/launch/launch-options.ts';
+import { openDataFolder } from '../../node/process/data-folder.ts';
+import { readConfig } from '../../node/settings/config-sources.ts';
 import { freeBasePort } from './ports.ts';
 
 const script = fileURLToPath(new URL('fake-node.mjs', import.meta.url));
@@ -83,6 +83,9 @@ describe('the flags of warren start', () => {
     expect(parseLaunchFlags(['--ephemeral', '--nodes', '1'])).toMatchObject({
       options: { nodesCount: 1, dataFolder: null },
     });
+    expect(parseLaunchFlags(['--data=~/of tests'])).toMatchObject({
+      options: { dataFolder: join(homedir(), 'of tests') },
+    });
   });
 
   it.each([
@@ -110,6 +113,41 @@ describe('the settings of the nodes', () => {
     expect(plan.ok && plan.environment).toMatchObject({ WARREN_LOG_LEVEL: level });
   });
 
+  it('may have their secret in a file', () => {
+    const file = join(root, 'shared-secret');
+    writeFileSync(file, `${'s'.repeat(16)}\n`);
+    const environment = { WARREN_CLUSTER_SECRET_FILE: file };
+    const plan = planNodes({ nodesCount: 3, dataFolder: '.', port: 5672 }, '.', 'x'.repeat(16), environment);
+    expect(plan.ok && plan.nodes[2]?.config.settings['cluster.secret']).toBe('s'.repeat(16));
+  });
+
+  const kafkaOf = (environment: Readonly<Record<string, string>>, port = 5672, nodesCount = 3) => {
+    const plan = planNodes({ nodesCount, dataFolder: '.', port }, '.', 'x'.repeat(16), environment);
+    if (!plan.ok) return plan.error;
+    return plan.nodes.map(({ config: { settings } }) => [settings['kafka.port'], settings['kafka.address']].join(' '));
+  };
+
+  it('have ports for Kafka from 9092 on, which follow those of AMQP, and addresses that follow the first one', () => {
+    expect(kafkaOf({})).toEqual(['9092 ', '9093 ', '9094 ']);
+    expect(kafkaOf({}, 6010)).toEqual(['9430 ', '9431 ', '9432 ']);
+    expect(kafkaOf({ WARREN_KAFKA_PORT: '7000', WARREN_KAFKA_ADDRESS: 'me.example:70' })).toEqual([
+      '7000 me.example:70',
+      '7001 me.example:71',
+      '7002 me.example:72',
+    ]);
+    expect(kafkaOf({ WARREN_KAFKA_PORT: '0' })).toEqual(['0 ', '0 ', '0 ']);
+  });
+
+  it('have no port for Kafka where the user has given it another use', () => {
+    expect(kafkaOf({ WARREN_SQS_PORT: '9092' }, 5672, 1)).toEqual(['0 ']);
+    const files = { WARREN_TLS_CERTIFICATE_FILE: 'c.pem', WARREN_TLS_KEY_FILE: 'k.pem' };
+    const both = { WARREN_KAFKA_PORT: '9092', WARREN_KAFKA_TLS_PORT: '9093', ...files };
+    expect(kafkaOf(both)).toBe(
+      'port 9093 is kafka.tls.port of n1 and kafka.port of n2, which share this machine: choose another port for one of the settings',
+    );
+    expect(kafkaOf({ ...both, WARREN_KAFKA_TLS_PORT: '9292' })).toEqual(['9092 ', '9093 ', '9094 ']);
+  });
+
   it('with a port for TLS have one each, different from all others', () => {
     const files = { WARREN_AMQP_TLS_CERTIFICATE_FILE: 'c.pem', WARREN_AMQP_TLS_KEY_FILE: 'k.pem' };
     const environment = { WARREN_AMQP_TLS_PORT: '5671', ...files };
@@ -127,12 +165,12 @@ describe('a launcher', () => {
     for (const [at, name] of ['n1', 'n2', 'n3'].entries()) {
       expect(lines[first + at]).toMatch(
         new RegExp(
-          `^${name}  pid \\d+  amqp 127.0.0.1:${port + at}  http 127.0.0.1:${port + 10000 + at}  peers 127.0.0.1:${port + 20000 + at}  data ${join(root, name)}$`,
+          `^${name}  pid \\d+  amqp 127.0.0.1:${port + at}  http 127.0.0.1:${port + 10000 + at}  kafka 127.0.0.1:${port + 3420 + at}  peers 127.0.0.1:${port + 20000 + at}  data ${join(root, name)}$`,
         ),
       );
     }
     expect(await line(/^ready/)).toContain(`amqp://guest:guest@127.0.0.1:${port} `);
-    expect(await line(/curl/)).toContain(`http://127.0.0.1:${port + 10000}/cluster`);
+    expect(await line(/in a browser/)).toContain(`  http://127.0.0.1:${port + 10000}/ `);
     // The nodes' own lines are printed unchanged. All nodes have the same secret, which only the user may read.
     expect(JSON.parse(await line(/^\{.*"node":"n2"/))).toMatchObject({ msg: 'the fake runs' });
     const secret = readFileSync(join(root, 'secret'), 'utf8').trim();
@@ -180,7 +218,7 @@ describe('a launcher', () => {
     await line(new RegExp(`^n1 is back \\(pid (?!${pidIn(back)})`));
     fetch(`http://127.0.0.1:${port + 10000}/die`).catch(() => {});
     expect(await line(/^n1 died .*exit code 7/)).toContain('in 0.15 s');
-    // Stopped while no node runs.
+    // The launcher is stopped while no node runs.
     stop();
     expect(await done).toBe(0);
     expect(lines.filter((text) => text.startsWith('ready'))).toHaveLength(1);
@@ -217,7 +255,7 @@ describe('a launcher', () => {
     expect(lines).toEqual([
       expect.stringMatching(
         new RegExp(
-          `^warren: port ${port + 10001} on 127.0.0.1 is used by another program, and n2 needs it \\(http\\); try other ports: warren start --port \\d+$`,
+          `^warren: port ${port + 10001} on 127.0.0.1 is used by another program, and n2 needs it \\(http\\.port\\); try other ports: warren start --port \\d+$`,
         ),
       ),
     ]);

@@ -1,12 +1,12 @@
 // Free ports for tests that listen, below the range that the system assigns.
 
-import { httpPortOffset, planNodes } from '../../node/launch-options.ts';
-import { findBusyAddress } from '../../node/listen-check.ts';
+import { httpPortOffset, planNodes } from '../../node/launch/launch-options.ts';
+import { findBusyAddress } from '../../node/process/listen-check.ts';
 
-/** Test files that run at the same time use different ranges. */
-const range = (Number(process.env.VITEST_POOL_ID ?? 0) % 8) * 1000;
+/** Test files that run at the same time use different ranges. All of them together end below the first port for Kafka's clients. */
+const range = (Number(process.env.VITEST_POOL_ID ?? 0) % 8) * 400;
 
-const bases = 100;
+const bases = 40;
 /** Avoids a second use in one process: an HTTP client may still hold a connection to the previous server. */
 const given = new Set<number>();
 

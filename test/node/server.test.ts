@@ -4,12 +4,12 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { NodeConfig } from '../../node/config.ts';
-import { readConfig } from '../../node/config-sources.ts';
-import { openDataFolder } from '../../node/data-folder.ts';
-import { createLog } from '../../node/log.ts';
-import { readOrder } from '../../node/orders.ts';
-import { createNodeServer, type NodeParts, type NodeServer } from '../../node/server.ts';
+import { readOrder } from '../../node/launch/orders.ts';
+import { openDataFolder } from '../../node/process/data-folder.ts';
+import { createLog } from '../../node/process/log.ts';
+import { createNodeServer, type NodeParts, type NodeServer } from '../../node/process/server.ts';
+import type { NodeConfig } from '../../node/settings/config.ts';
+import { readConfig } from '../../node/settings/config-sources.ts';
 import { freeBasePort } from './ports.ts';
 
 let root: string;
@@ -122,6 +122,8 @@ describe('a node', () => {
     [{ isolate: true }, { isolate: true }],
     [{ isolate: false, more: 1 }, { isolate: false }],
     [{ isolate: 1 }, null],
+    [{ kill: true }, { kill: true }],
+    [{ kill: 1 }, null],
     [{ cmd: 'NODE_HANDLE' }, null],
     ['isolate', null],
     [null, null],

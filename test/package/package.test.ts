@@ -19,7 +19,7 @@ import { freeBasePort } from '../node/ports.ts';
 import { expectClean } from '../processes/support.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
-const bytesMax = 3 * 2 ** 20;
+const bytesMax = 4 * 2 ** 20;
 
 interface Version {
   readonly name: string;
@@ -167,19 +167,23 @@ describe('the package', () => {
   it('has the files that a node needs, and few others', () => {
     const folder = install('content', own, tarball);
     const files = filesIn(join(folder, 'node_modules/warren'));
-    const other = files.filter((path) => !/^(dist\/(node|cluster)|cluster\/raft-ts\/dist)\/.*\.js$/.test(path));
+    const program = /^(dist\/(node|cluster)|cluster\/raft-ts\/dist)\/.*\.js$/;
+    const other = files.filter(
+      (path) => !program.test(path) && !/^node\/docs\/(images\/)?[\w-]+\.(md|png)$/.test(path),
+    );
     expect(other.sort()).toEqual([
       'LICENSE',
       'README.md',
       'node/http/ui/static/icon.svg',
       'node/http/ui/static/style.css',
       'node/requirements.js',
+      'node/systemd/warren.service',
       'node/warren.js',
       'package.json',
     ]);
     const bytes = files.reduce((sum, path) => sum + statSync(join(folder, 'node_modules/warren', path)).size, 0);
     expect(bytes).toBeLessThan(bytesMax);
-    // Installed in the checkout only: packages for tests and tools.
+    // Packages for tests and tools are installed in the checkout only.
     for (const name of ['typescript', 'vitest', 'amqplib', 'undici', 'raft-ts'])
       expect(existsSync(join(folder, 'node_modules', name)), name).toBe(false);
   });

@@ -10,7 +10,7 @@ import { openFrames, protocolHeader, RawConnection, startOkFrame } from './raw-c
 const handshakeMilliseconds = isForeign ? 10_000 : 3000;
 const urls = useBrokers({ 'amqp.handshake.milliseconds': String(handshakeMilliseconds) });
 
-/** The other client: publishes and receives all the time. */
+/** The queue of a well-behaved client, which publishes and receives all the time. */
 const queue = uniqueName('neighbour');
 let neighbour: ChannelModel;
 let channel: ConfirmChannel;

@@ -170,15 +170,18 @@ describe('the cluster', () => {
   });
 
   test('passes the checks of the doctor', async () => {
-    const { code, out } = await warren('doctor --json');
-    const { checks, verdict: worst } = JSON.parse(out) as {
-      checks: { check: string; verdict: string }[];
-      verdict: string;
+    const look = async () => {
+      const { code, out } = await warren('doctor --json');
+      const { checks, verdict: worst } = JSON.parse(out) as {
+        checks: { check: string; verdict: string }[];
+        verdict: string;
+      };
+      // Whether the disks are fast enough depends on the machine of this test.
+      expect(code).toBe(worst === 'problem' ? 1 : 0);
+      return Object.fromEntries(checks.map(({ check, verdict }) => [check, verdict]));
     };
-    // Whether the disks are fast enough depends on the machine of this test.
-    expect(code).toBe(worst === 'problem' ? 1 : 0);
-    const found = Object.fromEntries(checks.map(({ check, verdict }) => [check, verdict]));
-    expect(found).toMatchObject({
+    // A busy machine may just have changed a leader.
+    await expect.poll(look, { timeout: 30_000 }).toMatchObject({
       nodes: 'ok',
       majorities: 'ok',
       links: 'ok',
@@ -199,6 +202,43 @@ describe('the cluster', () => {
     expect(`${await closed}`).toContain('too wild');
     expect((await warren('connections')).out).toBe('no connections\n');
   });
+});
+
+test('a consumer group is moved, shown and deleted', async () => {
+  expect((await warren('streams declare visits --partitions 2')).code).toBe(0);
+  await warren('publish visits-1 hello');
+  expect(await json('groups reset audit --topic visits --to earliest')).toEqual([
+    { topic: 'visits', partition: 0, before: null, offset: 0 },
+    { topic: 'visits', partition: 1, before: null, offset: 0 },
+  ]);
+  const { out } = await warren('groups show audit');
+  expect(out).toContain("group 'audit': Empty, 1 record behind\n");
+  expect(out).toMatch(/^visits +1 +0 +1 +1$/m);
+  expect(await json('groups --sort lag --name aud')).toMatchObject([{ name: 'audit', lag: 1, topics: ['visits'] }]);
+  expect(await warren('groups reset audit')).toMatchObject({
+    code: 1,
+    errors: 'warren: --to is missing: earliest, latest, an offset, a time or an age\n',
+  });
+  expect((await warren('groups delete audit')).out).toBe("group 'audit' is deleted\n");
+  expect(await warren('groups show audit')).toMatchObject({
+    code: 1,
+    errors: "warren: no consumer group 'audit' in vhost '/'\n",
+  });
+  expect((await warren('streams delete visits')).code).toBe(0);
+});
+
+test('exchanges and bindings are made, shown and deleted', async () => {
+  await warren('queues declare bound');
+  expect(await warren('exchanges declare events --type topic')).toMatchObject({ code: 0, errors: '' });
+  expect(await warren('bindings add events bound order.*')).toMatchObject({ code: 0, errors: '' });
+  expect(await warren('publish order.created text --exchange events')).toMatchObject({ code: 0 });
+  expect((await warren('bindings --queue bound')).out).toMatch(/^events +queue bound +order\.\*/m);
+  expect((await warren('exchanges --name event')).out).toMatch(/^events +topic/m);
+  expect(await warren('bindings delete events bound other')).toMatchObject({ code: 1 });
+  expect(await warren('bindings delete events bound order.*')).toMatchObject({ code: 0, errors: '' });
+  expect(await json('bindings --exchange events')).toEqual([]);
+  expect(await warren('exchanges delete events --if-unused')).toMatchObject({ code: 0, errors: '' });
+  await warren('queues delete bound');
 });
 
 describe('users, virtual hosts, policies', () => {

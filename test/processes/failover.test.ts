@@ -6,7 +6,7 @@ import { measureStall } from '../bench/failures.ts';
 import { expectWithin, type Timed } from '../support/timed.ts';
 import { useCluster } from './support.ts';
 
-/** On an idle machine it is 300; this leaves room for a busy one. */
+/** The longest stall is 300 ms on an idle machine; this bound leaves room for a busy one. */
 const stallMillisecondsMax = 1000;
 /** Enough queues for the killed node to lead some of them. */
 const queues = 24;

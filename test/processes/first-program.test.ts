@@ -15,7 +15,7 @@ test('the first program ships ten orders through another node', () => {
   const { urls } = cluster();
   const ported = program.replace(/amqp:\/\/guest:guest@127\.0\.0\.1:567(\d)/g, (_, digit) => urls[Number(digit) - 2]!);
   expect(ported).not.toBe(program);
-  // In the checkout, where it finds amqplib.
+  // The program runs in the checkout, where it finds amqplib.
   const file = `${root}first-${process.pid}.mjs`;
   writeFileSync(file, ported);
   try {

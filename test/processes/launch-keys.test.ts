@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url';
 import { type ChannelModel, type ConfirmChannel, connect } from 'amqplib';
 import { describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../cluster/index.ts';
-import { launch } from '../../node/launch.ts';
-import { httpPortOffset } from '../../node/launch-options.ts';
+import { launch } from '../../node/launch/launch.ts';
+import { httpPortOffset } from '../../node/launch/launch-options.ts';
 import { isMissing } from '../interop/programs.ts';
 import { freeBasePort } from '../node/ports.ts';
 

@@ -11,7 +11,7 @@ interface Message {
 }
 
 const cluster = useCluster();
-/** Holds when no node dies in it: longer than the test takes. */
+/** The lease holds when no node dies: it is longer than the test takes. */
 const longSeconds = 600;
 
 /** Repeats the request until a node answers, as clients do after a status of 5xx. */

@@ -17,7 +17,7 @@ beforeAll(async () => {
   const make = ['req', '-newkey', 'rsa:2048', '-nodes', '-x509', '-days', '2', '-subj', '/CN=localhost'];
   execFileSync('openssl', [...make, '-keyout', key, '-out', certificate], { stdio: 'pipe' });
   [amqps, https] = (await freePorts(2)) as [number, number];
-  const files = { 'amqp.tls.certificate.file': certificate, 'amqp.tls.key.file': key };
+  const files = { 'tls.certificate.file': certificate, 'tls.key.file': key };
   const ports = { 'amqp.tls.port': `${amqps}`, 'http.tls.port': `${https}` };
   cluster = await LocalCluster.start({ nodes: 2, settingsOf: (node) => (node === 1 ? { ...files, ...ports } : {}) });
 });

@@ -13,7 +13,7 @@ import { freeBasePort } from '../node/ports.ts';
 const main = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url));
 /** More bytes of refused logins than pipes hold. */
 const logins = 1500;
-/** Some of them wait for seconds, because so many fail; the others are refused at once. */
+/** Some of the logins wait for seconds, because so many fail; the others are refused at once. */
 const loginsAtOnce = 500;
 /** Matches the terminal's echo as well as log lines. */
 const user = `\u009b31m${'x'.repeat(200)}\n{"forged"}\u2028`;

@@ -82,14 +82,14 @@ test('a node without a majority reports that to health checks', async () => {
   for (const other of others) other.pause();
   await until('503');
   const { http } = cluster().nodes[0]!;
-  // Without a login, and without a question to the nodes that do not answer.
+  // The health is told without a login, and without a question to the nodes that do not answer.
   const begun = performance.now();
   const health = await fetch(`${http}/health`);
   expect(performance.now() - begun).toBeLessThan(1000);
   const { findings } = (await health.json()) as { findings: { kind: string; since: number }[] };
   expect(findings.map(({ kind }) => kind)).toContain('no-majority');
   expect(findings[0]!.since).toBeLessThanOrEqual(Date.now());
-  // No restart of the node would help, and it is as good as any other.
+  // The probes succeed: no restart of the node would help, and it is as good as any other.
   for (const probe of ['live', 'ready']) expect((await fetch(`${http}/health/${probe}`)).status, probe).toBe(200);
   for (const other of others) other.resume();
   await until('200');

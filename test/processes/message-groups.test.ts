@@ -12,8 +12,9 @@ test('each group stays in order with one consumer at a time, though a node dies'
   const { nodes, urls } = cluster();
   const publisher = await (await connect(urls[0]!)).createConfirmChannel();
   await publisher.assertQueue(queue, { arguments: { 'x-queue-type': 'quorum', 'x-message-groups': true } });
-  /** By group: the next message that nobody has seen, and who has how many at present. */
+  /** By group: the next message that nobody has seen. */
   const next = new Map<string, number>();
+  /** By group: how many of its messages the consumer at each node has at present. */
   const holders = new Map<string, Map<number, number>>();
   const acknowledged = new Set<string>();
   const mistakes: string[] = [];

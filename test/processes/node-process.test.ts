@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -39,9 +39,11 @@ afterEach(async () => {
 /** The nodes must not get the settings of the user who runs the tests. */
 const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('WARREN_')));
 
-function warren(args: string[], channel: 'ipc' | 'ignore' = 'ignore'): Run {
+/** `user`: the process runs as that user; only root may say so. */
+function warren(args: string[], channel: 'ipc' | 'ignore' = 'ignore', user: number | null = null): Run {
   const stdio = ['ignore', 'pipe', 'pipe', channel] as const;
-  const child = spawn(process.execPath, [main, ...args], { env: environment, stdio: [...stdio] });
+  const as = user === null ? {} : { uid: user, gid: user };
+  const child = spawn(process.execPath, [main, ...args], { env: environment, stdio: [...stdio], ...as });
   // After `disconnect()` on this side a child never emits `close`, which otherwise comes after its output was read.
   const end = once(child, channel === 'ipc' ? 'exit' : 'close').then(([code, signal]) => signal ?? code);
   const run: Run = { child, output: '', errors: '', end };
@@ -120,6 +122,41 @@ describe('warren node', () => {
     expect(readdirSync(join(root, 'n1')).filter((name) => name.startsWith('incarnation'))).toHaveLength(1);
   });
 
+  const nobody = 65_534;
+  it.runIf(process.getuid?.() === 0)(
+    'refuses the folder of another user before it changes anything, and continues once that is put right',
+    async () => {
+      const asRoot = warren(nodeFlags());
+      await untilHealthy(asRoot);
+      asRoot.child.kill('SIGTERM');
+      expect(await asRoot.end).toBe(0);
+      const folder = join(root, 'n1');
+      const files = () => readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
+      const before = files();
+
+      const closed = warren(nodeFlags(), 'ignore', nobody);
+      expect(await closed.end).toBe(1);
+      expect(closed.errors).toContain(`may not enter ${root}`);
+      chmodSync(root, 0o755);
+      const refused = warren(nodeFlags(), 'ignore', nobody);
+      expect(await refused.end).toBe(1);
+      expect(refused.errors).toContain(`user nobody, and may not read and write ${folder}, which belongs to root`);
+      expect(refused.errors).toContain(`chown -R ${nobody}:${nobody} ${folder}\n`);
+      // The folder is right, and a file within it is not: as after a single start as root.
+      chownSync(folder, nobody, nobody);
+      const single = warren(nodeFlags(), 'ignore', nobody);
+      expect(await single.end).toBe(1);
+      expect(single.errors).toMatch(/n1\/(identity|incarnation-\d+|store), which belongs to root/);
+      expect(files()).toEqual(before);
+
+      for (const path of files()) chownSync(join(root, path), nobody, nobody);
+      const again = warren(nodeFlags(), 'ignore', nobody);
+      await untilHealthy(again);
+      again.child.kill('SIGTERM');
+      expect(await again.end).toBe(0);
+    },
+  );
+
   it.each([
     [['--colour', 'red'], 'unknown key "colour" (flag --colour)'],
     [['--log.level', 'loud'], 'log.level = "loud" (flag --log.level): must be one of'],
@@ -130,6 +167,13 @@ describe('warren node', () => {
     expect(run.errors).toContain(`warren: ${message}`);
     expect(run.errors.trim().split('\n')).toHaveLength(1);
     expect(run.output).toBe('');
+    expect(readdirSync(root)).toEqual([]);
+  });
+
+  it('may be started again while its machine does not have the address yet', async () => {
+    const run = warren([...nodeFlags(), '--amqp.host', '203.0.113.7']);
+    expect(await run.end).toBe(70);
+    expect(run.errors).toContain('(EADDRNOTAVAIL): this machine does not have that address yet');
     expect(readdirSync(root)).toEqual([]);
   });
 
@@ -144,6 +188,13 @@ describe('warren node', () => {
     run.child.disconnect();
     expect(await run.end).toBe(0);
     expect(existsSync(pidFile())).toBe(false);
+  });
+
+  it('stops, with all its processes, if its launcher has ended while it started', async () => {
+    const run = warren([...nodeFlags(), '--node.processes=2', '--cluster.secret=for-several-processes'], 'ipc');
+    run.child.disconnect();
+    expect(await run.end).toBe(0);
+    expect(await healthy()).toBe(false);
   });
 });
 

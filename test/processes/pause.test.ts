@@ -84,7 +84,7 @@ test('a node without a majority never confirms and never serves', async () => {
       if (error === null) confirmed++;
     });
   }
-  // On separate connections: a refused get may end one.
+  // Each queue is read on a connection of its own, because a refused get may end one.
   const readers = await Promise.allSettled(queues.slice(0, 6).map(() => open(alone!.url)));
   for (const [i, reader] of readers.entries()) {
     if (reader.status !== 'fulfilled') continue;

@@ -39,7 +39,7 @@ export class RawConnection {
     return new RawConnection(socket);
   }
 
-  /** Logged in, with channel 1 open. */
+  /** Returns a connection that is logged in, with channel 1 open. */
   static async opened(url: string): Promise<RawConnection> {
     const connection = await RawConnection.connect(url);
     await connection.logIn('guest', 'guest');

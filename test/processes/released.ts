@@ -8,23 +8,25 @@ import { packageFolder } from '../../chaos/local-cluster.ts';
 
 /** The release from which rolling upgrades start. */
 export const releasedCommit = '762140221b043e72cb214c163c610e808a40da0a';
+/** The last release, to which a node may return. */
+export const lastReleasedCommit = 'b8bff38e8a55c4b133204755e6debf7ae3ea635a';
 
 /** For `describe.skipIf`: a clone without history lacks the commit, and a message says so. CI must have it. */
-export function isReleaseMissing(): boolean {
-  const { status } = spawnSync('git', ['cat-file', '-e', `${releasedCommit}^{commit}`], { cwd: packageFolder() });
+export function isReleaseMissing(commit = releasedCommit): boolean {
+  const { status } = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: packageFolder() });
   if (status === 0) return false;
-  const reason = `the history lacks commit ${releasedCommit.slice(0, 7)}: fetch all of it (git fetch --unshallow)`;
+  const reason = `the history lacks commit ${commit.slice(0, 7)}: fetch all of it (git fetch --unshallow)`;
   if (process.env.CI) throw new Error(reason);
   console.log(`skipped, ${reason}`);
   return true;
 }
 
-/** Compiles the release in an empty folder. Returns its `main.js`. */
-export function buildReleased(folder: string): string {
+/** Compiles a release in an empty folder. Returns its `main.js`. */
+export function buildReleased(folder: string, commit = releasedCommit): string {
   const root = packageFolder();
   const parts = ['package.json', 'tsconfig.json', 'cluster', 'node'];
   const bytesMax = 64 * 2 ** 20;
-  const archive = execFileSync('git', ['archive', releasedCommit, ...parts], { cwd: root, maxBuffer: bytesMax });
+  const archive = execFileSync('git', ['archive', commit, ...parts], { cwd: root, maxBuffer: bytesMax });
   execFileSync('tar', ['x', '-C', folder], { input: archive });
   // The modules of this checkout except for the workspace package, which must be the release's own.
   const modules = join(folder, 'node_modules');

@@ -1,8 +1,9 @@
 // Shared by the tests with real processes: a cluster that is always stopped, and whose output is shown when a test fails.
 
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
-import { LocalCluster, type LocalClusterOptions } from '../../chaos/local-cluster.ts';
-import type { DrainReport } from '../../chaos/workload.ts';
+import { openConnection } from '../../chaos/client.ts';
+import type { DrainReport } from '../../chaos/load.ts';
+import { LocalCluster, type LocalClusterOptions, type LocalNode } from '../../chaos/local-cluster.ts';
 import { explain, type Verdict } from '../history.ts';
 
 /** One cluster for all tests of a file. Call the result after it has started. */
@@ -31,4 +32,19 @@ export function expectClean(report: DrainReport & { readonly verdict: Verdict },
   expect(report.verdict.counts.confirmed).toBeGreaterThanOrEqual(confirmedAtLeast);
   expect(report.unanswered).toBe(0);
   expect(report.leftovers).toEqual([]);
+}
+
+/** Publishes a message to each queue, through one node. Rejects if one is not confirmed. */
+export async function publishTo(node: LocalNode, queues: readonly string[]): Promise<void> {
+  const connection = await openConnection(node.url, 10);
+  try {
+    const channel = await connection.createConfirmChannel();
+    for (const queue of queues) {
+      await channel.assertQueue(queue, { arguments: { 'x-queue-type': 'quorum' } });
+      channel.sendToQueue(queue, Buffer.from(`through ${node.name}`));
+    }
+    await channel.waitForConfirms();
+  } finally {
+    await connection.close();
+  }
 }

@@ -1,7 +1,7 @@
 // The manual's command for three machines, as it stands there. Three network namespaces are the machines; nothing leads out of them.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -48,7 +48,7 @@ afterAll(async () => {
     try {
       ip(`netns delete ${name}`);
     } catch {
-      // It was never made.
+      // The network namespace was never made.
     }
   rmSync(folder, { recursive: true });
 });
@@ -60,18 +60,21 @@ test('nodes on three machines form a cluster', async (context) => {
     context.skip(`no network namespaces here: ${(error as Error).message.trim()}`);
   }
   const page = readFileSync(`${root}node/docs/start.md`, 'utf8');
-  const command = /^npx warren node --node\.name n1 (?:.*\\\n)*.*$/m.exec(page)![0];
+  const [, settings] = /^```ini\n(cluster\.nodes = [^`]*)```$/m.exec(page)!;
+  const [command] = /^npx warren node --config \/etc\/warren\.conf --node\.name n1$/m.exec(page)!;
+  const file = `${folder}/warren.conf`;
+  writeFileSync(file, settings!.replace('/var/lib/warren', folder), { mode: 0o600 });
   const printed: string[] = [];
   for (const number of machines) {
-    const node = run(number, command.replace('name n1', `name n${number}`).replace('/var/lib/warren', folder));
+    const node = run(number, command.replace('name n1', `name n${number}`).replace('/etc/warren.conf', file));
     for (const stream of [node.stdout!, node.stderr!]) stream.on('data', (text) => printed.push(String(text)));
     nodes.push(node);
   }
   context.onTestFailed(() => console.error(printed.join('')));
   await until(() => printed.join('').split('the node accepts clients').length === 4, 60_000);
 
-  const [, user] = /--default\.user (\S+)/.exec(command)!;
-  const [, password] = /--default\.password (\S+)/.exec(command)!;
+  const [, user] = /^default\.user = (\S+)/m.exec(settings!)!;
+  const [, password] = /^default\.password = (\S+)/m.exec(settings!)!;
   const login = `--http 10.0.0.2:15672 --user ${user} --password ${password}`;
   const asked = run(3, `npx warren status ${login}`);
   let status = '';

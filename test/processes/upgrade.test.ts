@@ -18,7 +18,7 @@ import { expectClean } from './support.ts';
 
 /** After this many entries diverging replicas have noticed it: each compares the state of every 64th entry, some entries later. */
 const noticedEntries = 1_100;
-/** For machines that other programs use too. */
+/** Longest time until a node has started, for machines that other programs use too. */
 const startMillisecondsMax = 90_000;
 /** An election takes a second; other programs may take the processors for longer. */
 const pauseMillisecondsMax = 15_000;
@@ -41,6 +41,30 @@ async function askForNews(node: LocalNode): Promise<string | null> {
     const channel = await connection.createChannel();
     channel.on('error', () => {});
     await channel.assertExchange('spread', 'x-modulus-hash', { durable: true });
+    return null;
+  } catch (error) {
+    return (error as Error).message;
+  } finally {
+    await connection.close();
+  }
+}
+
+/** Declares a stream, publishes to it, and reads the record. Returns null, or the reason of the refusal. */
+async function useStream(node: LocalNode): Promise<string | null> {
+  const connection = await openConnection(node.url, 10);
+  try {
+    const channel = await connection.createConfirmChannel();
+    channel.on('error', () => {});
+    const name = `stream-${node.number}`;
+    await channel.assertQueue(name, { arguments: { 'x-queue-type': 'stream' } });
+    channel.sendToQueue(name, Buffer.from('record'));
+    await channel.waitForConfirms();
+    await channel.prefetch(1);
+    const read = new Promise((resolve) => {
+      const first = { arguments: { 'x-stream-offset': 'first' } };
+      void channel.consume(name, (message) => resolve(message?.content.toString()), first);
+    });
+    expect(await read).toBe('record');
     return null;
   } catch (error) {
     return (error as Error).message;
@@ -96,7 +120,7 @@ async function publishNews(node: LocalNode, queue: string, isUpgraded: boolean):
 
 describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'warren-released-'));
-  // In a memory file system if there is one: a busy disk writes too few entries for this test.
+  // The data is in a memory file system if there is one: a busy disk writes too few entries for this test.
   const data = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'warren-upgrade-'));
   const upgraded = new Set<number>();
   let cluster: LocalCluster;
@@ -155,7 +179,7 @@ describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, (
     const history = new History(() => performance.now());
     const run = `upgrade-${Date.now().toString(36)}`;
     const queues = [`${run}-a`, `${run}-b`, `${run}-c`];
-    const load = { publishers: 4, consumers: 3, rate: 20, retry: true, requeueEvery: 101, discardEvery: 53 };
+    const load = { publishers: 4, consumers: 3, rate: 40, retry: true, requeueEvery: 101, discardEvery: 53 };
     const features = ['dlx', 'delay', 'priorities'] as const;
     const workload = await Workload.start({ urls: cluster.urls, queues, run, ...load, features }, history);
     const guests = cluster.nodes.map((node) => new Guest(node.url, `${run}-round`));
@@ -175,11 +199,12 @@ describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, (
     for (const node of [first, second]) {
       if (node === second) await replace(second, guests);
       expect(await askForNews(node)).toContain(
-        "exchange type 'x-modulus-hash' is available once every node runs a Warren with machine version 5",
+        "exchange type 'x-modulus-hash' is available once every node runs this release",
       );
+      expect(await useStream(node)).toContain('is available once every node runs this release');
       await expect
         .poll(() => makeTeam(node), { timeout: 10_000 })
-        .toContain('is available once every node runs a Warren with machine version 6');
+        .toContain('is available once every node runs this release');
       await publishAll();
       await waitUntilCompared(node);
     }
@@ -189,7 +214,8 @@ describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, (
     for (const node of cluster.nodes) expect(await askForNews(node)).toBeNull();
     await expect.poll(() => makeTeam(first), { timeout: 10_000 }).toBeNull();
     expect(await deadLetterOfTeam(second)).toBe('rejected');
-    // Sessions from before the cluster had users continue with the rights of the first one.
+    for (const node of cluster.nodes) await expect.poll(() => useStream(node), { timeout: 20_000 }).toBeNull();
+    // Sessions from before the cluster had users continue with the rights of the first user.
     expect(guests.map(({ ended }) => ended)).toEqual(endedBefore);
     await publishAll();
 

@@ -3,7 +3,7 @@
 //
 // State owned: its connection, and the timer of the next attempt. It must never reuse a session's name, by which the history distinguishes them.
 
-import type { MetadataCommand, MetadataView } from '../../cluster/index.ts';
+import type { Cluster, MetadataCommand, MetadataView } from '../../cluster/index.ts';
 import type { Clock, Net, Random, Timer } from '../../cluster/ports.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import type { History } from '../history.ts';
@@ -22,6 +22,8 @@ export interface ClientWorld {
   readonly trace: Trace;
   /** Separate random numbers: the choices of clients do not depend on those of nodes. */
   readonly random: Random;
+  /** Nodes keep messages ready for quick consumers with a prefetch limit, and return those that the consumer has not seen. */
+  readonly hasReserves: boolean;
   /** Number of nodes that accept connections. */
   nodesToTry(): readonly number[];
   clientNet(name: string): Net;
@@ -29,6 +31,8 @@ export interface ClientWorld {
   operate(node: number, command: (metadata: MetadataView) => MetadataCommand): void;
   /** Makes one request at a node, as a door for clients without a connection would. Has no effect if the node does not serve. */
   request(node: number, run: (broker: BrokerApi) => void): void;
+  /** Calls the cluster's functions in the process of a node, as its broker would. False if the node does not serve. */
+  inProcess(node: number, run: (cluster: Cluster) => void): boolean;
   /** Whether this node serves, and knows that the latest machine version is in force: before that, new features do nothing. */
   hasNewFeatures(node: number): boolean;
 }
@@ -82,15 +86,20 @@ export class Actor {
 
   openSession(handlers: SessionHandlers = {}): Session {
     if (this.#connection === null || !this.#connection.isOpen) throw new Error(`${this.name} is not connected`);
-    const { history, trace } = this.#world;
+    const { history, trace, hasReserves } = this.#world;
     const name = `${this.name}#${++this.#sessions}`;
-    return new Session(name, this.#connection, history, {
-      ...handlers,
-      ended: (code, text) => {
-        trace.line(name, `ended: ${text}`);
-        handlers.ended?.(code, text);
+    return new Session(
+      name,
+      this.#connection,
+      { history, hasReserves },
+      {
+        ...handlers,
+        ended: (code, text) => {
+          trace.line(name, `ended: ${text}`);
+          handlers.ended?.(code, text);
+        },
       },
-    });
+    );
   }
 
   /** Runs `task` unless the current connection has ended by then. */

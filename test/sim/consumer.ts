@@ -1,6 +1,7 @@
 // A consumer for workloads: holds each message for a moment, settles it in one way or another, and sometimes drops its channel or its connection.
 
 import type { Actor } from './actor.ts';
+import { InvariantError } from './invariants.ts';
 import type { Received, Session } from './session.ts';
 import type { WorkloadContext } from './workload.ts';
 
@@ -18,6 +19,8 @@ export interface ConsumerOptions {
   /** Longest time that a delivery is held, in milliseconds. */
   readonly holdMilliseconds?: number;
   readonly dropsOften?: boolean;
+  /** While this returns true it settles nothing. */
+  isStuck?(): boolean;
   received?(received: Received, session: Session): void;
 }
 
@@ -68,7 +71,7 @@ export class Consumer {
     this.#options.prepare(session, () => {
       if (this.#session !== session || !session.isOpen) return;
       if (prefetch > 0) session.prefetch(prefetch, wholeChannel);
-      session.consume(queue, { noAck, releases: wholeChannel });
+      session.consume(queue, { noAck });
     });
   }
 
@@ -85,8 +88,13 @@ export class Consumer {
     this.#context.operations++;
     this.#options.received?.(received, session);
     if (this.#options.noAck === true) return;
-    if (this.#held.push(received) > 1) return;
+    const { prefetch, wholeChannel = false } = this.#options;
+    const held = this.#held.push(received);
+    if (prefetch > 0 && !wholeChannel && held > prefetch)
+      throw new InvariantError('prefetch', `a consumer with a prefetch of ${prefetch} has ${held} messages`);
+    if (held > 1) return;
     this.#context.world.clock.after(this.#context.between(0, this.#options.holdMilliseconds ?? 100), () => {
+      if (this.#options.isStuck?.() === true) return;
       if (this.#session === session) for (const held of this.#held.splice(0)) this.#settle(session, held);
     });
   }

@@ -16,11 +16,17 @@ class FakeWorld implements FaultTarget {
   readonly clock = createMemoryClock();
   readonly network = createMemoryNetwork(this.clock, createMemoryRandom(1));
   readonly electionMilliseconds = electionMilliseconds;
+  readonly contactMilliseconds = 500;
+  expectNoRouting() {}
+  shardsPerNode = 2;
+  zoneOf = () => '';
+  readonly nodesMax = 5;
   readonly clocksAgree = false;
   readonly timeIsSteady = false;
   readonly log: string[] = [];
   readonly states = new Map<number, NodeState>();
   readonly membership;
+  readonly #firsts = new Map<number, number>();
   readonly #disks = new Map<number, MemoryDisk>();
   readonly #clocks = new Map<number, NodeClock>();
   readonly #random = createMemoryRandom(2);
@@ -30,7 +36,11 @@ class FakeWorld implements FaultTarget {
     this.membership = withMembers
       ? {
           isBusy: () => false,
-          join: () => this.add(Math.max(...this.nodes()) + 1),
+          join: (processOf?: number) => {
+            const node = this.add(Math.max(...this.nodes()) + 1);
+            if (processOf !== undefined) this.#firsts.set(node, processOf);
+            return node;
+          },
           leave: (_through: number, node: number) => void this.states.delete(node),
           replace: (_through: number, node: number) => {
             this.states.delete(node);
@@ -52,11 +62,15 @@ class FakeWorld implements FaultTarget {
   /** Some durable bytes in each of a few files. */
   async fill(): Promise<void> {
     for (const node of this.nodes())
-      for (const path of ['manifest', 'manifest.copy', ...[1, 2, 3, 4, 5].map((i) => `log/000000000${i}.log`)])
+      for (const path of [
+        ...['manifest', 'manifest.copy', 'streams/manifest'],
+        ...[1, 2, 3, 4, 5].map((i) => `log/000000000${i}.log`),
+      ])
         this.disk(node).put(path, Buffer.alloc(5_000, node));
   }
 
   nodes = () => [...this.states.keys()];
+  nodeOf = (process: number) => this.#firsts.get(process) ?? process;
   place = (node: number) => `n${node}`;
   clientPlaces = () => ['c1', 'c2'];
   disk = (node: number) => this.#disks.get(node)!;
@@ -104,7 +118,7 @@ async function run(seed: number, profile: Profile, nodes: number, withMembers = 
   const damaged = new Set<number>();
   const report = (kind: string, details: object) => {
     world.log.push(`${world.clock.now()} ${kind} ${JSON.stringify(details)}`);
-    if (/^(damage|damage-at-rest|put-back)$/.test(kind)) damaged.add((details as { node: number }).node);
+    if (/^(damage|damage-at-rest|put-back|streams-lost)$/.test(kind)) damaged.add((details as { node: number }).node);
   };
   const faults = createFaults({ seed, profile, target: world, report });
   faults.start();
@@ -198,7 +212,7 @@ describe('faults by seed', () => {
     for (let seed = 1; seed <= 60; seed++) {
       const { world, counts, damaged } = await run(seed, 'all', 3, true);
       for (const kind of ['join', 'leave', 'replace']) done[kind] = (done[kind] ?? 0) + (counts[kind] ?? 0);
-      expect(world.nodes().length).toBeLessThanOrEqual(5);
+      expect(new Set(world.nodes().map(world.nodeOf)).size).toBeLessThanOrEqual(5);
       if (damaged.size > 0) expect(world.nodes().length).toBeGreaterThanOrEqual(3);
     }
     for (const kind of ['join', 'leave', 'replace']) expect(done[kind]).toBeGreaterThan(5);
@@ -218,16 +232,20 @@ describe('faults by seed', () => {
   it('with a separate chance occur in some seeds, and change no other choice of any seed', () => {
     const target = new FakeWorld(3);
     const report = () => {};
-    const apart = faultKinds.filter(({ separateSeeds }) => separateSeeds !== undefined).map(({ kind }) => kind);
-    let having = 0;
+    const separate = faultKinds.filter(({ separateSeeds }) => separateSeeds !== undefined);
+    const apart = separate.map(({ kind }) => kind);
+    const having = new Map(apart.map((kind) => [kind, 0]));
     for (let seed = 1; seed <= 100; seed++) {
       const { kinds } = createFaults({ seed, profile: 'membership', target, report });
       const others = createFaults({ seed, profile: 'membership', target, report, without: apart }).kinds;
       expect(kinds.filter((kind) => !apart.includes(kind))).toEqual(others);
-      if (kinds.length > others.length) having++;
+      for (const kind of kinds) if (having.has(kind)) having.set(kind, having.get(kind)! + 1);
     }
-    expect(having).toBeGreaterThan(5);
-    expect(having).toBeLessThan(40);
+    for (const { kind, profiles, separateSeeds } of separate) {
+      const expected = profiles.includes('membership') ? 100 / separateSeeds! : 0;
+      expect(having.get(kind), kind).toBeGreaterThanOrEqual(Math.floor(expected / 4));
+      expect(having.get(kind), kind).toBeLessThanOrEqual(1.5 * expected);
+    }
   });
 
   it('exclude kinds, or are exactly the requested ones', () => {

@@ -9,11 +9,12 @@
 
 import type { Random, Timer } from '../../cluster/ports.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
-import { damageKinds } from './faults/damage.ts';
+import { damageKinds, lostStreams } from './faults/damage.ts';
 import { diskKinds, lostWriteBack } from './faults/disk.ts';
 import { changeKinds, membershipKinds } from './faults/membership.ts';
-import { networkKinds } from './faults/network.ts';
+import { cutZone, networkKinds } from './faults/network.ts';
 import { processKinds } from './faults/process.ts';
+import { nodeKinds } from './faults/processes.ts';
 import type {
   ActiveFault,
   Details,
@@ -34,8 +35,11 @@ export const faultKinds: readonly FaultKind[] = [
   ...damageKinds,
   ...processKinds,
   ...membershipKinds,
+  cutZone,
   // After the others with a separate chance, so that their choices stay the same in every seed.
   lostWriteBack,
+  lostStreams,
+  ...nodeKinds,
 ];
 
 export interface FaultOptions {

@@ -3,6 +3,7 @@
 import { type Configuration, initialConfiguration } from 'raft-ts';
 import { describe, expect, test } from 'vitest';
 import type { LogEntry } from '../../cluster/log/types.ts';
+import { StreamMachine } from '../../cluster/machine/streams/stream-machine.ts';
 import type { WatchedReplica } from '../../cluster/options.ts';
 import { InvariantError, Invariants, quorumsMeet } from './invariants.ts';
 import { Marks } from './marks.ts';
@@ -24,6 +25,12 @@ class Fake {
   repairing = false;
   acknowledgedTo = 0;
   configuration: Configuration = configuration;
+  /** The last entry changes the group to this configuration; null: it is data. */
+  next: Configuration | null = null;
+  /** Closed ranges; null: the group has no streams. */
+  ranges: readonly number[] | null = null;
+  /** The range that is to take the place of others. */
+  offered: number | null = null;
   isFenced = false;
   halted: Error | null = null;
 
@@ -62,7 +69,8 @@ class Fake {
         return fake.persistedIndex;
       },
       termAt: (index: number) => (index === 0 ? 0 : fake.terms[index - 1]),
-      configurationAt: () => fake.configuration,
+      configurationAt: (index: number) =>
+        fake.next !== null && index === fake.terms.length ? fake.next : fake.configuration,
       status: () => ({ configuration: fake.configuration, repairing: fake.repairing }),
     };
     const machine = {
@@ -71,6 +79,17 @@ class Fake {
       refusals: { gaps: 0 },
       isFenced: () => fake.isFenced,
     };
+    if (fake.ranges !== null) {
+      const ranges = new Map(fake.ranges.map((number) => [number, { number }]));
+      const offer = () => (fake.offered === null ? null : { number: fake.offered });
+      Object.setPrototypeOf(machine, StreamMachine.prototype);
+      // The last one is still in the log.
+      Object.defineProperties(machine, {
+        ranges: { value: ranges },
+        closed: { value: [...ranges.values()].slice(-1) },
+        offer: { get: offer },
+      });
+    }
     return Object.defineProperties({ id: 1, raft, machine } as unknown as WatchedReplica, {
       appliedIndex: { get: () => fake.appliedIndex },
       acknowledgedTo: { get: () => fake.acknowledgedTo },
@@ -81,6 +100,8 @@ class Fake {
   cached(index: number): LogEntry | undefined {
     const term = this.terms[index - 1];
     if (term === undefined) return undefined;
+    if (this.next !== null && index === this.terms.length)
+      return { kind: 'configuration', index, term, bytes: 1, configuration: this.next };
     const checksum = this.contents[index - 1]!;
     return { kind: 'data', index, term, bytes: 1, data: { checksum } } as unknown as LogEntry;
   }
@@ -88,7 +109,9 @@ class Fake {
 
 class Stage {
   readonly marks = new Marks();
-  readonly invariants = new Invariants(this.marks);
+  /** Ranges whose segments are on no disk. */
+  readonly missing = new Set<number>();
+  readonly invariants = new Invariants(this.marks, (_node, _group, range) => !this.missing.has(range));
   readonly fakes = new Map<number, Fake>();
   readonly replicas = new Map<number, Map<number, WatchedReplica>>();
 
@@ -110,19 +133,23 @@ class Stage {
   applyMetadata(
     appliedIndex: number,
     voters: readonly number[],
-    members: readonly object[] = [],
+    members: readonly { readonly node: number; readonly state: string }[] = [],
     move: object = {},
+    isDropped = false,
   ): void {
     const nodes = () => [{ node: 1, fencedTo: 3 }];
-    const placement = { voters, target: null, version: 0 };
+    const placement = { group: 1, voters, target: null, version: 0, state: 'open' };
     const placements = () => [[1, { ...placement, ...move }]];
+    const all = [1, 2, 3, 4].map((node) => ({ node, state: 'active' }));
+    const known = new Map([...all, ...members].map((member) => [member.node, member]));
     const machine = {
       appliedIndex,
       nodes,
-      members: () => members,
+      members: () => known.values(),
       placements,
       stateHash: () => 0,
       placement: () => placement,
+      isDropped: () => isDropped,
     };
     const fakes = [2, 3].map((node) => {
       const fake = new Fake().append(1, 7);
@@ -263,6 +290,17 @@ describe('the invariants', () => {
     expect(commits(0)).toBe('R6');
   });
 
+  test('R6 an entry of a dropped group need not be on any other disk', () => {
+    const commits = (isDropped: boolean) => {
+      const stage = new Stage();
+      stage.applyMetadata(3, [1, 2, 3], [], {}, isDropped);
+      stage.at(1).append(1, 7).commit = 1;
+      return stage.broken();
+    };
+    expect(commits(true)).toBeNull();
+    expect(commits(false)).toBe('R6');
+  });
+
   test('R6 an acknowledged entry that a replica lost counts while the replica waits to get it again', () => {
     const commits = (change: Partial<Fake>) => {
       const stage = new Stage();
@@ -366,6 +404,33 @@ describe('the invariants', () => {
     expect(moved(6, false)).toBeNull();
   });
 
+  test('groups: a sealed group takes no queue', () => {
+    const given = (state: string) => {
+      const record = { voters: [1, 2, 3], target: null, version: 0, group: 1, state };
+      let queues = 1;
+      const members = [1, 2, 3].map((node) => ({ node, state: 'active' }));
+      const lists = { members: () => members, nodes: () => [], placements: () => [[1, record]] };
+      const machine = { ...lists, queuesIn: () => queues, placement: () => record, stateHash: () => 0 };
+      const stage = new Stage();
+      const fakes = [2, 3].map((node) => {
+        const fake = new Fake();
+        stage.replicas.get(node)!.set(0, Object.assign(fake.replica, { id: 0, machine }));
+        return fake;
+      });
+      const apply = (index: number) => {
+        for (const fake of fakes) fake.append(1, index);
+        expect(stage.broken()).toBeNull();
+        for (const fake of fakes) Object.assign(fake, { commit: index, appliedIndex: index });
+        return stage.broken();
+      };
+      expect(apply(1)).toBeNull();
+      queues = 2;
+      return apply(2);
+    };
+    expect(given('open')).toBeNull();
+    expect(given('sealed')).toBe('groups');
+  });
+
   test('placement: a node that has left does not vote on the metadata', () => {
     const gone = (node: number) => new Stage().applyMetadata(3, [1, 2, 3], [{ node, state: 'gone' }]);
     expect(() => gone(4)).not.toThrow();
@@ -387,6 +452,29 @@ describe('the invariants', () => {
     stage.open(1, Object.assign(new Fake(), { term: 3 }));
     expect(stage.broken()).toBe('R5');
   });
+});
+
+test('a new voter has the records of all ranges that its log does not have', () => {
+  const broken = (missing: number, voters: number[], offered: (number | null)[] = [null, null]) => {
+    const stage = new Stage();
+    stage.missing.add(missing);
+    const configuration = initialConfiguration([1, 2]);
+    const [fake, other] = offered.map((range) =>
+      Object.assign(new Fake(), { ranges: [1, 2, 3], configuration, offered: range }),
+    );
+    stage.replace(3, fake!);
+    stage.replace(2, other!);
+    stage.at(1).configuration = configuration;
+    expect(stage.broken()).toBeNull();
+    stage.at(1).append(1, 7).next = initialConfiguration(voters);
+    return stage.broken();
+  };
+  expect(broken(1, [1, 2, 3])).toBe('records');
+  expect(broken(2, [1, 2, 3])).toBe('records');
+  expect(broken(3, [1, 2, 3]), 'the log has it').toBeNull();
+  expect(broken(1, [1, 2]), 'no new voter').toBeNull();
+  expect(broken(1, [1, 2, 3], [1, 1]), 'the ranges that it is to replace are there').toBeNull();
+  expect(broken(1, [1, 2, 3], [1, null]), 'they are gone at a replica that has applied more').toBe('records');
 });
 
 test('R8 quorums of neighbouring configurations overlap', () => {

@@ -7,6 +7,7 @@
 //   R7 replicas with the same applied index have the same state  R8 quorums of neighbouring configurations overlap
 //   A3 an incarnation that the metadata ended is ended in every shard that has applied that version
 //   B1 the log has the batches of a pipe in order, without a gap
+//   records: a new voter of a group of streams has all records, in its log or in segments
 //   deaths: a process that a node reports dead does not run
 //   placement: a node drops no replica that the newest metadata places there, nor one that votes or learns; before a shard's voters become
 //   a target of the metadata, its log has the version of that target; a node that has left does not vote on the metadata
@@ -17,8 +18,11 @@
 import { type Configuration, majority, type Raft } from 'raft-ts';
 import type { Log } from '../../cluster/log/types.ts';
 import { isVolatileGroup, metadataGroup } from '../../cluster/machine/groups.ts';
+import { areApart, nodesOf } from '../../cluster/machine/metadata/processes.ts';
 import type { MetadataMachine } from '../../cluster/machine/metadata.ts';
-import type { ShardMachine } from '../../cluster/machine/shard/shard.ts';
+import type { GroupRecord } from '../../cluster/machine/metadata-types.ts';
+import { ShardMachine } from '../../cluster/machine/shard/shard.ts';
+import { StreamMachine } from '../../cluster/machine/streams/stream-machine.ts';
 import type { WatchedReplica } from '../../cluster/options.ts';
 import type { Marks } from './marks.ts';
 
@@ -113,6 +117,7 @@ const manyEntries = 100;
 
 export class Invariants {
   readonly #marks: Marks;
+  readonly #hasSegment: (node: number, group: number, range: number) => boolean;
   readonly #groups = new Map<number, GroupSeen>();
   readonly #nodes = new Map<number, NodeSeen>();
   /** Per node and group: durable states of ended processes. Includes lost machines: other replicas may still rely on their acknowledgements. */
@@ -127,25 +132,33 @@ export class Invariants {
     { readonly target: readonly number[]; readonly version: number; isOver: boolean }
   >();
 
-  constructor(marks: Marks) {
+  /** The number of queues in groups that take none, when they were last looked at. */
+  readonly #sealed = new WeakMap<GroupRecord, number>();
+
+  /** `hasSegment`: whether a node's disk has the records of a closed range. */
+  constructor(marks: Marks, hasSegment: (node: number, group: number, range: number) => boolean = () => true) {
     this.#marks = marks;
+    this.#hasSegment = hasSegment;
   }
 
   /** A process has recovered its replicas. */
   opened(node: number, replicas: ReadonlyMap<number, WatchedReplica>, log: Pick<Log, 'cached'>): void {
     const seen: NodeSeen = { node, replicas, log, watched: new Map(), restarts: new Map() };
     this.#nodes.set(node, seen);
-    const states = this.#durable.get(node);
-    this.#durable.delete(node);
-    this.#exempt.delete(node);
-    for (const replica of replicas.values()) {
-      if (isVolatileGroup(replica.id)) continue;
-      const before = states?.get(replica.id);
-      const { term, lastIndex } = replica.raft;
-      if (before !== undefined)
-        seen.restarts.set(replica, { before, term, lastIndex, found: replica.raft.termAt(before.index) });
-      this.#watch(seen, replica);
-    }
+    for (const replica of replicas.values()) if (!isVolatileGroup(replica.id)) this.#opened(seen, replica, false);
+  }
+
+  /** A replica of this process is seen first. Its state in the process before counts until then: later groups are opened once their kind is known. */
+  #opened(seen: NodeSeen, replica: WatchedReplica, isLate: boolean): void {
+    const before = this.#durable.get(seen.node)?.get(replica.id);
+    this.#durable.get(seen.node)?.delete(replica.id);
+    this.#exempt.get(seen.node)?.delete(replica.id);
+    const { term, lastIndex } = replica.raft;
+    // A later leader may have replaced its last entries before it was seen here.
+    const isReplaced = before !== undefined && (replica.raft.termAt(lastIndex) ?? 0) > before.indexTerm;
+    if (before !== undefined && !(isLate && isReplaced))
+      seen.restarts.set(replica, { before, term, lastIndex, found: replica.raft.termAt(before.index) });
+    this.#watch(seen, replica);
   }
 
   /** A process dies now; its disk stays. */
@@ -154,8 +167,9 @@ export class Invariants {
     if (seen === undefined) return;
     this.#checkNode(seen);
     this.#nodes.delete(node);
-    const states = new Map<number, DurableState>();
-    const exempt = new Map<number, WatchedReplica>();
+    // With those of later groups that this process has not opened.
+    const states = this.#durable.get(node) ?? new Map<number, DurableState>();
+    const exempt = this.#exempt.get(node) ?? new Map<number, WatchedReplica>();
     for (const [group, { replica }] of seen.watched) {
       const { raft } = replica;
       if (raft.status().configuration.outgoing.length > 0) this.#marks.hit('ended in a joint phase');
@@ -193,16 +207,19 @@ export class Invariants {
       fail('deaths', `incarnation ${incarnation} of node ${node} is reported dead, but runs`);
   }
 
-  /** Describes a group whose configuration does not have exactly these voters; null: there is none. */
-  unsettled(votersOf: (group: number) => readonly number[]): string | null {
+  /** Describes a group whose configuration does not have exactly these voters, or that is dropped and still has a replica; null: there is none. */
+  unsettled(
+    placeOf: (group: number) => { readonly voters: readonly number[]; readonly learners: readonly number[] },
+  ): string | null {
     for (const { node, replicas } of this.#nodes.values()) {
+      const metadata = replicas.get(metadataGroup)!.machine as MetadataMachine;
       for (const { id, raft } of replicas.values()) {
+        if (metadata.isDropped(id)) return `node ${node} has a replica of group ${id}, which was dropped`;
         if (isVolatileGroup(id) || raft.role !== 'leader') continue;
         const { voters, outgoing, learners } = raft.status().configuration;
-        const wanted = votersOf(id);
-        const isThere = voters.length === wanted.length && wanted.every((voter) => voters.includes(voter));
-        if (!isThere || outgoing.length > 0 || learners.length > 0)
-          return `group ${id} has voters ${voters} and learners ${learners} according to node ${node}, and should have ${wanted}`;
+        const wanted = placeOf(id);
+        if (!isSame(voters, wanted.voters) || outgoing.length > 0 || !isSame(learners, wanted.learners))
+          return `group ${id} has voters ${voters} and learners ${learners} according to node ${node}, and should have ${wanted.voters} and ${wanted.learners}`;
       }
     }
     return null;
@@ -216,18 +233,21 @@ export class Invariants {
     for (const replica of node.replicas.values()) {
       if (isVolatileGroup(replica.id)) continue;
       let watched = node.watched.get(replica.id);
-      // A replica that was rebuilt, or is new here.
-      if (watched?.replica !== replica) watched = this.#watch(node, replica, watched);
+      if (watched === undefined) {
+        this.#opened(node, replica, true);
+        watched = node.watched.get(replica.id)!;
+      }
+      // A replica that was rebuilt, or returned.
+      if (watched.replica !== replica) watched = this.#watch(node, replica, watched);
       if (replica.halted === null) this.#checkReplica(node, watched);
     }
   }
 
   /** It must first get its entries as a learner, so an older decision cannot have dropped it. */
   #checkDropped(node: number, group: number): void {
-    const newest = Array.from(this.#nodes.values(), ({ replicas }) => replicas.get(metadataGroup)?.machine)
-      .filter((machine) => machine !== undefined)
-      .reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
-    const placement = (newest as MetadataMachine).placement(group);
+    const metadata = this.#newestMetadata()!;
+    if (metadata.isDropped(group)) return this.#marks.hit('group dropped');
+    const placement = metadata.placement(group);
     if (placement?.target === null && placement.voters.includes(node))
       fail(
         'placement',
@@ -241,6 +261,16 @@ export class Invariants {
         'placement',
         `node ${node} drops its replica of group ${group}, but is in its configuration ${describe(configuration)} with learners ${learners}`,
       );
+  }
+
+  /** Undefined: no node runs. */
+  #newestMetadata(): MetadataMachine | undefined {
+    let newest: MetadataMachine | undefined;
+    for (const { replicas } of this.#nodes.values()) {
+      const metadata = replicas.get(metadataGroup)?.machine as MetadataMachine | undefined;
+      if (metadata !== undefined && metadata.appliedIndex >= (newest?.appliedIndex ?? 0)) newest = metadata;
+    }
+    return newest;
   }
 
   #watch(node: NodeSeen, replica: WatchedReplica, before?: Watched): Watched {
@@ -367,6 +397,33 @@ export class Invariants {
         'R8',
         `group ${group.id}: quorums of ${describe(before)} and ${describe(after)} (entry ${index}) do not overlap`,
       );
+    for (const voter of after.voters)
+      if (![...before.voters, ...before.outgoing].includes(voter)) this.#checkRecords(voter, group.id);
+  }
+
+  /** The group's log does not bring a new voter the records of closed ranges: it must have copied them before. */
+  #checkRecords(node: number, group: number): void {
+    const replica = this.#nodes.get(node)?.replicas.get(group);
+    if (replica === undefined || replica.halted !== null || !(replica.machine instanceof StreamMachine)) return;
+    const { closed, ranges } = replica.machine;
+    const inLog = closed[0]?.number ?? Number.POSITIVE_INFINITY;
+    for (const { number } of ranges.values())
+      if (number < inLog && !this.#hasSegment(node, group, number) && !this.#isOnlyOffered(group, number))
+        fail('records', `${nameOf(node, group)} begins to vote without the records of range ${number}`);
+  }
+
+  /** True if the ranges that this one is to replace still count at all replicas. */
+  #isOnlyOffered(group: number, range: number): boolean {
+    for (const { replicas } of this.#nodes.values()) {
+      const machine = replicas.get(group)?.machine;
+      if (
+        machine instanceof StreamMachine &&
+        machine.ranges.get(range) !== undefined &&
+        machine.offer?.number !== range
+      )
+        return false;
+    }
+    return true;
   }
 
   /** R1 and R3. */
@@ -408,6 +465,8 @@ export class Invariants {
     const configurations = [raft.configurationAt(commit), raft.status().configuration];
     const found = (candidate: Configuration) => isQuorum(candidate, durable);
     const configuration = configurations.find(found) ?? this.#committedBy(group, commit).find(found);
+    // The other nodes of a dropped group have erased their replicas.
+    if (configuration === undefined && this.#newestMetadata()?.isDropped(group.id) === true) return;
     if (configuration === undefined)
       fail(
         'R6',
@@ -429,7 +488,7 @@ export class Invariants {
   }
 
   #isDurable(node: number, group: number, index: number, term: number): boolean {
-    const replica = (this.#nodes.get(node)?.replicas ?? this.#exempt.get(node))?.get(group);
+    const replica = this.#nodes.get(node)?.replicas.get(group) ?? this.#exempt.get(node)?.get(group);
     if (replica !== undefined) {
       const { raft, acknowledgedTo } = replica;
       // It may have acknowledged the entry, lost it, and wait to get it again: it does not help to elect a leader without it.
@@ -466,7 +525,7 @@ export class Invariants {
     }
     watched.applied = appliedIndex;
     if (group.id === metadataGroup) this.#readMetadata(name, machine as MetadataMachine, group);
-    else this.#checkShard(name, machine as ShardMachine, group);
+    else this.#checkShard(name, machine as ShardMachine | StreamMachine, group);
     if (machine.due === 0) this.#marks.hit('work left for later entries');
     const hash = machine.stateHash();
     const known = group.hashes.get(appliedIndex);
@@ -485,7 +544,12 @@ export class Invariants {
     for (const { node, fencedTo } of metadata.nodes())
       if (fencedTo > (this.#fences.get(node)?.incarnation ?? 0))
         this.#fences.set(node, { incarnation: fencedTo, version: metadata.appliedIndex });
-    for (const [group, { voters, target, version }] of metadata.placements()) {
+    const nodes = nodesOf(metadata);
+    for (const [group, record] of metadata.placements()) {
+      const { voters, target, version, state } = record;
+      if (!areApart(nodes, voters) || !areApart(nodes, target ?? []))
+        fail('placement', `${name} has two replicas of group ${group} on one node: ${voters}, then ${target}`);
+      if (state !== 'open') this.#checkSealed(name, record, metadata.queuesIn(group));
       const move = this.#moves.get(group);
       if (target !== null && !isSame(target, voters) && version > (move?.version ?? 0))
         this.#moves.set(group, { target, version, isOver: false });
@@ -493,24 +557,37 @@ export class Invariants {
     }
   }
 
+  /** A record is a new object after each change, so as long as it is the same one, the group was sealed all the time. */
+  #checkSealed(name: string, record: GroupRecord, queues: number): void {
+    const before = this.#sealed.get(record) ?? queues;
+    if (queues > before) fail('groups', `${name} puts a queue into group ${record.group}, which is ${record.state}`);
+    this.#sealed.set(record, queues);
+  }
+
+  /** No other node has heard this process for a while. */
+  cutOff(process: number, isRouting: boolean): void {
+    if (isRouting) fail('A4', `node ${process} routes by its metadata, though no other node hears it`);
+    this.#marks.hit('node without contact');
+  }
+
   /** Dead letters that wait for their targets, and messages that wait for their time, by the replica that reports most. */
   waitingMessages(): number {
     let most = 0;
     for (const { replicas } of this.#nodes.values())
       for (const { id, machine } of replicas.values()) {
-        if (id === metadataGroup) continue;
-        const shard = machine as ShardMachine;
+        if (id === metadataGroup || !(machine instanceof ShardMachine)) continue;
+        const shard = machine;
         let waiting = shard.heldLetters;
-        for (const { delayed = 0 } of shard.queues()) waiting += delayed;
+        waiting += shard.totals().delayed;
         most = Math.max(most, waiting);
       }
     return most;
   }
 
   /** A3, B1, and that configurations follow the versions of the metadata. */
-  #checkShard(name: string, shard: ShardMachine, { id, commit, configuration }: GroupSeen): void {
+  #checkShard(name: string, shard: ShardMachine | StreamMachine, { id, commit, configuration }: GroupSeen): void {
     const { metadataVersion, refusals } = shard;
-    if (shard.heldLetters > 0) this.#marks.hit('dead letter held');
+    if (shard instanceof ShardMachine && shard.heldLetters > 0) this.#marks.hit('dead letter held');
     if (refusals.gaps > 0) fail('B1', `${name} got a batch without the one before it`);
     for (const [node, { incarnation, version }] of this.#fences)
       if (version <= metadataVersion && !shard.isFenced({ node, incarnation }))
@@ -602,12 +679,22 @@ function isQuorum({ voters, outgoing }: Configuration, agrees: (id: number) => b
   return isMajority(voters) && (outgoing.length === 0 || isMajority(outgoing));
 }
 
-/** Whether every quorum of one shares a voter with every quorum of the other. Tries all subsets, because there are few voters. */
+/**
+ * Whether every quorum of one shares a voter with every quorum of the other. Tries all ways to split the voters in two. Voters that are in the same halves
+ * are alike, so only their numbers matter: 30 voters have 2^30 subsets.
+ */
 export function quorumsMeet(left: Configuration, right: Configuration): boolean {
-  const all = [...new Set([...left.voters, ...left.outgoing, ...right.voters, ...right.outgoing])];
-  for (let subset = 0; subset < 1 << all.length; subset++) {
-    const isIn = (id: number) => (subset & (1 << all.indexOf(id))) !== 0;
-    if (isQuorum(left, isIn) && isQuorum(right, (id) => !isIn(id))) return false;
+  const halves = [left.voters, left.outgoing, right.voters, right.outgoing];
+  const alike = new Map<string, number[]>();
+  for (const id of new Set(halves.flat())) {
+    const places = halves.map((half) => half.includes(id)).join();
+    alike.set(places, [...(alike.get(places) ?? []), id]);
   }
-  return true;
+  const split = ([ids, ...rest]: readonly (readonly number[])[], chosen: ReadonlySet<number>): boolean => {
+    if (ids === undefined) return !(isQuorum(left, (id) => chosen.has(id)) && isQuorum(right, (id) => !chosen.has(id)));
+    for (let count = 0; count <= ids.length; count++)
+      if (!split(rest, new Set([...chosen, ...ids.slice(0, count)]))) return false;
+    return true;
+  };
+  return split([...alike.values()], new Set());
 }

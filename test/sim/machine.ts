@@ -1,8 +1,9 @@
 // A simulated machine, and the process of a node on it. Types only: the world makes, starts and ends them.
 
 import type { Cluster, Membership } from '../../cluster/index.ts';
-import type { AmqpServer } from '../../node/amqp/server.ts';
+import type { WatchedReplica } from '../../cluster/options.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
+import type { Listener } from '../../node/listener/listener.ts';
 import type { MemoryDisk } from '../support/memory-disk.ts';
 import type { NodeClock } from '../support/node-clock.ts';
 
@@ -10,7 +11,9 @@ import type { NodeClock } from '../support/node-clock.ts';
 export interface NodeProcess {
   /** Null until the data folder is open. */
   cluster: Cluster | null;
-  amqp: AmqpServer | null;
+  /** By group. Empty until the data folder is open. */
+  replicas: ReadonlyMap<number, WatchedReplica>;
+  amqp: Listener | null;
   broker: BrokerApi | null;
   /** Clients are accepted. */
   isServing: boolean;
@@ -24,7 +27,11 @@ export interface Machine {
   process: NodeProcess | null;
   /** As the data folder would store it: it grows at every start, and survives a lost disk. */
   incarnation: number;
-  /** For a node that joined later: the node that it replaces, and its membership. */
+  /** The name of the member. */
+  readonly name: string;
+  /** The first process of the node. */
+  readonly processOf: number;
+  /** For a member that joined later: the node that it replaces, and its membership. */
   readonly joining: { readonly replaces: number | null; membership: Membership | null } | null;
   /** It was there from the beginning, or has joined. */
   readonly isMember: boolean;

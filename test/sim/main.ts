@@ -99,7 +99,7 @@ function write(plan: Plan, trace: Trace): string {
 function violationText(plan: Plan, { invariant, text, step, milliseconds }: Violation): string {
   const without = plan.without.map((kind) => ` --without ${kind}`).join('');
   const besides = plan.besides.map((kind) => ` --with ${kind}`).join('');
-  const repeat = `npm run sim -- --seed ${plan.seed} --profile ${plan.profile}${plan.fixedNodes ? ` --nodes ${plan.nodes}` : ''}${besides}${without}`;
+  const repeat = `npm run sim -- --seed ${plan.seed}${plan.streams ? ' --streams' : ''}${plan.encrypted ? ' --encrypted' : ''} --profile ${plan.profile}${plan.fixedNodes ? ` --nodes ${plan.nodes}` : ''}${besides}${without}`;
   return (
     `VIOLATION of ${invariant} at step ${step} (${(milliseconds / 1000).toFixed(3)} s), seed ${plan.seed}: ${text}\n` +
     `${describePlan(plan)}\nto repeat it: ${repeat}`

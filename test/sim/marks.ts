@@ -40,6 +40,9 @@ export const membershipMarks = [
   'node left',
   'node replaced',
   'replica moved away',
+  'group made',
+  'group sealed',
+  'group dropped',
 ] as const;
 
 export class Marks {
@@ -67,6 +70,8 @@ export function markLog(marks: Marks, event: string): void {
   if (event.startsWith('the process of a node has died')) marks.hit('dead process fenced');
   if (event === 'node joins') marks.hit('node joined');
   if (event.startsWith('a replica has moved away')) marks.hit('replica moved away');
+  if (event === 'shards are made') marks.hit('group made');
+  if (event.startsWith('a shard takes no more queues')) marks.hit('group sealed');
   if (event.includes('leadership given up')) marks.hit('leadership given up by a disk');
 }
 

@@ -7,6 +7,7 @@
 
 import type { MetadataView } from '../../cluster/index.ts';
 import { metadataGroup } from '../../cluster/machine/groups.ts';
+import { planGroups } from '../../cluster/machine/metadata/group-plan.ts';
 import type { MemberState } from '../../cluster/machine/metadata-types.ts';
 import { hostOf } from './actor.ts';
 import type { MembershipTarget } from './faults/target.ts';
@@ -17,10 +18,16 @@ import type { Trace } from './trace.ts';
 export interface MembershipContext {
   readonly trace: Trace;
   readonly marks: Marks;
+  /** The setting of the nodes. */
+  shardsPerNode(): number;
+  readonly metadataVotersMax: number;
+  zoneOf(node: number): string;
   /** All present machines, also those of nodes that have left and not noticed it. */
   machines(): Iterable<Machine>;
-  /** A new machine, switched on. */
-  add(node: number, replaces: number | null): void;
+  /** A new machine, switched on. `processOf`: the node of which it is a further process; null: it is a node of its own. */
+  add(node: number, replaces: number | null, processOf: number | null): void;
+  /** The first process of a process's node. */
+  nodeOf(process: number): number;
   /** The machine is lost with its disk. A process on it ends at once. */
   remove(node: number): void;
 }
@@ -57,6 +64,11 @@ export class Membership implements MembershipTarget {
     return this.stateOf(node) === 'gone';
   }
 
+  /** Nodes that vote in a group, by the metadata. */
+  votersOf(group: number): readonly number[] {
+    return group === metadataGroup ? (this.view?.replicas(group) ?? []) : this.replicasOf(group);
+  }
+
   /** Nodes that have, or get, a replica of a group. */
   replicasOf(group: number): number[] {
     const view = this.view;
@@ -83,8 +95,42 @@ export class Membership implements MembershipTarget {
     if (view === null) return null;
     for (const { node, state } of view.members())
       if (state === 'joining' || state === 'leaving') return `node ${node} is ${state}`;
-    for (const [group, { target }] of view.placements())
+    for (const [group, { target, state }] of view.placements()) {
       if (target !== null) return `group ${group} moves to ${target}`;
+      if (state === 'new' || state === 'leaving') return `group ${group} is ${state}`;
+    }
+    return this.#planned(view);
+  }
+
+  /** What the metadata's leader would ask for if all nodes were up; null: nothing. */
+  #planned(view: MetadataView): string | null {
+    const alive = new Set(Array.from(view.members(), ({ node }) => node));
+    const [next] = planGroups(view, { alive, low: new Set() }, this.#context.shardsPerNode());
+    if (next !== undefined) return `the plan asks for ${JSON.stringify(next)}`;
+    return this.#crowded(view) ?? this.#misvoted(view);
+  }
+
+  /** Why other nodes should vote on the metadata; null: those that do are right. */
+  #misvoted(view: MetadataView): string | null {
+    const { zoneOf, metadataVotersMax } = this.#context;
+    const members = Array.from(view.members()).flatMap(({ node, state }) => (state === 'member' ? [node] : []));
+    const voters = view.replicas(metadataGroup);
+    const wanted = Math.min(new Set(members.map(this.#context.nodeOf)).size, metadataVotersMax);
+    if (voters.length !== wanted) return `${voters.length} nodes vote on the metadata, and ${wanted} should`;
+    const zones = (nodes: readonly number[]) => new Set(nodes.map(zoneOf)).size;
+    return zones(voters) < Math.min(wanted, zones(members)) ? `voters ${voters} are in ${zones(voters)} zones` : null;
+  }
+
+  /** A group that is in fewer zones than it could be; null: none. */
+  #crowded(view: MetadataView): string | null {
+    const { zoneOf } = this.#context;
+    const members = Array.from(view.members()).filter(({ state }) => state === 'member');
+    const silent = members.find(({ node, described }) => (described?.zone ?? '') !== zoneOf(node));
+    if (silent !== undefined) return `node ${silent.node} has not told its zone`;
+    const zones = (nodes: readonly number[]) => new Set(nodes.map(zoneOf)).size;
+    for (const [group, { voters }] of view.placements())
+      if (zones(voters) < Math.min(voters.length, zones(members.map(({ node }) => node))))
+        return `group ${group} is on ${voters}, in ${zones(voters)} zones`;
     return null;
   }
 
@@ -100,9 +146,9 @@ export class Membership implements MembershipTarget {
 
   // ---- MembershipTarget
 
-  join(): number {
+  join(processOf: number | null = null): number {
     const node = ++this.#lastNode;
-    this.#context.add(node, null);
+    this.#context.add(node, null, processOf);
     return node;
   }
 
@@ -114,14 +160,14 @@ export class Membership implements MembershipTarget {
     this.#context.trace.line(hostOf(node), 'is lost for good');
     this.#context.marks.hit('node replaced');
     this.#context.remove(node);
-    this.#context.add(++this.#lastNode, node);
+    this.#context.add(++this.#lastNode, node, null);
   }
 
   #leave({ node: through, process }: Machine, node: number): void {
     const { trace } = this.#context;
     if (!process?.cluster) return;
     this.#asked = process;
-    void process.cluster.leave(node).then((refusal) => {
+    void process.cluster.leave(node, true).then((refusal) => {
       if (this.#asked === process) this.#asked = null;
       trace.line(hostOf(through), `${hostOf(node)} is to leave: ${refusal ?? 'that has begun'}`);
     });

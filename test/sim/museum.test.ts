@@ -2,8 +2,9 @@
 
 import { describe, expect, test } from 'vitest';
 import { applyEdit, compiledPath, editsOf, type Mutant } from './museum/mutant.ts';
-import { misfitOf, runMuseum } from './museum.ts';
+import { misfitOf, runMuseum, silentChecksOf } from './museum.ts';
 import { mutants, noMutants } from './mutants/all.ts';
+import { manyNodes } from './plan.ts';
 
 const mutant: Mutant = {
   name: 'example',
@@ -56,6 +57,14 @@ describe('the museum', () => {
     const known = new Set([...mutants, ...noMutants].map(({ pitfall }) => pitfall));
     const missing = Array.from({ length: 37 }, (_, i) => String(i + 1)).filter((pitfall) => !known.has(pitfall));
     expect(missing).toEqual([]);
+  });
+
+  test('gives seeds with many nodes more time before it calls them a hang', () => {
+    const search = { simulation: 'cluster', profile: 'all', besides: [], streams: false } as const;
+    const few = silentChecksOf({ ...search, nodes: 3 }, 1);
+    expect(silentChecksOf({ ...search, nodes: manyNodes }, 1)).toBe(6 * few);
+    const large = Array.from({ length: 400 }, (_, seed) => silentChecksOf({ ...search, nodes: null }, seed));
+    expect(new Set(large)).toEqual(new Set([few, 6 * few]));
   });
 
   test('catches a bug, lets a harmless change survive, and reports both', async () => {

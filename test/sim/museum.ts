@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { applyEdit, compiledPath, editsOf, type Mutant, type NoMutant, type Simulation } from './museum/mutant.ts';
 import type { Search, SeedResult } from './museum/search.ts';
 import { mutants as all, noMutants } from './mutants/all.ts';
+import { planOf } from './plan.ts';
 
 export interface MuseumOptions {
   /** Parts of names, or pitfalls: only these mutants. None: all. */
@@ -38,9 +39,10 @@ export interface MutantResult {
   readonly milliseconds: number;
 }
 
-/** Longer than any seed takes: detects mutants that hang. Checked now and then, so that a paused machine counts once. */
+/** Longer than any seed with `usualNodes` takes: detects mutants that hang. Checked now and then, so that a paused machine counts once. */
 const silentChecksMax = 24;
 const checkMilliseconds = 5_000;
+const usualNodes = 5;
 const controlSeeds: Record<Simulation, number> = { raft: 40, log: 40, cluster: 4 };
 
 const root = fileURLToPath(new URL(import.meta.url.includes('/dist/') ? '../../../' : '../../', import.meta.url));
@@ -102,10 +104,10 @@ class Control {
   }
 
   /** Returns false, and prints it, if the original code fails too. */
-  async passes({ simulation, profile, nodes, besides }: Search, seed: number): Promise<boolean> {
-    const key = [simulation, profile, nodes, besides, seed].join(' ');
+  async passes({ simulation, profile, nodes, besides, streams }: Search, seed: number): Promise<boolean> {
+    const key = [simulation, profile, nodes, besides, streams, seed].join(' ');
     const known = this.#known.get(key);
-    const seen = known ?? runSearch({ ...searchOf(null, seed), simulation, profile, nodes, besides });
+    const seen = known ?? runSearch({ ...searchOf(null, seed), simulation, profile, nodes, besides, streams });
     this.#known.set(key, seen);
     const { invariant, text } = await seen;
     if (invariant === null) return true;
@@ -169,9 +171,16 @@ function searchOf(mutant: Mutant | null, first: number): Search {
     profile: mutant?.profile ?? 'all',
     nodes: mutant?.nodes ?? null,
     besides: mutant?.besides ?? [],
+    streams: mutant?.streams === true,
     first,
     seeds: mutant?.seedsMax ?? 1,
   };
+}
+
+/** Number of checks without a result after which a seed counts as hanging. */
+export function silentChecksOf(search: Omit<Search, 'paths' | 'mutant' | 'first' | 'seeds'>, seed: number): number {
+  const nodes = search.simulation === 'cluster' ? planOf({ ...search, seed }).nodes : usualNodes;
+  return Math.ceil(silentChecksMax * Math.max(1, nodes / usualNodes));
 }
 
 function runSearch(search: Search): Promise<SeedResult> {
@@ -182,7 +191,7 @@ function runSearch(search: Search): Promise<SeedResult> {
     let [text, errors] = ['', ''];
     let silentChecks = 0;
     const timer = setInterval(() => {
-      if (++silentChecks < silentChecksMax) return;
+      if (++silentChecks < silentChecksOf(search, last.seed + 1)) return;
       clearInterval(timer);
       last = { seed: last.seed + 1, invariant: 'hang', text: 'the run does not end' };
       child.kill('SIGKILL');

@@ -2,6 +2,7 @@
 
 import { parseArgs } from 'node:util';
 import { type Profile, profiles } from './faults.ts';
+import { manyNodes } from './plan.ts';
 
 export interface Options {
   /** Null: until `minutes` have passed. */
@@ -22,6 +23,8 @@ export interface Options {
   /** Null: no museum; else parts of names, none for all. */
   readonly museum: readonly string[] | null;
   readonly jobs: number;
+  readonly streams: boolean;
+  readonly encrypted: boolean;
 }
 
 export const seedMax = 2 ** 32 - 1;
@@ -38,10 +41,12 @@ Options
   --first N         the first seed
   --seed N          one seed; the trace of the run is printed in part and written whole
   --minutes M       starts no further seed after M minutes of real time
-  --nodes N         1, 3 or 5 nodes in every run; by the seed otherwise
+  --nodes N         1, 3, 5 or ${manyNodes} nodes in every run; by the seed otherwise
   --profile P       which faults: ${profiles.join(', ')} (default all)
   --with KIND       adds faults of this kind to every run; repeatable
   --without KIND    no faults of this kind; repeatable
+  --streams         every run has streams; by the seed otherwise
+  --encrypted       each node encrypts its disk from its first or second start on
   --twice           runs every seed twice: both runs must have the same trace
   --frames          with --seed: the trace also has the frames between nodes
   --jobs N          with many seeds, or --museum: processes at a time (default 1)
@@ -64,6 +69,8 @@ export function parseOptions(args: readonly string[]): Options | null {
       with: { type: 'string', multiple: true, default: [] },
       without: { type: 'string', multiple: true, default: [] },
       twice: { type: 'boolean', default: false },
+      streams: { type: 'boolean', default: false },
+      encrypted: { type: 'boolean', default: false },
       frames: { type: 'boolean', default: false },
       museum: { type: 'boolean', default: false },
       jobs: { type: 'string', default: '1' },
@@ -76,8 +83,9 @@ export function parseOptions(args: readonly string[]): Options | null {
   const profile = profiles.find((known) => known === values.profile);
   if (profile === undefined)
     throw new Error(`--profile must be one of ${profiles.join(', ')}, not "${values.profile}"`);
-  const nodes = whole('nodes', values.nodes, 1, 5);
-  if (nodes !== null && ![1, 3, 5].includes(nodes)) throw new Error('--nodes must be 1, 3 or 5');
+  const nodes = whole('nodes', values.nodes, 1, manyNodes);
+  if (nodes !== null && ![1, 3, 5, manyNodes].includes(nodes))
+    throw new Error(`--nodes must be 1, 3, 5 or ${manyNodes}`);
   const minutes = values.minutes === undefined ? null : Number(values.minutes);
   if (minutes !== null && !(minutes > 0))
     throw new Error(`--minutes must be a number above 0, not "${values.minutes}"`);
@@ -92,6 +100,8 @@ export function parseOptions(args: readonly string[]): Options | null {
     without: values.without,
     besides: values.with,
     twice: values.twice,
+    streams: values.streams,
+    encrypted: values.encrypted,
     frames: values.frames,
     museum: values.museum ? positionals : null,
     jobs: whole('jobs', values.jobs, 1, 64)!,

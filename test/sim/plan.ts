@@ -4,21 +4,27 @@
 
 import { type ClusterLimits, defaultLimits } from '../../cluster/index.ts';
 import type { StoreBounds } from '../../cluster/machine/queue/bounds.ts';
+import { streamBounds } from '../../cluster/machine/streams/bounds.ts';
 import { type MachineVersions, machineVersions } from '../../cluster/machine/versions.ts';
+import type { Random } from '../../cluster/ports.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
 import type { Profile } from './faults/target.ts';
 import { stretch, stretched } from './pace.ts';
 import type { Workload } from './workload.ts';
 import { workloads } from './workloads/all.ts';
+import { compacting } from './workloads/compacting.ts';
 import { declaring } from './workloads/declaring.ts';
 import { delaying } from './workloads/delaying.ts';
 import { grouping } from './workloads/grouping.ts';
 import { leasing } from './workloads/leasing.ts';
-import { redriving } from './workloads/redriving.ts';
+import { moving, redriving } from './workloads/redriving.ts';
 import { refusedDeadLetters } from './workloads/refused-dead-letters.ts';
 import { repeating } from './workloads/repeating.ts';
+import { sequencing } from './workloads/sequencing.ts';
+import { streaming } from './workloads/streaming.ts';
 import { tenants } from './workloads/tenants.ts';
 import { transactions } from './workloads/transactions.ts';
+import { working } from './workloads/working.ts';
 
 export interface SeedOptions {
   readonly seed: number;
@@ -29,6 +35,10 @@ export interface SeedOptions {
   readonly without?: readonly string[];
   /** Kinds of faults that the run must include, besides the random ones. */
   readonly besides?: readonly string[];
+  /** Every run has streams. Default: false, which leaves it to the seed. */
+  readonly streams?: boolean;
+  /** Nodes with an odd number encrypt their disks from the first start on, the others from the second. Default: false. */
+  readonly encrypted?: boolean;
 }
 
 export interface Plan {
@@ -40,17 +50,25 @@ export interface Plan {
   /** Not chosen by the seed. */
   readonly fixedNodes: boolean;
   readonly limits: ClusterLimits;
+  /** 0: the nodes have no zones. */
+  readonly zones: number;
   /** The work limits of an entry; the same on all nodes. */
   readonly versions: MachineVersions;
   readonly workloads: readonly Workload[];
   /** Time with faults, by the nodes' clocks. */
   readonly busyMilliseconds: number;
+  readonly streams: boolean;
+  readonly encrypted: boolean;
 }
 
 const kib = 1024;
 /** One seed in this many also declares queues, and another one has a full queue for dead letters. */
 const declaringSeeds = 6;
 const fullSeeds = 5;
+/** One seed in this many has many nodes, and faults for a shorter time: it takes as long as a few others. */
+const largeSeeds = 100;
+export const manyNodes = 30;
+const shorterIfLarge = 4;
 /** One seed in this many has an operator who changes virtual hosts, users and policies. */
 const tenantsSeeds = 4;
 /** One seed in this many has clients that receive messages for a time. */
@@ -59,20 +77,31 @@ const leasingSeeds = 4;
 const delayingSeeds = 4;
 /** One seed in this many has a queue with ordered groups. */
 const groupingSeeds = 5;
+/** One seed in this many moves chosen messages between queues. */
+const movingSeeds = 6;
+/** One seed in this many has quick and slow workers. */
+const workingSeeds = 4;
 /** One seed in this many also has one of these workloads. */
 const rareSeeds = 3;
+/** One seed in this many has streams. */
+const streamingSeeds = 4;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
   const random = createMemoryRandom(options.seed);
   const pick = <T>(...from: readonly T[]): T => from[random.integer(from.length)]!;
-  const nodes = options.nodes ?? pick(3, 3, 3, 3, 3, 3, 5, 1);
+  const usual = options.nodes ?? pick(3, 3, 3, 3, 3, 3, 5, 1);
+  const isLarge = createMemoryRandom(Math.imul(options.seed, 0x5851_f42d)).integer(largeSeeds) === 0;
+  const nodes = options.nodes === null && isLarge ? manyNodes : usual;
   const shards = pick(1, 2, 3);
-  const limits = stretched(limitsOf(pick, shards));
+  const shardsPerNode = createMemoryRandom(Math.imul(options.seed, 0xb529_7a4d)).integer(3);
+  const metadataVotersMax = [3, 3, 5, 7][createMemoryRandom(Math.imul(options.seed, 0x2c1b_3c6d)).integer(4)]!;
+  const limits = stretched({ ...limitsOf(pick, shards), shardsPerNode, metadataVotersMax });
   const mix = [...workloads].sort((a, b) => (a.name < b.name ? -1 : 1));
   const chosen: Workload[] = [];
   for (let left = 2 + random.integer(2); left > 0; left--) chosen.push(mix.splice(random.integer(mix.length), 1)[0]!);
-  const busyMilliseconds = (20_000 + random.integer(30_000)) * stretch;
+  const busyUsually = (20_000 + random.integer(30_000)) * stretch;
+  const busyMilliseconds = nodes === manyNodes ? busyUsually / shorterIfLarge : busyUsually;
   // Separate from all older choices, so that the other seeds stay the same. Neighbours start far from each other.
   if (createMemoryRandom(Math.imul(options.seed, 0x9e37_79b1)).integer(declaringSeeds) === 0) chosen.push(declaring);
   if (createMemoryRandom(Math.imul(options.seed, 0x85eb_ca6b)).integer(fullSeeds) === 0)
@@ -81,9 +110,19 @@ export function planOf(options: SeedOptions): Plan {
   if (createMemoryRandom(Math.imul(options.seed, 0x27d4_eb2f)).integer(leasingSeeds) === 0) chosen.push(leasing);
   if (createMemoryRandom(Math.imul(options.seed, 0x1656_67b1)).integer(delayingSeeds) === 0) chosen.push(delaying);
   if (createMemoryRandom(Math.imul(options.seed, 0xd3a2_646d)).integer(groupingSeeds) === 0) chosen.push(grouping);
+  if (createMemoryRandom(Math.imul(options.seed, 0x7fea_b3d7)).integer(movingSeeds) === 0) chosen.push(moving);
+  if (createMemoryRandom(Math.imul(options.seed, 0x3c6e_f372)).integer(workingSeeds) === 0) chosen.push(working);
   const drawn = createMemoryRandom(Math.imul(options.seed, 0x94d0_49bb)).integer(rareSeeds * rareWorkloads.length);
   chosen.push(...rareWorkloads.slice(drawn, drawn + 1));
+  let versions = versionsOf(pick);
+  const forStreams = createMemoryRandom(Math.imul(options.seed, 0x2545_f491));
+  if (forStreams.integer(streamingSeeds) === 0 || options.streams === true) {
+    chosen.push(streaming, sequencing, compacting);
+    versions = withStreams(versions, forStreams);
+  }
   return {
+    streams: options.streams === true,
+    encrypted: options.encrypted === true,
     seed: options.seed,
     profile: options.profile,
     without: options.without ?? [],
@@ -91,7 +130,8 @@ export function planOf(options: SeedOptions): Plan {
     nodes,
     fixedNodes: options.nodes !== null,
     limits,
-    versions: versionsOf(pick),
+    zones: [0, 0, 3, 2][createMemoryRandom(Math.imul(options.seed, 0x68e3_1da5)).integer(4)]!,
+    versions,
     workloads: chosen,
     busyMilliseconds,
   };
@@ -114,8 +154,24 @@ function versionsOf(pick: <T>(...from: readonly T[]) => T): MachineVersions {
   };
 }
 
-function limitsOf(pick: <T>(...from: readonly T[]) => T, shards: number): ClusterLimits {
+/** Ranges are small, so that a run has many. */
+function withStreams(versions: MachineVersions, random: Random): MachineVersions {
+  const pick = <T>(...from: readonly T[]): T => from[random.integer(from.length)]!;
   return {
+    ...versions,
+    streams: {
+      ...streamBounds,
+      rangeBytesMax: pick(2 * kib, 16 * kib, 64 * kib),
+      rangeRowsMax: pick(10, 1_000),
+      bodyBytesMax: 64 * kib,
+      sweptPerEntryMax: pick(1, 4_096),
+      droppedPerEntryMax: pick(1, 256),
+    },
+  };
+}
+
+function limitsOf(pick: <T>(...from: readonly T[]) => T, shards: number): ClusterLimits {
+  const limits: ClusterLimits = {
     ...defaultLimits,
     shards,
     ...pick(
@@ -143,14 +199,33 @@ function limitsOf(pick: <T>(...from: readonly T[]) => T, shards: number): Cluste
       scrubBytesPerSecond: pick(32 * kib, 256 * kib),
     },
   };
+  const { log } = limits;
+  return {
+    ...limits,
+    streams: {
+      ...limits.streams,
+      log,
+      scrubBytesPerSecond: log.scrubBytesPerSecond,
+      earlyCloseBytesMin: kib,
+      compaction: {
+        lookMilliseconds: 500,
+        dirtyShare: 0.2,
+        // Fewer keys than the workload has.
+        keyBytesMax: kib,
+        rangeBytesMax: 64 * kib,
+        partsMax: 8,
+        copyMilliseconds: 10_000,
+      },
+    },
+  };
 }
 
 /** Describes a seed's choices for people. */
-export function describePlan({ nodes, limits, workloads: chosen, busyMilliseconds, profile }: Plan): string {
+export function describePlan({ nodes, zones, limits, workloads: chosen, busyMilliseconds, profile }: Plan): string {
   const { shards, log, snapshotEveryEntries, snapshotEveryBytes } = limits;
   const names = chosen.map(({ name }) => name).join(' ');
   return (
-    `${nodes} nodes, ${shards} shards, profile ${profile}, ${(busyMilliseconds / 1000).toFixed(1)} s, workloads: ${names}; ` +
+    `${nodes} nodes${zones === 0 ? '' : ` in ${zones} zones`}, ${shards} shards, profile ${profile}, ${(busyMilliseconds / 1000).toFixed(1)} s, workloads: ${names}; ` +
     `files of ${log.fileBytesMax / kib} KiB, snapshots every ${snapshotEveryEntries} entries or ${snapshotEveryBytes / kib} KiB`
   );
 }

@@ -42,6 +42,8 @@ export interface PublisherOptions {
   readonly retries?: boolean;
   /** One of this many confirmed messages is sent again, as if its confirm had been lost; 0: none. Default: 0. */
   readonly repeatsOneIn?: number;
+  /** A message was confirmed. */
+  stored?(id: string): void;
   /** Whether it may send by this node now. Default: always. */
   mayPublish?(node: number): boolean;
 }
@@ -138,6 +140,7 @@ export class Publisher {
   #settled(id: string, ok: boolean | null): void {
     const route = this.#pending.get(id)!;
     this.#pending.delete(id);
+    if (ok === true) this.#options.stored?.(id);
     const { repeatsOneIn = 0 } = this.#options;
     const isRepeated = ok === true ? repeatsOneIn > 0 && this.#context.oneIn(repeatsOneIn) : this.#retries;
     if (isRepeated && !this.#isPaused) this.#toResend.set(id, route);

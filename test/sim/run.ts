@@ -49,7 +49,7 @@ const calmMilliseconds = 8_000;
 const settleMilliseconds = 60_000;
 
 /** Reports of faults that lose durable bytes. */
-const damages = ['damage', 'damage-at-rest', 'put-back'];
+const damages = ['damage', 'damage-at-rest', 'put-back', 'streams-lost'];
 /** Errors with which a process may end itself: its disk fails. An error without a code is always a bug. */
 const diskErrors = ['EIO', 'ENOSPC', 'failed'];
 
@@ -91,8 +91,11 @@ class Run {
       nodes: plan.nodes,
       limits: plan.limits,
       versions: plan.versions,
+      zones: plan.zones,
+      encrypted: plan.encrypted,
       clocksAgree: plan.workloads.some(({ clocksAgree }) => clocksAgree),
       timeIsSteady: plan.workloads.some(({ timeIsSteady }) => timeIsSteady),
+      hasReserves: plan.workloads.some(({ needsReserves }) => needsReserves),
       trace,
       watcher: {
         logged: (node, event, details) => this.#logged(node, event, details),
@@ -219,6 +222,10 @@ class Run {
     const waiting = () => world.invariants.waitingMessages();
     const failure = await drain(world, queues, until, drainMilliseconds, waiting);
     if (failure !== null) throw new ViolationError('drain', failure);
+    for (const workload of this.#running) {
+      const problem = (await workload.verify?.(until)) ?? null;
+      if (problem !== null) throw new ViolationError('streams', problem);
+    }
     await this.#untilOr(
       () => this.#allCaughtUp(),
       10 * world.electionMilliseconds,
@@ -264,24 +271,30 @@ class Run {
       if (held.length !== wanted.length || wanted.some((group) => !held.includes(group)))
         return `node ${node} has replicas of groups ${held}, and should have those of ${wanted}`;
     }
-    return this.#world.invariants.unsettled((group) => membership.replicasOf(group));
+    return this.#world.invariants.unsettled((group) => {
+      const voters = membership.votersOf(group);
+      return { voters, learners: membership.replicasOf(group).filter((node) => !voters.includes(node)) };
+    });
   }
 
   /** Whether every node knows the same leader of each group that it has a working replica of. */
   #allLed(): boolean {
+    // Asked after every step: `status` would take most of the time of a run with many nodes.
+    const groups = new Set(this.#world.groups());
     const leaders = new Map<number, number>();
     for (const node of this.#world.nodes()) {
       const { process, isMember } = this.#world.machine(node);
       // It waits to join.
       if (!isMember) continue;
       if (!process?.cluster) return false;
-      for (const { group, leader, halted } of process.cluster.status().groups) {
-        if (halted !== null) continue;
+      for (const [group, { raft, halted }] of process.replicas) {
+        if (halted !== null || !groups.has(group)) continue;
+        const { leader } = raft;
         if (leader === 0 || (leaders.get(group) ?? leader) !== leader) return false;
         leaders.set(group, leader);
       }
     }
-    return leaders.size === this.#world.groups().length;
+    return leaders.size === groups.size;
   }
 
   #allCaughtUp(): boolean {
@@ -350,6 +363,8 @@ class Run {
 
   #logged(node: number, event: string, { group, error, stack }: Readonly<Record<string, unknown>>): void {
     if (event.startsWith('a replica has moved away')) this.#isDropping = true;
+    if (event.startsWith('records of streams are damaged') && !this.#damaged.has(node))
+      this.#pendingError ??= new ViolationError('damage', `node ${node} lost a segment of group ${group}: ${error}`);
     if (event === 'group' && stack !== undefined && !this.#damaged.has(node))
       this.#pendingError ??= new ViolationError('halt', `node ${node} halted group ${group}: ${error}\n${stack}`);
   }

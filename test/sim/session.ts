@@ -26,6 +26,12 @@ export interface SessionHandlers {
   ended?(code: number, text: string): void;
 }
 
+interface SessionWorld {
+  readonly history: History;
+  /** Nodes keep messages ready for quick consumers. */
+  readonly hasReserves: boolean;
+}
+
 interface ConsumerOf {
   readonly queue: string;
   readonly name: string;
@@ -53,15 +59,24 @@ export class Session {
   readonly #returnable: { readonly place: number; readonly id: string }[] = [];
   /** Publishes and delivery tags that wait for `commit`; null without `transact`. */
   #transaction: { publishes: number[]; settled: number[] } | null = null;
+  readonly #hasReserves: boolean;
+  /** Its consumers may return messages that they never showed. */
+  #releases = false;
   #confirms = false;
   #closedByUs = false;
   #consumersBegun = 0;
   #published = 0;
   #lastTag = 0;
 
-  constructor(name: string, connection: ClientConnection, history: History, handlers: SessionHandlers = {}) {
+  constructor(
+    name: string,
+    connection: ClientConnection,
+    { history, hasReserves }: SessionWorld,
+    handlers: SessionHandlers = {},
+  ) {
     this.name = name;
     this.#history = history;
+    this.#hasReserves = hasReserves;
     this.#handlers = handlers;
     history.open(name, connection.node);
     this.#channel = connection.openChannel({
@@ -155,7 +170,12 @@ export class Session {
     this.#call({ kind: 'purge', queue }, { kind: 'queue.purge', ticket: 0, queue, nowait: false }, done);
   }
 
-  declareExchange(exchange: string, type: string, done: (answer: Answer) => void = () => {}): void {
+  declareExchange(
+    exchange: string,
+    type: string,
+    done: (answer: Answer) => void = () => {},
+    args: Extract<Method, { kind: 'exchange.declare' }>['arguments'] = noArguments,
+  ): void {
     this.#call(
       { kind: 'other', name: `exchange.declare ${exchange}` },
       {
@@ -168,7 +188,7 @@ export class Session {
         autoDelete: false,
         internal: false,
         nowait: false,
-        arguments: noArguments,
+        arguments: args,
       },
       done,
     );
@@ -205,6 +225,7 @@ export class Session {
 
   /** `wholeChannel`: the limit applies to all consumers of the channel together. */
   prefetch(count: number, wholeChannel = false): void {
+    this.#releases = wholeChannel || (count > 0 && this.#hasReserves);
     this.#call(
       { kind: 'other', name: 'qos' },
       { kind: 'basic.qos', prefetchSize: 0, prefetchCount: count, global: wholeChannel },
@@ -245,13 +266,13 @@ export class Session {
   /** Returns the consumer's name, which is its tag. */
   consume(
     queue: string,
-    { noAck = false, releases = false }: { readonly noAck?: boolean; readonly releases?: boolean } = {},
+    { noAck = false }: { readonly noAck?: boolean } = {},
     done: (answer: Answer) => void = () => {},
   ): string {
     const name = `${this.name}.${++this.#consumersBegun}`;
     this.#consumers.set(name, { queue, name, noAck });
     this.#call(
-      { kind: 'consume', queue, consumer: name, noAck, releases },
+      { kind: 'consume', queue, consumer: name, noAck, releases: this.#releases },
       {
         kind: 'basic.consume',
         ticket: 0,

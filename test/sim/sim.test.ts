@@ -15,6 +15,7 @@ import { type Failure, runSeries } from './series.ts';
 import { Trace } from './trace.ts';
 
 const seedsOfAll = 15;
+const encryptedSeeds = 4;
 /** Processor time for each profile: a slow machine runs fewer seeds instead of none to the end. */
 const milliseconds = 55_000;
 
@@ -53,6 +54,14 @@ describe(`the whole cluster, simulated from seed ${first} on`, () => {
       );
     },
   );
+});
+
+it('keeps every promise while nodes begin to encrypt their disks, and repeats', { timeout: 240_000 }, async () => {
+  const end = performance.now() + milliseconds;
+  const isOver = (begun: number) => begun >= encryptedSeeds || performance.now() > end;
+  const options = { first, jobs: 1, profile: 'all', nodes: null, twice: true, streams: true, encrypted: true } as const;
+  const { failure } = await runSeries({ ...options, isOver });
+  expect(failure === null ? null : textOf(failure)).toBeNull();
 });
 
 describe('a run', () => {
@@ -94,7 +103,7 @@ describe('the command line', () => {
   it.each([
     [['--seeds', 'many'], '--seeds must be a whole number'],
     [['--seed=-1'], '--seed must be a whole number'],
-    [['--nodes', '2'], '--nodes must be 1, 3 or 5'],
+    [['--nodes', '2'], '--nodes must be 1, 3, 5 or 30'],
     [['--profile', 'weather'], '--profile must be one of'],
     [['--minutes', '0'], '--minutes must be a number above 0'],
     [['seed'], 'unknown argument "seed"'],

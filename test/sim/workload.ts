@@ -5,6 +5,7 @@
 
 import type { Random } from '../../cluster/ports.ts';
 import { Actor, type ActorOptions, type ClientWorld } from './actor.ts';
+import type { Until } from './drain.ts';
 
 export interface RunningWorkload {
   /** Starts nothing new; pending operations may finish. */
@@ -15,6 +16,8 @@ export interface RunningWorkload {
   stop(): void;
   /** Durable queues that may hold messages now, to be drained. */
   queues(): readonly string[];
+  /** Called after everything else has ended, while all nodes serve. Returns what is wrong, or null. */
+  verify?(until: Until): Promise<string | null>;
 }
 
 /** A client of a workload, like `Publisher`, `Consumer` and `Visitor`. */
@@ -53,6 +56,8 @@ export interface Workload {
   readonly clocksAgree?: boolean;
   /** It expects messages after a time, by the clock of the history. */
   readonly timeIsSteady?: boolean;
+  /** It has quick workers. Without such a workload nodes keep no reserves, so that consumers get first deliveries in order. */
+  readonly needsReserves?: boolean;
   start(context: WorkloadContext): RunningWorkload;
 }
 

@@ -1,5 +1,5 @@
 // The simulated world: machines with a disk, a clock and a place in the network, and on each the production cluster, broker and AMQP front-end,
-// connected as in `node/parts.ts`; places for clients; and their history.
+// connected as in `node/process/parts.ts`; places for clients; and their history.
 //
 // State owned: the simulated time (and a slower clock for everything but the nodes: `stretch`), the network, and per machine its disk, its clocks and
 // its process. The seed decides everything: each part has random numbers of its own, so that more use by one does not change the others. It must
@@ -7,6 +7,7 @@
 
 import { crc32 } from 'node:zlib';
 import {
+  type Cluster,
   type ClusterLimits,
   type ClusterOptions,
   type Connection,
@@ -18,15 +19,19 @@ import {
   type Net,
   openCluster,
   type Ports,
+  processName,
 } from '../../cluster/index.ts';
 import { metadataGroup } from '../../cluster/machine/groups.ts';
 import { latestVersion, type MachineVersions } from '../../cluster/machine/versions.ts';
+import { contactMillisecondsOf } from '../../cluster/options.ts';
 import type { Random } from '../../cluster/ports.ts';
+import { segmentsFolder } from '../../cluster/streams/segments.ts';
 import { createAmqpServer } from '../../node/amqp/server.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import { Broker } from '../../node/broker/broker.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
+import { createRecordFormat } from '../../node/records/keyed.ts';
 import { History } from '../history.ts';
 import { createMemoryClock } from '../support/memory-clock.ts';
 import { createMemoryDisk, type MemoryDisk } from '../support/memory-disk.ts';
@@ -42,15 +47,23 @@ import { Membership } from './membership.ts';
 import { slowed, stretch } from './pace.ts';
 import type { Trace } from './trace.ts';
 
+const recordFormat = createRecordFormat(1024 * 1024);
+
 export interface WorldOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly limits: ClusterLimits;
   readonly versions: MachineVersions;
+  /** The nodes are spread over this many zones. Default: they have none. */
+  readonly zones?: number;
+  /** See `SeedOptions`. Default: false. */
+  readonly encrypted?: boolean;
   /** See `FaultTarget`. Default: false. */
   readonly clocksAgree?: boolean;
   /** See `FaultTarget`. Default: false. */
   readonly timeIsSteady?: boolean;
+  /** See `ClientWorld`. Default: false. */
+  readonly hasReserves?: boolean;
   readonly trace: Trace;
   readonly watcher: Watcher;
 }
@@ -78,9 +91,14 @@ export class World implements FaultTarget, ClientWorld {
   readonly trace: Trace;
   readonly limits: ClusterLimits;
   readonly marks = new Marks();
-  readonly invariants = new Invariants(this.marks);
+  readonly invariants = new Invariants(this.marks, (node, group, range) =>
+    this.disk(node)
+      .paths()
+      .some(({ path }) => path === `${segmentsFolder}/${group}-${range}.range`),
+  );
   readonly membership: Membership;
   readonly #options: WorldOptions;
+  readonly #limits: { -readonly [Name in keyof ClusterLimits]: ClusterLimits[Name] };
   readonly #machines = new Map<number, Machine>();
   /** Lost machines: faults that affect them may still end. */
   readonly #removed = new Map<number, Machine>();
@@ -89,20 +107,25 @@ export class World implements FaultTarget, ClientWorld {
 
   constructor(options: WorldOptions) {
     this.#options = options;
-    this.limits = options.limits;
+    this.#limits = { ...options.limits };
+    this.limits = this.#limits;
     this.trace = options.trace;
     this.trace.now = () => this.time.now();
     this.random = this.stream('clients');
     this.#nodeRandom = this.stream('nodes');
     this.network = createMemoryNetwork(this.clock, this.stream('network'));
-    for (let node = 1; node <= options.nodes; node++) this.#addMachine(node, null);
+    for (let node = 1; node <= options.nodes; node++) this.#addMachine(node, null, null);
     this.membership = new Membership(
       {
         trace: this.trace,
         marks: this.marks,
+        shardsPerNode: () => this.shardsPerNode,
+        metadataVotersMax: options.limits.metadataVotersMax,
+        zoneOf: (node) => this.zoneOf(node),
         machines: () => this.#machines.values(),
-        add: (node, replaces) => {
-          this.#addMachine(node, { replaces, membership: null });
+        nodeOf: (process) => this.nodeOf(process),
+        add: (node, replaces, processOf) => {
+          this.#addMachine(node, { replaces, membership: null }, processOf);
           this.restart(node);
         },
         remove: (node) => this.#removeMachine(node),
@@ -155,10 +178,17 @@ export class World implements FaultTarget, ClientWorld {
     return this.network.endpoint(name, name);
   }
 
+  get hasReserves(): boolean {
+    return this.#options.hasReserves === true;
+  }
+
   // ---- FaultTarget ----
 
   nodes(): readonly number[] {
     return [...this.#machines.keys()].filter((node) => !this.membership.isGone(node));
+  }
+  nodeOf(process: number): number {
+    return this.machine(process)?.processOf ?? process;
   }
   place(node: number): string {
     return hostOf(node);
@@ -177,6 +207,28 @@ export class World implements FaultTarget, ClientWorld {
   }
   get timeIsSteady(): boolean {
     return this.#options.timeIsSteady === true;
+  }
+  zoneOf(node: number): string {
+    const { zones = 0 } = this.#options;
+    return zones === 0 ? '' : `z${this.nodeOf(node) % zones}`;
+  }
+  get nodesMax(): number {
+    return Math.max(5, this.#options.nodes + 2);
+  }
+  get shardsPerNode(): number {
+    return this.#limits.shardsPerNode;
+  }
+  set shardsPerNode(count: number) {
+    this.#limits.shardsPerNode = count;
+  }
+  get contactMilliseconds(): number {
+    return contactMillisecondsOf(this.limits) / stretch;
+  }
+  expectNoRouting(processes: readonly number[]): void {
+    for (const number of processes) {
+      const process = this.#machines.get(number)?.process;
+      if (process?.isServing === true) this.invariants.cutOff(number, process.cluster!.isFresh);
+    }
   }
   /** By `clock`. */
   get electionMilliseconds(): number {
@@ -206,6 +258,16 @@ export class World implements FaultTarget, ClientWorld {
     });
   }
 
+  inProcess(node: number, run: (cluster: Cluster) => void): boolean {
+    const machine = this.#machines.get(node);
+    const process = machine?.process;
+    if (machine === undefined || !process?.isServing) return false;
+    machine.clock.run(() => {
+      if (machine.process === process) run(process.cluster!);
+    });
+    return true;
+  }
+
   hasNewFeatures(node: number): boolean {
     const process = this.#machines.get(node)?.process;
     return (
@@ -214,7 +276,9 @@ export class World implements FaultTarget, ClientWorld {
   }
 
   groups(): readonly number[] {
-    return Array.from({ length: this.limits.shards + 1 }, (_, group) => group);
+    const { view } = this.membership;
+    if (view === null) return Array.from({ length: this.limits.shards + 1 }, (_, group) => group);
+    return [metadataGroup, ...Array.from(view.placements(), ([group]) => group)];
   }
 
   leaderOf(group: number): number | null {
@@ -260,7 +324,7 @@ export class World implements FaultTarget, ClientWorld {
   restart(node: number): void {
     const machine = this.#machines.get(node);
     if (machine === undefined || machine.process !== null) return;
-    const process: NodeProcess = { cluster: null, amqp: null, broker: null, isServing: false };
+    const process: NodeProcess = { cluster: null, replicas: new Map(), amqp: null, broker: null, isServing: false };
     machine.process = process;
     this.trace.line(hostOf(node), 'starts');
     this.#run(machine, process).catch((error: Error) => this.#exited(machine, process, error));
@@ -268,7 +332,7 @@ export class World implements FaultTarget, ClientWorld {
 
   // ---- processes ----
 
-  #addMachine(node: number, joining: Machine['joining']): void {
+  #addMachine(node: number, joining: Machine['joining'], processOf: number | null): void {
     const clock = createNodeClock(this.time);
     const disk = createMemoryDisk({
       schedule: (task, _operation, _path, _bytes, milliseconds) =>
@@ -278,6 +342,8 @@ export class World implements FaultTarget, ClientWorld {
     });
     this.#machines.set(node, {
       node,
+      name: processOf === null ? hostOf(node) : this.#freeName(processOf),
+      processOf: processOf ?? node,
       disk,
       clock,
       process: null,
@@ -289,6 +355,14 @@ export class World implements FaultTarget, ClientWorld {
     });
   }
 
+  /** The name of a process that has left is used again. */
+  #freeName(node: number): string {
+    const taken = new Set(Array.from(this.#machines.values(), ({ name }) => name));
+    let position = 2;
+    while (taken.has(processName(hostOf(node), position))) position++;
+    return processName(hostOf(node), position);
+  }
+
   #removeMachine(node: number): void {
     const machine = this.machine(node);
     this.kill(node);
@@ -296,7 +370,7 @@ export class World implements FaultTarget, ClientWorld {
     this.#removed.set(node, machine);
   }
 
-  /** Does the work of `node/parts.ts`, over simulated ports. */
+  /** Does the work of `node/process/parts.ts`, over simulated ports. */
   async #run(machine: Machine, process: NodeProcess): Promise<void> {
     const ports = this.#ports(machine);
     if (!machine.isMember) await this.#join(machine, ports);
@@ -305,6 +379,7 @@ export class World implements FaultTarget, ClientWorld {
       log: (level, event, details) => this.#logged(machine.node, level, event, details),
       fatal: (error) => this.#exited(machine, process, error),
       opened: (replicas, log) => {
+        process.replicas = replicas;
         if (machine.process === process) this.invariants.opened(machine.node, replicas, log);
       },
     });
@@ -317,8 +392,11 @@ export class World implements FaultTarget, ClientWorld {
       loopbackUsers: [],
       consumerWindow: 50,
       consumerRestMillisecondsMax: 20,
+      reserveMax: this.hasReserves ? 16 : 0,
+      reserveMilliseconds: 10,
       parkedMilliseconds: 100 * stretch,
       lettersMilliseconds: 100,
+      unpackedBytesMax: 1024 * 1024,
       argumentsBytesMax: 64 * 1024,
       consumerTimeoutMilliseconds: 0,
       removalMilliseconds: 10_000,
@@ -329,26 +407,29 @@ export class World implements FaultTarget, ClientWorld {
     process.broker = broker;
     await cluster.start();
     if (machine.process !== process) return;
-    await process.amqp.listen([{ host: hostOf(machine.node), port: amqpPort }]);
+    await process.amqp.listen({ host: hostOf(machine.node), port: amqpPort }, ports.net);
     process.isServing = true;
     this.trace.line(hostOf(machine.node), 'serves clients');
   }
 
   /** The new machine asks until it may join, or the cluster refuses. */
   async #join(machine: Machine, ports: Ports): Promise<void> {
-    const { node, joining } = machine;
-    const others = this.nodes().filter((other) => other !== node);
+    const { node, name, processOf, joining } = machine;
+    const isFurther = processOf !== node;
+    const others = isFurther ? [processOf] : this.nodes().filter((other) => other !== node);
     const { transport } = this.limits;
     const membership = await joinCluster(
       {
         clusterName,
-        nodeName: hostOf(node),
+        nodeName: name,
+        firstProcess: isFurther ? hostOf(processOf) : null,
         uuid: uuidOf(node),
         address: addressOf(node),
         replaces: joining!.replaces === null ? null : String(joining!.replaces),
         contacts: others.map(addressOf),
         secret,
         ...transport,
+        machineVersions: this.#options.versions,
         report: (level, event, details) => this.#logged(node, level, event, details),
       },
       ports,
@@ -431,31 +512,40 @@ export class World implements FaultTarget, ClientWorld {
     };
   }
 
+  /** Null: the node does not encrypt its disk yet. */
+  #keyOf({ node, incarnation }: Machine): Buffer | null {
+    const isOn = this.#options.encrypted === true && (node % 2 === 1 || incarnation > 0);
+    return isOn ? Buffer.alloc(32, node) : null;
+  }
+
   #clusterOptions(machine: Machine): ClusterOptions {
-    const { node, joining } = machine;
+    const { node, name, joining } = machine;
     const original = Array.from({ length: this.#options.nodes }, (_, place) => place + 1);
     const nodes = original.map((of) => ({ node: of, name: hostOf(of), uuid: uuidOf(of), address: addressOf(of) }));
     return {
       clusterName,
       clusterId,
       node,
-      nodeName: hostOf(node),
+      nodeName: name,
       nodeUuid: uuidOf(node),
       contact: { pid: node, amqp: '', http: '' },
+      zone: this.zoneOf(node),
       nextIncarnation: async () => ++machine.incarnation,
       ...(joining === null ? { nodes } : joinedAs(joining.membership!)),
       peerListen: addressOf(node),
       address: addressOf(node),
       secret,
+      recordFormat,
       readHeaders,
       withDeath,
+      encryption: { key: this.#keyOf(machine), oldKey: null },
       limits: this.limits,
       machineVersions: this.#options.versions,
     };
   }
 }
 
-/** As `node/parts.ts` opens a node that joined: its own settings do not contain the original nodes. */
+/** As `node/process/parts.ts` opens a node that joined: its own settings do not contain the original nodes. */
 function joinedAs({ format, contacts }: MembershipOf): Pick<ClusterOptions, 'nodes' | 'contacts'> {
   return { nodes: format.nodes.map((known) => ({ ...known, address: { host: '', port: 0 } })), contacts };
 }

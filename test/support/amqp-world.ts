@@ -26,7 +26,7 @@ export class AmqpWorld {
     this.#servers = servers;
   }
 
-  /** `machineVersions`: those that the nodes know; undefined: all. */
+  /** Starts a cluster. `machineVersions`: those that the nodes know; undefined: all. */
   static async start(nodes: number, seed: number, machineVersions?: MachineVersions): Promise<AmqpWorld> {
     const cluster = new MemoryCluster(nodes, seed);
     cluster.machineVersions = machineVersions;

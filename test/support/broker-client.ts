@@ -1,5 +1,6 @@
 // A client of one node's broker, without sockets and frames: makes the calls of the AMQP front-end, and gets its events.
 
+import type { Arguments } from '../../cluster/index.ts';
 import type {
   BrokerChannel,
   ChannelEvents,
@@ -9,7 +10,8 @@ import type {
   Reply,
   StoredMessage,
 } from '../../node/broker/api.ts';
-import { Broker } from '../../node/broker/broker.ts';
+import { Broker, type BrokerOptions } from '../../node/broker/broker.ts';
+import type { Logins } from '../../node/broker/logins.ts';
 import type { ClientSession } from '../../node/broker/session.ts';
 import type { MemoryCluster, MemoryNode } from './memory-cluster.ts';
 
@@ -25,20 +27,35 @@ export const textOf = ({ payload, bodyStart, bodyEnd, before }: StoredMessage): 
   Buffer.concat([...before, payload.subarray(bodyStart, bodyEnd)]).toString('utf8');
 
 /** The broker of the node's current process. */
-export const createBroker = ({ cluster }: MemoryNode, memory: MemoryCluster, consumerWindow = 1000): Broker =>
-  new Broker(cluster, memory, {
-    defaultUser: 'guest',
-    defaultPassword: 'guest',
-    loopbackUsers: [],
-    consumerWindow,
-    consumerRestMillisecondsMax: 20,
-    parkedMilliseconds: 100,
-    lettersMilliseconds: 100,
-    argumentsBytesMax: 64 * 1024,
-    consumerTimeoutMilliseconds: 0,
-    removalMilliseconds: 10_000,
-    lockedMilliseconds: 500,
-  });
+export const createBroker = (
+  { cluster }: MemoryNode,
+  memory: MemoryCluster,
+  consumerWindow = 1000,
+  logins?: Logins,
+  more: Partial<BrokerOptions> = {},
+): Broker =>
+  new Broker(
+    cluster,
+    memory,
+    {
+      defaultUser: 'guest',
+      defaultPassword: 'guest',
+      loopbackUsers: [],
+      consumerWindow,
+      consumerRestMillisecondsMax: 20,
+      reserveMax: 16,
+      reserveMilliseconds: 10,
+      parkedMilliseconds: 100,
+      lettersMilliseconds: 100,
+      unpackedBytesMax: 1024 * 1024,
+      argumentsBytesMax: 64 * 1024,
+      consumerTimeoutMilliseconds: 0,
+      removalMilliseconds: 10_000,
+      lockedMilliseconds: 500,
+      ...more,
+    },
+    logins,
+  );
 
 const settingsUser: Principal = { user: 'guest', uid: null, tags: [] };
 
@@ -59,14 +76,20 @@ export class BrokerClient {
   readonly #memory: MemoryCluster;
   #tag = 0;
 
-  /** Omitted: the user of the settings, who may do everything. */
-  constructor(broker: Broker, memory: MemoryCluster, principal: Principal = settingsUser, vhost = '/') {
+  /** `principal` omitted: the user of the settings, who may do everything. */
+  constructor(
+    broker: Broker,
+    memory: MemoryCluster,
+    principal: Principal = settingsUser,
+    vhost = '/',
+    protocol = 'test',
+  ) {
     this.#memory = memory;
     const opened = broker.openSession(
       {
         principal,
         vhost,
-        protocol: 'test',
+        protocol,
         remoteAddress: '127.0.0.1',
         clientProperties: {},
       },
@@ -104,7 +127,10 @@ export class BrokerClient {
     return outcome!.value;
   }
 
-  declare(name: string, more: { durable?: boolean; exclusive?: boolean; autoDelete?: boolean } = {}) {
+  declare(
+    name: string,
+    more: { durable?: boolean; exclusive?: boolean; autoDelete?: boolean; arguments?: Arguments } = {},
+  ) {
     const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: {}, ...more };
     return this.ask<{ name: string; messages: number; consumers: number }>((reply) =>
       this.channel.declareQueue(declaration, reply),
@@ -123,7 +149,8 @@ export class BrokerClient {
     const key = Buffer.concat([Buffer.from([0, name.length]), name]);
     const bytes = Buffer.from(body);
     const publication = { exchange: '', routingKey: queue, key, mandatory, route: null };
-    return { tag, answer: this.channel.publish(publication, Buffer.alloc(2), [bytes], bytes.length, tag) };
+    const message = { properties: Buffer.alloc(2), body: [bytes], bodyBytes: bytes.length, traits: null };
+    return { tag, answer: this.channel.publish({ publication, ...message }, tag) };
   }
 
   async consume(queue: string, { prefetch = 0, noAck = false } = {}): Promise<number> {

@@ -10,11 +10,12 @@ export interface Run {
   readonly errors: string;
 }
 
-/** `line`: the words after `warren`, without quotes; or a list of them. */
+/** `line`: the words after `warren`, without quotes; or a list of them. `local`: where clusters of this machine may answer. */
 export async function runLine(
   line: string | readonly string[],
   environment: Record<string, string>,
   input = '',
+  local: () => readonly (readonly string[])[] = () => [],
 ): Promise<Run> {
   const [name = '', ...args] = typeof line === 'string' ? line.split(' ') : line;
   const [out, errors] = [new Collector(), new Collector()];
@@ -22,6 +23,7 @@ export async function runLine(
     out,
     errors,
     environment,
+    local,
     input: Readable.from([Buffer.from(input)]),
   });
   return { code, out: out.text, errors: errors.text };

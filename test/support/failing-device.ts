@@ -34,7 +34,7 @@ async function add(): Promise<void> {
   last += 10;
 }
 
-/** Until there is no room left. */
+/** Fills the device until there is no room left. */
 function fill(path: string): void {
   const file = openSync(path, 'w');
   const piece = Buffer.alloc(64 * 1024, 1);

@@ -4,8 +4,10 @@
 
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import { KeySealer } from '../../node/access/access-keys.ts';
 import { Changes } from '../../node/access/changes.ts';
+import { Entrance } from '../../node/access/entrance.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
 import { Authentication } from '../../node/http/management/authentication.ts';
@@ -19,6 +21,7 @@ import { readHeaders } from '../../node/message/properties.ts';
 import { quietLog } from '../node/amqp/harness.ts';
 import { createBroker } from './broker-client.ts';
 import { MemoryCluster } from './memory-cluster.ts';
+import { type AccessKeyPair, signRequest } from './sign-request.ts';
 
 export interface Answer {
   readonly status: number;
@@ -32,6 +35,7 @@ const options = {
   valueBytesMax: 1024,
   columnsMax: 10,
   snapshotMilliseconds: 100,
+  passwords: { lengthMin: 1, pattern: '' },
   argumentsBytesMax: 64 * 1024,
   turnMilliseconds: 5,
   askMilliseconds: 1000,
@@ -40,15 +44,21 @@ const options = {
   product: 'Warren',
   version: '0',
 };
-const limits: PublishLimits = { publishBytesMax: 4 * 1024 * 1024, batchMessagesMax: 100 };
+const limits: PublishLimits = {
+  publishBytesMax: 4 * 1024 * 1024,
+  batchMessagesMax: 100,
+  messageBytesMax: 8 * 1024 * 1024,
+};
+const sealer = new KeySealer('secret');
 const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
 export class HttpWorld {
   readonly cluster: MemoryCluster;
   readonly brokers: Broker[] = [];
   readonly urls: string[] = [];
+  readonly managements: Management[] = [];
   readonly #servers: Server[] = [];
-  /** 1 for clients with timers of their own. */
+  /** How fast the cluster's time passes, compared with real time; 1 for clients with timers of their own. */
   readonly #speed: number;
   #isOver = false;
   #running: Promise<void> = Promise.resolve();
@@ -58,8 +68,10 @@ export class HttpWorld {
     seed: number,
     publishLimits: Partial<PublishLimits> = {},
     speed = 5,
+    machineVersions?: MachineVersions,
   ): Promise<HttpWorld> {
     const world = new HttpWorld(nodes, seed, speed);
+    world.cluster.machineVersions = machineVersions;
     await world.cluster.start();
     for (let node = 1; node <= nodes; node++) await world.#serve(node, { ...limits, ...publishLimits });
     world.#running = world.#run();
@@ -72,7 +84,7 @@ export class HttpWorld {
     this.cluster.properties = { readHeaders, withDeath };
   }
 
-  /** `path`: below /api/queues/%2F/. Strings and buffers are sent as they are, other bodies as JSON. */
+  /** Sends a request. `path`: below /api/queues/%2F/. Strings and buffers are sent as they are, other bodies as JSON. */
   async ask(
     method: string,
     path: string,
@@ -93,15 +105,30 @@ export class HttpWorld {
     return { status: response.status, headers: response.headers, body: isJson ? JSON.parse(text) : text };
   }
 
-  /** Calls an operation of Amazon SQS as `guest`, and returns its output or error. */
-  async sqs(operation: string, input: object, node = 1): Promise<Answer['body']> {
-    const response = await fetch(this.urls[node - 1]!, {
+  /** Calls an operation of Amazon SQS, and returns its output or error. Without `key` as `guest`. */
+  async sqs(operation: string, input: object, node = 1, key?: AccessKeyPair): Promise<Answer['body']> {
+    const url = this.urls[node - 1]!;
+    const body = JSON.stringify(input);
+    const signature = key === undefined ? {} : signRequest(key, new URL(url).host, body, this.cluster.clock.now());
+    const response = await fetch(url, {
       method: 'POST',
-      headers: { 'x-amz-target': `AmazonSQS.${operation}` },
-      body: JSON.stringify(input),
+      headers: { 'x-amz-target': `AmazonSQS.${operation}`, ...signature },
+      body,
     });
     const text = await response.text();
     return text === '' ? {} : JSON.parse(text);
+  }
+
+  /** Makes a user with an access key for Amazon SQS. */
+  async addSqsUser(
+    name: string,
+    permissions: readonly { readonly vhost: string; configure: string; write: string; read: string }[],
+  ): Promise<AccessKeyPair> {
+    const { key, secret } = sealer.create();
+    const command = { kind: 'setUser', name, tags: [], accessKeys: [key], permissions } as const;
+    const { cluster } = this.cluster.node(1);
+    await new Promise((resolve) => cluster.changeMetadata(command, resolve));
+    return { id: key.id, secret };
   }
 
   /** The node takes no more requests, and breaks off the pending ones. */
@@ -129,9 +156,12 @@ export class HttpWorld {
     let sqs: SqsDoor | null = null;
     const management = new Management(row.cluster, broker, options, changes, {} as never, authentication, (context) => {
       const wall = () => this.cluster.clock.now();
-      sqs = new SqsDoor(context, publishers, new KeySealer('secret'), { bodiesBytesMax: 64 * 1024 * 1024 }, wall);
+      const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
+      const sqsOptions = { bodiesBytesMax: 64 * 1024 * 1024 };
+      sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
       return messageRoutes(context, publishers, publishLimits);
     });
+    this.managements.push(management);
     const server = createServer((request, response) => {
       const { pathname, search, searchParams } = new URL(request.url!, 'http://node');
       const answered = isSqsRequest(request, search.slice(1))

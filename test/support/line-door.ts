@@ -3,9 +3,15 @@
 //   login USER PASSWORD    declare QUEUE    publish QUEUE TEXT    consume QUEUE    ack NUMBER
 //
 // Each is answered by a line: `ok`, `confirmed`, `refused` or `error WHY`. Messages come as `message NUMBER TEXT`.
+//
+// `addLineDoor` puts it into the list of doors of this process, as a released protocol would stand there.
 
 import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Outcome } from '../../node/broker/api.ts';
+import type { ConnectionDoor, Door } from '../../node/door.ts';
+import { doors } from '../../node/doors.ts';
 import type { BrokerError } from '../../node/errors.ts';
+import { Counters } from '../../node/listener/counters.ts';
+import { Listener } from '../../node/listener/listener.ts';
 import type {
   ClientLife,
   ConnectionFacts,
@@ -15,6 +21,55 @@ import type {
 } from '../../node/listener/protocol.ts';
 import { composeMessage } from '../../node/message/outgoing.ts';
 import { readStored } from '../../node/message/stored.ts';
+import { type Key, keys, type Settings } from '../../node/settings/index.ts';
+import { hostAllowed, hostPattern, integer, list, type Table, type Values } from '../../node/settings/spec.ts';
+
+const lineSettings = {
+  'lines.host': list(['127.0.0.1'], 16, hostPattern, hostAllowed, 'addresses to listen on for lines of text'),
+  'lines.port': integer(0, 0, 65535, 'port for lines of text; 0: none'),
+} as const satisfies Table;
+
+/** The types of settings know released protocols only. */
+const settingsOf = (settings: Settings) => settings as Settings & Values<typeof lineSettings>;
+
+export const lineDoor: ConnectionDoor = {
+  kind: 'connections',
+  name: 'Lines',
+  rights: {
+    'declare and delete queues': ['declare'],
+    'publish messages': ['publish'],
+    'receive messages': ['consume'],
+    'settle received messages': ['ack'],
+    'connect, and use channels': ['login'],
+  },
+  ports(settings) {
+    const { 'lines.host': hosts, 'lines.port': port } = settingsOf(settings);
+    const names = { key: 'lines.port' as Key, hostKey: 'lines.host' as Key };
+    return [{ ...names, hosts, port, protocol: 'lines', hasTls: false }];
+  },
+  async open(_settings, { broker, clock, log }) {
+    return new Listener('lines', limits, clock, new Counters(), log, (host) => new LineConnection(broker, host));
+  },
+};
+
+const limits = {
+  connectionsMax: 10,
+  handshakeMilliseconds: 5_000,
+  closeMilliseconds: 1_000,
+  sendTimeoutMilliseconds: 5_000,
+  socketBufferBytesMax: 65_536,
+};
+
+/** Adds the door and its settings to those of this process. Returns a function that removes them. */
+export function addLineDoor(): () => void {
+  const all = doors as Door[];
+  all.push(lineDoor);
+  Object.assign(keys, lineSettings);
+  return () => {
+    all.splice(all.indexOf(lineDoor), 1);
+    for (const key of Object.keys(lineSettings)) Reflect.deleteProperty(keys, key);
+  };
+}
 
 class Lines implements Output {
   room = Number.POSITIVE_INFINITY;
@@ -146,8 +201,7 @@ export class LineConnection implements ProtocolConnection {
     const message = { exchange: '', routingKey, mandatory: false, properties, body: Buffer.from(text) };
     const composed = composeMessage(message, this.user);
     if (composed instanceof Error) return this.output.line(`error ${composed.message}`);
-    const { publication, properties: bytes, body, bodyBytes, traits } = composed;
-    const result = channel.publish(publication, bytes, body, bodyBytes, ++this.#published, traits);
+    const result = channel.publish(composed, ++this.#published);
     if (result === 'unroutable') this.output.line('error no such queue');
     else if (result !== 'routed') this.output.line(`error ${result.message}`);
   }

@@ -7,9 +7,12 @@ import {
   type ClusterOptions,
   defaultLimits,
   type Feed,
+  type JoinRequest,
   openCluster,
+  processName,
 } from '../../cluster/index.ts';
-import type { QueueStatus } from '../../cluster/machine/machine.ts';
+import type { GroupKinds } from '../../cluster/machine/kinds.ts';
+import type { NewLease, QueueStatus } from '../../cluster/machine/machine.ts';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import type { Clock, Ports } from '../../cluster/ports.ts';
 import { createMemoryClock } from './memory-clock.ts';
@@ -32,14 +35,7 @@ export class RecordingFeed implements Feed {
   readonly cancelled: number[] = [];
   fencedCount = 0;
   freshCount = 0;
-  lease(
-    shard: number,
-    consumer: number,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-  ) {
+  lease(shard: number, { consumer, leaseOrdinal, entryIndex, ordinal, redelivered }: NewLease) {
     this.leases.push({ shard, consumer, leaseOrdinal, entryIndex, ordinal, redelivered });
   }
   consumerCancelled(_shard: number, consumer: number) {
@@ -68,6 +64,8 @@ export class RecordingFeed implements Feed {
 
 export interface MemoryNode {
   readonly node: number;
+  /** The name of the member. */
+  readonly name: string;
   readonly disk: MemoryDisk;
   cluster: Cluster;
   feed: RecordingFeed;
@@ -75,16 +73,18 @@ export interface MemoryNode {
   incarnation: number;
   /** Wall clock minus the cluster's. */
   wallOffset: number;
-  /** How long its monotonic clock has stopped. */
+  /** How long the node's monotonic clock has stopped. */
   stoodStill: number;
-  /** Tasks that wait while it is paused. */
+  /** Tasks that wait while the node is paused. */
   held: (() => void)[] | null;
   pausedAt: number;
   readonly logs: { readonly event: string; readonly details: Record<string, unknown> }[];
   fatal: Error | null;
-  /** The machine versions that its next process knows; undefined: all. */
+  /** The machine versions that the node's next process knows; undefined: all. */
   machineVersions?: MachineVersions;
-  /** Its next process is of a release without questions between nodes. */
+  /** From its next start on, the node goes on without the others. */
+  isRescue?: boolean;
+  /** The node's next process is of a release without questions between nodes. */
   answersNoQuestions?: boolean;
 }
 
@@ -103,11 +103,15 @@ export class MemoryCluster {
   readonly network;
   readonly nodes: MemoryNode[] = [];
   /** Functions that read and change the properties of messages. */
-  properties: Pick<ClusterOptions, 'readHeaders' | 'withDeath'> = {
+  properties: Pick<ClusterOptions, 'readHeaders' | 'withDeath' | 'recordFormat'> = {
     readHeaders: (properties) => ({ colour: properties.toString() }),
   };
+  /** Where clients reach a node: HOST:PORT by the name of the protocol. */
+  doorsOf: (node: number) => Readonly<Record<string, string>> = () => ({});
   /** The versions that all nodes know at first; undefined: all. */
   machineVersions: MachineVersions | undefined;
+  /** The kinds of groups that all nodes know; undefined: all of the product. */
+  groupKinds: GroupKinds | undefined;
   readonly #limits: ClusterLimits;
   readonly #count: number;
 
@@ -116,7 +120,7 @@ export class MemoryCluster {
     this.network = createMemoryNetwork(this.clock, this.random);
     // Files of whole MiB would be copied over and over.
     const log = { ...(limits.log ?? defaultLimits.log), spareBytes: 16 * 1024 };
-    this.#limits = { ...defaultLimits, shards: 3, ...limits, log };
+    this.#limits = { ...defaultLimits, shards: 3, shardsPerNode: 0, ...limits, log };
     this.#count = count;
   }
 
@@ -136,10 +140,23 @@ export class MemoryCluster {
    * Adds a node with an empty disk: it asks an existing one for its number, and starts. `replaces` leaves with it. Returns its number, or the reason
    * of a refusal.
    */
-  async join(through: number, replaces: number | null = null): Promise<number | string> {
+  join(through: number, replaces: number | null = null): Promise<number | string> {
+    return this.#join(through, `n${this.nodes.length + 1}`, { replaces });
+  }
+
+  /** Adds a further process to a node. `position`: 2 for its second one. */
+  addProcess(node: number, position: number): Promise<number | string> {
+    return this.#join(node, processName(`n${node}`, position), { replaces: null, processOf: node });
+  }
+
+  async #join(
+    through: number,
+    name: string,
+    rest: Pick<JoinRequest, 'replaces' | 'processOf'>,
+  ): Promise<number | string> {
     const node = this.nodes.length + 1;
     let answer: number | string | undefined;
-    const request = { name: `n${node}`, uuid: `uuid-${node}`, address: addressOf(node), replaces };
+    const request = { name, uuid: `uuid-${node}`, address: addressOf(node), ...rest };
     void this.node(through)
       .cluster.join(request)
       .then((result) => {
@@ -147,16 +164,18 @@ export class MemoryCluster {
       });
     await this.until(() => answer !== undefined, 20_000);
     if (answer !== node) return answer ?? 'no answer';
-    this.nodes.push(this.#createNode(node, 0));
+    const row = this.#createNode(node, 0, name);
+    if (this.groupKinds !== undefined && this.machineVersions !== undefined) row.machineVersions = this.machineVersions;
+    this.nodes.push(row);
     await this.restart(node);
     return node;
   }
 
   /** Removes a node. Returns null if that has started, or the reason of a refusal. */
-  async leave(through: number, node: number): Promise<string | null> {
+  async leave(through: number, node: number, isForced = false): Promise<string | null> {
     let answer: string | null | undefined;
     void this.node(through)
-      .cluster.leave(node)
+      .cluster.leave(node, isForced)
       .then((result) => {
         answer = result;
       });
@@ -164,14 +183,18 @@ export class MemoryCluster {
     return answer === undefined ? 'no answer' : answer;
   }
 
-  #createNode(node: number, wallOffset: number): MemoryNode {
+  #createNode(node: number, wallOffset: number, name = `n${node}`): MemoryNode {
     const run = (task: () => void) => {
       if (row.held === null) task();
       else row.held.push(task);
     };
-    const disk = createMemoryDisk({ schedule: (task) => this.clock.after(0.2, () => run(task)) });
+    const disk = createMemoryDisk({
+      schedule: (task, _operation, _path, _bytes, milliseconds) =>
+        this.clock.after(0.2 + milliseconds, () => run(task)),
+    });
     const row: MemoryNode = {
       node,
+      name,
       disk,
       cluster: null as unknown as Cluster,
       feed: new RecordingFeed(),
@@ -213,7 +236,7 @@ export class MemoryCluster {
     await opening;
   }
 
-  /** Pauses its process (SIGSTOP): nothing of it runs, no frame reaches or leaves it. */
+  /** Pauses a node's process (SIGSTOP): nothing of it runs, no frame reaches or leaves it. */
   pause(node: number): void {
     const row = this.node(node);
     row.held = [];
@@ -221,7 +244,7 @@ export class MemoryCluster {
     this.network.pause(`n${node}`);
   }
 
-  /** `clockStood`: its monotonic clock stopped meanwhile, as in a suspended virtual machine. */
+  /** `clockStood`: the node's monotonic clock stopped meanwhile, as in a suspended virtual machine. */
   resume(node: number, clockStood = false): void {
     const row = this.node(node);
     const held = row.held ?? [];
@@ -297,13 +320,13 @@ export class MemoryCluster {
   }
 
   #options(row: MemoryNode): ClusterOptions {
-    const peer = (node: number) => ({ node, name: `n${node}`, address: addressOf(node) });
+    const peer = (node: number) => ({ node, name: this.nodes[node - 1]?.name ?? `n${node}`, address: addressOf(node) });
     let incarnation = row.incarnation + 1;
     return {
       clusterName: 'memory',
       clusterId: 'c'.repeat(32),
       node: row.node,
-      nodeName: `n${row.node}`,
+      nodeName: row.name,
       nodeUuid: `uuid-${row.node}`,
       contact: { pid: row.node, amqp: '', http: '' },
       nextIncarnation: async () => {
@@ -315,8 +338,11 @@ export class MemoryCluster {
       peerListen: addressOf(row.node),
       secret: 'a secret of the test',
       ...this.properties,
+      doors: this.doorsOf(row.node),
       limits: this.#limits,
       ...(row.machineVersions === undefined ? {} : { machineVersions: row.machineVersions }),
+      ...(this.groupKinds === undefined ? {} : { groupKinds: this.groupKinds }),
+      ...(row.isRescue === true ? { isRescue: true } : {}),
       ...(row.answersNoQuestions === true ? { answersQuestions: false } : {}),
     };
   }

@@ -44,9 +44,9 @@ export interface MemoryDiskOptions {
     bytes: number,
     milliseconds: number,
   ) => void;
-  /** For latencies in a range. Without it: the least. */
+  /** Chooses latencies within their range. Default: the lowest. */
   readonly random?: Random;
-  /** From the start, and after `calm`. Default: 0 ms and any number of bytes. */
+  /** Latencies from the start, and after `calm`. Default: 0 ms and any number of bytes. */
   readonly latency?: DiskLatency;
 }
 
@@ -57,7 +57,7 @@ export interface DiskLatency {
   readonly bytesPerMillisecond: number;
 }
 
-/** `before`: it has not begun. `after`: it took effect, and was not reported. */
+/** Whether the fault prevents the operation (`before`), or only the report that it took effect (`after`). */
 export type OperationPhase = 'before' | 'after';
 
 export interface MemoryDisk extends Disk {
@@ -92,7 +92,7 @@ export interface MemoryDisk extends Disk {
   /** Ends all of these faults except `halt`; damaged and lost bytes stay so. */
   calm(): void;
 
-  /** The value of most systems. */
+  /** Whether reads can bypass the cache. Default: true, as on most systems. */
   hasDirectReads: boolean;
   /** What a reader would see now. */
   contents(path: string): Buffer;
@@ -503,14 +503,14 @@ class Handle implements DiskFile {
   #closed = false;
   #whenIdle: (() => void) | null = null;
   #syncError: Error | null = null;
-  /** It does not report failed write-backs from before. */
+  /** Failed write-backs of the file before it was opened here, which this handle does not report. */
   readonly #failuresKnown: number;
 
   constructor(disk: SimulatedDisk, inode: Inode, path: string, mode: OpenMode) {
     this.#disk = disk;
     this.#inode = inode;
     this.#path = path;
-    this.#writable = mode === 'write' || mode === 'create';
+    this.#writable = mode === 'write' || mode === 'overwrite' || mode === 'create';
     this.isDirect = mode === 'direct' && disk.hasDirectReads;
     this.#life = disk.life;
     this.#failuresKnown = inode.failuresTold;
@@ -541,7 +541,7 @@ class Handle implements DiskFile {
     const effect = (error: Error | null, syncError: Error | null) =>
       refused ?? this.#landed(flight, bytes, error, also === null ? null : { error: syncError });
     const hasBegun = this.#begin('write', also, bytes, effect, done);
-    // From now on a crash may leave any part of it on the platter.
+    // From now on a crash may leave any part of the write on the platter.
     if (hasBegun && refused === null) this.#inode.begin(flight);
   }
 
@@ -612,7 +612,7 @@ class Handle implements DiskFile {
     });
   }
 
-  /** Waits for pending operations, as the real one does. */
+  /** Waits for pending operations, as a real disk does. */
   close(): Promise<void> {
     this.#closed = true;
     if (this.#pending === 0) return Promise.resolve();

@@ -13,7 +13,7 @@ import type { Address, Clock, Connection, Net, Random, Timer } from '../../clust
 export interface MemoryNetwork {
   /** The network as one process sees it. After `crash`, a further call returns that of a new process at the same place. */
   endpoint(name: string, host?: string): Net;
-  /** Milliseconds from one endpoint to another, one way: this, or from this to `most`. Default 0.1. */
+  /** Sets the milliseconds from one endpoint to another, one way. With `most` each piece takes a random time between both. Default: 0.1. */
   setDelay(from: string, to: string, milliseconds: number, most?: number): void;
   /** The share of pieces that are lost and sent again, each time later. Default 0. */
   setLoss(from: string, to: string, share: number): void;
@@ -23,12 +23,17 @@ export interface MemoryNetwork {
   clog(from: string, to: string, milliseconds: number): void;
   /** Whether new connections to this endpoint are reset, as by a proxy in front of it. Open ones stay. */
   refuse(name: string, isRefused: boolean): void;
-  /** One direction: `drop` loses packets silently; `reset` also breaks open connections, and new ones find no route. */
-  cut(from: string, to: string, how: 'drop' | 'reset'): void;
-  /** Both directions. */
-  partition(a: string, b: string, how: 'drop' | 'reset'): void;
+  /**
+   * One direction: `drop` loses packets silently; `reset` also breaks open connections, and new ones find no route; `refuse` does too, but a firewall refuses new
+   * ones in the name of the other machine.
+   */
+  cut(from: string, to: string, how: Cut): void;
+  /** Cuts the link in both directions. */
+  partition(a: string, b: string, how: Cut): void;
   /** Ends cuts in both directions; all of them without arguments. */
   heal(a?: string, b?: string): void;
+  /** Counts the calls of `heal`. */
+  readonly heals: number;
   /** Ends every fault of links and endpoints; paused and dead endpoints stay so. */
   calm(): void;
   /** Breaks the open connections between two endpoints. */
@@ -42,6 +47,8 @@ export interface MemoryNetwork {
    */
   crash(name: string, isOff?: boolean): void;
 }
+
+export type Cut = 'drop' | 'reset' | 'refuse';
 
 export interface MemoryNetworkOptions {
   readonly connectMilliseconds?: number;
@@ -62,7 +69,7 @@ interface Place {
 interface Link {
   least: number;
   most: number;
-  cut: 'drop' | 'reset' | null;
+  cut: Cut | null;
   cloggedUntil: number;
   loss: number;
   bytesPerMillisecond: number;
@@ -143,7 +150,7 @@ export function createMemoryNetwork(clock: Clock, random: Random, options: Memor
     onClose: (error: Error | null) => void = () => {};
     onOpen: () => void = () => {};
     peer!: End;
-    /** From here to the peer. */
+    /** The link from this side to the peer. */
     link!: Link;
     readonly process: Process;
     readonly localAddress: string;
@@ -151,7 +158,7 @@ export function createMemoryNetwork(clock: Clock, random: Random, options: Memor
     readonly #arrivals: Arrival[] = [];
     #arrivingBytes = 0;
     #writtenBytes = 0;
-    /** For the next arrival. */
+    /** Runs until the next arrival is due. */
     #timer: Timer | null = null;
     #reading = true;
     #closed = false;
@@ -294,6 +301,7 @@ export function createMemoryNetwork(clock: Clock, random: Random, options: Memor
     const place = placeOf.get(key) ?? placeNamed('');
     const link = linkOf(from.place.name, place.name);
     clock.after(delayOf(link, 0), () => {
+      if (link.cut === 'refuse') return answer(failure('ECONNREFUSED'), null);
       if (isReset(from.place.name, place.name)) return answer(failure('EHOSTUNREACH'), null);
       if (isHeld(from.place, place, link) || !from.alive) return;
       if (place.refuses) return answer(failure('ECONNRESET'), null);
@@ -321,7 +329,11 @@ export function createMemoryNetwork(clock: Clock, random: Random, options: Memor
     return (near === a && far === b) || (near === b && far === a);
   };
 
+  let heals = 0;
   const network: MemoryNetwork = {
+    get heals() {
+      return heals;
+    },
     endpoint(name, host = '127.0.0.1') {
       const process: Process = { place: placeNamed(name), host, alive: true };
       processes.set(name, process);
@@ -365,13 +377,14 @@ export function createMemoryNetwork(clock: Clock, random: Random, options: Memor
     },
     cut(from, to, how) {
       linkOf(from, to).cut = how;
-      if (how === 'reset') network.reset(from, to);
+      if (how !== 'drop') network.reset(from, to);
     },
     partition(a, b, how) {
       network.cut(a, b, how);
       network.cut(b, a, how);
     },
     heal(a, b) {
+      heals++;
       if (a === undefined || b === undefined) for (const link of links.values()) link.cut = null;
       else for (const link of [linkOf(a, b), linkOf(b, a)]) link.cut = null;
       pumpAll();

@@ -1,17 +1,21 @@
 // Messages through the in-memory cluster: publishes with numbers as bodies, declares queues, and reads leases.
 
-import { type ConfirmTarget, type MessageView, PublishFlag, ResultCode } from '../../cluster/index.ts';
+import {
+  type ConfirmTarget,
+  type Extras,
+  type MessageView,
+  noExtras,
+  PublishFlag,
+  ResultCode,
+} from '../../cluster/index.ts';
 import type { Arguments, QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import type { Lease, MemoryCluster, MemoryNode } from './memory-cluster.ts';
-
-/** Exchange '' and routing key 'q', as AMQP short strings. */
-export const key = Buffer.from([0, 1, 0x71]);
-export const properties = Buffer.alloc(2);
-const noExpiration = 0xffff_ffff;
+import { newMessage, noExpiration } from './new-message.ts';
 
 export interface PublishOptions {
   readonly priority?: number;
   readonly expiration?: number;
+  readonly extras?: Partial<Extras>;
 }
 
 export class Publisher implements ConfirmTarget {
@@ -27,13 +31,14 @@ export class Publisher implements ConfirmTarget {
     row: MemoryNode,
     { shard, uid }: { readonly shard: number; readonly uid: number },
     text?: string,
-    { priority = 0, expiration = noExpiration }: PublishOptions = {},
+    { priority = 0, expiration = noExpiration, extras }: PublishOptions = {},
   ): number {
     const tag = this.#next++;
     const body = Buffer.from(text ?? String(tag));
     const flags = expiration === noExpiration ? 0 : PublishFlag.expiration;
     const pipe = row.cluster.pipe(shard);
-    pipe.publish(row, [uid], flags, priority, expiration, key, properties, [body], body.length, this, tag);
+    const asked = extras === undefined ? null : { ...noExtras, ...extras };
+    pipe.publish(row, [uid], newMessage(body, { flags, priority, expiration, extras: asked }), this, tag);
     return tag;
   }
 }

@@ -59,7 +59,7 @@ export function createNodeClock(world: Clock, wallOffset = 0): NodeClock {
     const fire = () => {
       if (life !== mine || isCancelled) return;
       const left = due - now();
-      // Rounding may leave a little, and a rate that fell leaves more.
+      // Rounding may leave a little time until the timer is due, and a rate that fell leaves more.
       if (left > 1e-6) timer = world.after(left / rate, elapsed);
       else task();
     };

@@ -1,4 +1,5 @@
-// A pipe whose leader accepts everything and does not answer, with a time that stands still by default.
+// A pipe whose leader accepts everything and does not answer, with a time that stands still, beside publishers of small messages
+// by default.
 
 import { defaultLimits } from '../../cluster/options.ts';
 import { nodeOrigin, Pipe } from '../../cluster/origin/pipe.ts';
@@ -15,6 +16,7 @@ export function createQuietPipe(options: Partial<PipeOptions> = {}, host: Partia
       now: () => 0,
       dirty: () => {},
       isBusy: () => false,
+      hasSmallMessages: () => true,
       after: () => {},
       metadataVersion: () => 5,
       send: (_group, payload) => payloads.push(payload) > 0,

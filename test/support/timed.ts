@@ -14,10 +14,13 @@ export interface Timed {
 
 const attemptsMax = 3;
 const lookMilliseconds = 20;
-/** A longer wait for a processor can have cost an election more than that, because timeouts continue meanwhile. */
+/**
+ * After a process waited this long for a processor, a missed goal is tried once more: an election can have lost more time than the wait, because
+ * timeouts continue meanwhile.
+ */
 const excuseMilliseconds = 100;
 
-/** The part of that time that the machine may have taken, and how it is known. */
+/** The part of a measured time that the machine may have taken, and how that is known. */
 export type Excuse = (timed: Timed) => number;
 
 /**

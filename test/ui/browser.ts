@@ -26,7 +26,7 @@ function findBrowser(): string {
 
 const program = findBrowser();
 
-/** For `describe.skipIf`. */
+/** True if there is no browser for the tests; for `describe.skipIf`. */
 export const hasNoBrowser = isMissing('Chromium', { command: program, args: ['--version'] });
 
 export interface Visit {
@@ -39,7 +39,7 @@ export interface Visit {
 export interface Visitors {
   /** A new page, by default of a new visitor. */
   open(url: string, visit?: Visit): Promise<Page>;
-  /** Also signs in as guest. */
+  /** Opens a page and signs in as guest. */
   enter(url: string, visit?: Visit): Promise<Page>;
 }
 
@@ -71,7 +71,7 @@ export function useBrowser(): () => Visitors {
     contexts.add(context);
     const page = await context.newPage();
     page.on('console', (message) => {
-      // A node that is gone, or an answer that is an error, is told there too.
+      // The console also reports requests to a node that is gone, and answers that are errors.
       if (message.type() === 'error' && !message.text().startsWith('Failed to load resource'))
         complaints.push(message.text());
     });

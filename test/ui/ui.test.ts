@@ -1,9 +1,10 @@
 // The web UI in a real browser, on a cluster of three nodes: signing in, why a queue grows, what cannot be undone, names that look like markup,
 // keys, and a node that dies.
 //
-//   WARREN_SCREENSHOTS=1      also writes the manual's pictures to node/docs/images/
+//   WARREN_SCREENSHOTS=1      also writes the manual's pictures to node/docs/images/, after five minutes of traffic
 
 import { mkdirSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { type ChannelModel, connect } from 'amqplib';
 import type { Page } from 'playwright-core';
@@ -13,6 +14,8 @@ import { useCluster } from '../processes/support.ts';
 import { hasNoBrowser, signIn, useBrowser } from './browser.ts';
 
 const pictures = fileURLToPath(new URL('../../node/docs/images/', import.meta.url));
+const takesPictures = process.env.WARREN_SCREENSHOTS !== undefined;
+const trafficMilliseconds = takesPictures ? 300_000 : 0;
 const markup = '<img src=x onerror="alert(1)">';
 
 describe.skipIf(hasNoBrowser)('the web UI', () => {
@@ -48,7 +51,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
   /** The replica that answers may be a moment behind the change. */
   const settles = (queue: string, count: number) => until(async () => (await depth(queue)) === count, 5_000);
   const picture = async (page: Page, name: string) => {
-    if (process.env.WARREN_SCREENSHOTS === undefined) return;
+    if (!takesPictures) return;
     mkdirSync(pictures, { recursive: true });
     await page.screenshot({ path: `${pictures}${name}.png` });
   };
@@ -59,6 +62,9 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await page.getByRole('alert').getByText('The name or the password is wrong').waitFor();
     await signIn(page);
     await page.getByRole('heading', { name: 'All 12 shards have a majority' }).waitFor();
+    // Every protocol of every node.
+    for (const protocol of ['amqp', 'http'])
+      await until(async () => (await page.getByText(new RegExp(`^${protocol} 127\\.0\\.0\\.1:\\d+$`)).count()) === 3);
     const [cookie] = await page.context().cookies();
     expect(cookie).toMatchObject({ httpOnly: true, sameSite: 'Strict' });
     const other = await visitors().open(at('#/nodes', 2), { visitor: page.context() });
@@ -70,7 +76,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await page.getByLabel('Password').waitFor();
   });
 
-  it('says why a queue grows', async () => {
+  it('says why a queue grows', { timeout: 180_000 + trafficMilliseconds }, async () => {
     const publisher = await fill('to-ship', 200);
     const worker = await client(2, 'worker');
     let isGone = false;
@@ -88,7 +94,11 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     const page = await visitors().enter(at('#/queues/%2F/to-ship'));
     const cause = page.getByRole('heading', { name: /^Grows by \d+ messages a second: its consumers are too slow$/ });
     await cause.waitFor({ timeout: 60_000 });
+    await pause(trafficMilliseconds);
     await picture(page, 'queue');
+    await page.goto(at('#/'));
+    await page.getByText(/Queue to-ship grows by \d+ messages a second/).waitFor({ timeout: 60_000 });
+    await picture(page, 'overview');
     await page.goto(at('#/queues'));
     await page.getByRole('row', { name: /to-ship.*Growing/ }).waitFor({ timeout: 60_000 });
     // The consumer goes, and what it held returns.
@@ -114,9 +124,29 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await button.click();
     await page.getByRole('status').getByText('precious is purged').waitFor();
     await settles('precious', 0);
-    // Empty and unused: nothing is lost.
+    // The queue is empty and unused, so nothing is lost and no question is asked.
     await page.getByRole('button', { name: 'Delete queue precious', exact: true }).click();
     await page.getByRole('heading', { name: 'Queues' }).waitFor();
+  });
+
+  it('removes a node that leaves single copies only if that is accepted', async () => {
+    const page = await visitors().enter(at('#/nodes'));
+    const asked: string[] = [];
+    // No node leaves: later tests need all three.
+    await page.route('**/leave*', (route) => {
+      asked.push(new URL(route.request().url()).search);
+      const status = asked.length === 1 ? 409 : 202;
+      return route.fulfill({ status, json: { error: 'refused', reason: 'every message would have a single copy' } });
+    });
+    await page.getByRole('row', { name: /^n3/ }).getByRole('button', { name: 'Remove…' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('textbox').fill('n3');
+    await dialog.getByRole('button', { name: 'Remove n3' }).click();
+    await dialog.getByRole('alert').getByText('single copy').waitFor();
+    await dialog.getByRole('checkbox').check();
+    await dialog.getByRole('button', { name: 'Remove n3' }).click();
+    await page.getByRole('status').getByText('n3 is leaving the cluster').waitFor();
+    expect(asked).toEqual(['', '?force=true']);
   });
 
   it('publishes, and shows messages with names, headers and payloads that look like markup as text', async () => {
@@ -182,7 +212,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
       await dialog.getByLabel('Messages a second at most').fill(pace);
       await dialog.getByRole('button', { name: 'Redrive messages' }).click();
     };
-    // One a second: there is time to cancel it.
+    // Redrives one message a second: there is time to cancel it.
     await redrive('1');
     await page.getByRole('button', { name: 'Cancel the redrive' }).click();
     await page.getByText('The last redrive was cancelled').waitFor();
@@ -277,7 +307,6 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
   it('names a node that died, and says since when its own does not answer', async () => {
     const page = await visitors().enter(at('#/'));
     await page.getByRole('heading', { name: 'Nodes' }).waitFor();
-    await picture(page, 'overview');
     const [own, , third] = cluster().nodes;
     await third!.kill('SIGKILL');
     await page.getByRole('listitem').getByText('Node n3 cannot be reached').waitFor({ timeout: 30_000 });
@@ -286,7 +315,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await own!.kill('SIGKILL');
     const banner = page.getByRole('status').filter({ hasText: 'Not live since' });
     await banner.waitFor({ timeout: 30_000 });
-    // What was there stays.
+    // The rows that were there stay.
     await page.getByRole('row', { name: /^n3/ }).waitFor();
     const link = await banner.getByRole('link', { name: 'n2' }).getAttribute('href');
     const other = await visitors().open(link!, { visitor: page.context() });

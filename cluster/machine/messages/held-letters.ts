@@ -1,8 +1,8 @@
 // Dead letters of the strategy at-least-once that cannot leave: their target is full or deleted, or no queue is bound yet. PURE.
 //
-// They wait in lines: one per target queue, and one per policy for those without a target. So a full queue delays only its own dead letters, and they
-// keep their order. When a line is due, its first dead letters are retried: routed again, and sent. While all of them leave, the next try follows at
-// once with twice as many. After a failure the line pauses, each time longer.
+// Held dead letters wait in lines: one per target queue, and one per policy for those without a target. So a full queue delays only its own dead
+// letters, and they keep their order. When a line is due, its first dead letters are retried: routed again, and sent. While all of them leave, the
+// next try follows at once with twice as many. After a failure the line pauses, each time longer.
 //
 //   hold → line → (due) retry: back into `letters.ts` → route → outbox → left, or refused: back to its place in the line
 //
@@ -20,7 +20,7 @@ export interface HeldLetter {
   readonly index: number;
   readonly ordinal: number;
   readonly mark: number;
-  /** Bytes of its body. */
+  /** Bytes of the message's body. */
   readonly bytes: number;
 }
 
@@ -53,11 +53,13 @@ interface Line {
   count: number;
 }
 
-/** Pause of a line after a failed try, in milliseconds: the first one, and the longest. */
+/** Pause of a line after its first failed try, in milliseconds. */
 const restMin = 1_000;
+/** Longest pause of a line, in milliseconds. */
 const restMax = 30_000;
-/** Maximum of dead letters retried at once: per line, and per entry. */
+/** Maximum of dead letters of one line that are retried at once. */
 const triedMax = 64;
+/** Maximum of dead letters that are retried with one entry. */
 const triedPerEntryMax = 1_024;
 
 /** The key of the line for a target queue, or for a policy's dead letters without a target. */

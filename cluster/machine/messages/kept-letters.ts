@@ -24,9 +24,9 @@ export interface KeptLettersHost {
   retain(index: number, ordinal: number): void;
   release(index: number, ordinal: number): void;
   fold(value: number): void;
-  /** Messages of this mark are on their way to `by` more places than before; or fewer, once a queue has one or it is held. */
+  /** Adds `by` to the number of places to which messages of this mark are on their way. Negative: a message has arrived in a queue, or is held. */
   underway(mark: number, index: number, by: number): void;
-  /** Returns a redriven message without a target to its queue. False for others, or if that queue was deleted. */
+  /** Returns a redriven or moved message without a target to its queue. False for others, or if that queue was deleted. */
   takeBack(letter: HeldLetter): boolean;
 }
 
@@ -62,7 +62,7 @@ export class KeptLetters {
     const wasHeld = heldFor >= 0;
     const targets = destinations.flatMap(([group, uids]) => uids.map((uid) => ({ group, uid })));
     if (targets.length === 0) return this.#keepWithoutTarget(letter, heldFor);
-    // Only the queue that it was held for: the other targets have it, or it is held for them too.
+    // A dead letter that was held for a queue goes only there: the other targets have it, or it is held for them too.
     const own = targets.find(({ uid }) => uid === heldFor);
     if (own !== undefined) return this.#send(own, letter, true);
     let sent = 0;
@@ -91,7 +91,7 @@ export class KeptLetters {
     else this.#drop(letter);
   }
 
-  /** `heldFor`: as in `Letters`. */
+  /** Keeps a dead letter without a target. `heldFor`: as in `Letters`. */
   #keepWithoutTarget(letter: HeldLetter, heldFor: number): void {
     const { letters } = this.#store;
     const { mark } = letter;

@@ -21,11 +21,14 @@ export type LetterReason = (typeof reasons)[number];
  */
 const marksPerPolicy = 8;
 /** In a snapshot the kind of a policy stands behind its other flags. */
-const kinds = ['dead', 'relayed', 'redriven'] as const;
+const kinds = ['dead', 'relayed', 'redriven', 'postponed', 'moved'] as const;
 const kindShift = 3;
 const keptMark = 4;
 export const isKept = (mark: number): boolean => (mark & keptMark) !== 0;
 export const policyOf = (mark: number): number => Math.floor(mark / marksPerPolicy);
+
+/** Messages that go where they were published. */
+type RelayKind = 'relayed' | 'postponed';
 
 /** Where the dead letters of one queue are sent. */
 export interface LetterPolicy {
@@ -33,13 +36,14 @@ export interface LetterPolicy {
   readonly vhost: string;
   readonly queueName: string;
   readonly exchange: string;
-  /** Null: each keeps its own routing key. */
+  /** The routing key of the dead letters; null: each keeps its own. */
   readonly routingKey: string | null;
   /**
    * `relayed`: no dead letters but messages of transactions (`shard/commits.ts`), which go where they were published. `redriven`: messages of a
-   * dead-letter queue that leave it again (`queue/redrive.ts`); `routingKey` is the queue they go to, null: each goes to where it died.
+   * dead-letter queue that leave it again (`queue/redrive.ts`); `routingKey` is the queue they go to, null: each goes to where it died. `postponed`:
+   * delayed messages that an exchange has kept (`postponed.ts`). `moved`: messages of a transaction that moves them (`shard/commits.ts`).
    */
-  readonly kind: 'dead' | 'relayed' | 'redriven';
+  readonly kind: (typeof kinds)[number];
 }
 
 export interface Letter extends LetterPolicy {
@@ -51,14 +55,15 @@ export interface Letter extends LetterPolicy {
 /** A policy with its counters. */
 export class Policy {
   readonly terms: LetterPolicy;
-  /** 0 until it has a dead letter. */
+  /** The policy's number; 0 until it has a dead letter. */
   id = 0;
-  /** Number of its dead letters, held ones included, and of its outbox rows. */
+  /** Number of the policy's dead letters, held ones included, and of its outbox rows. */
   letters = 0;
-  /** Kept dead letters that have not left yet, counted once per target; then the bytes of their bodies. They count towards their queue's length. */
+  /** Kept dead letters that have not left yet, counted once per target. They count towards their queue's length. */
   kept = 0;
+  /** Bytes of the bodies of kept dead letters that have not left yet. */
   keptBytes = 0;
-  /** True while it is its queue's present policy. */
+  /** True while this is its queue's present policy. */
   current = true;
   /** The queue was purged: held dead letters of this policy are dropped. */
   purged = false;
@@ -78,8 +83,12 @@ export class Letters {
   readonly #rows = new RowFifo();
   readonly #policies = new Map<number, Policy>();
   #nextPolicy = 1;
-  /** The policy for the relayed messages of each virtual host. */
+  /** The policy for the messages of each `RelayKind` and virtual host. */
   readonly #relays = new Map<string, Policy>();
+  /** By queue: its messages that have left and not arrived, counted once per target. Follows from the rest of the state. */
+  readonly #departing = new Map<number, number>();
+  /** Messages that have left any queue or transaction and not arrived, counted once per target. */
+  departing = 0;
 
   get length(): number {
     return this.#rows.length;
@@ -89,6 +98,26 @@ export class Letters {
     const mark = this.#markOf(policy, reason);
     policy.letters++;
     this.#rows.push(index, ordinal, [mark]);
+    this.depart(mark, 1);
+  }
+
+  /** Messages of the queue; 0: of transactions. */
+  departingFrom(uid: number): number {
+    return this.#departing.get(uid) ?? 0;
+  }
+
+  /** Messages of this policy that have left and not arrived. Those of a redrive (`id`) that has ended count too. */
+  keptBy(id: number): number {
+    return this.#policies.get(id)?.kept ?? 0;
+  }
+
+  /** Adds `by`, which may be negative, to the number of messages with this mark that are on their way. */
+  depart(mark: number, by: number): void {
+    const { uid } = this.policy(mark).terms;
+    const left = this.departingFrom(uid) + by;
+    if (left === 0) this.#departing.delete(uid);
+    else this.#departing.set(uid, left);
+    this.departing += by;
   }
 
   /** Adds a dead letter that stays until all its targets have it. */
@@ -99,12 +128,12 @@ export class Letters {
     this.#rows.push(index, ordinal, [mark, bytes]);
   }
 
-  /** Adds a relayed message, which stays until its queues have it. */
-  relay(vhost: string, index: number, ordinal: number, bytes: number): void {
-    let policy = this.#relays.get(vhost);
+  /** Adds a message that goes where it was published, and stays until its queues have it. */
+  relay(kind: RelayKind, vhost: string, index: number, ordinal: number, bytes: number): void {
+    let policy = this.#relays.get(`${kind} ${vhost}`);
     if (policy === undefined) {
-      policy = new Policy({ uid: 0, vhost, queueName: '', exchange: '', routingKey: null, kind: 'relayed' });
-      this.#relays.set(vhost, policy);
+      policy = new Policy({ uid: 0, vhost, queueName: '', exchange: '', routingKey: null, kind });
+      this.#relays.set(`${kind} ${vhost}`, policy);
     }
     this.keep(policy, index, ordinal, 'rejected', bytes);
   }
@@ -133,10 +162,11 @@ export class Letters {
     return letters;
   }
 
-  /** The policy of this mark; then its reason. */
+  /** The terms of the policy that a mark stands for. */
   terms(mark: number): LetterPolicy {
     return this.policy(mark).terms;
   }
+  /** The reason that a mark stands for. */
   reason(mark: number): LetterReason {
     return reasons[mark % keptMark]!;
   }
@@ -159,6 +189,7 @@ export class Letters {
     const policy = this.policy(mark);
     policy.kept += letters;
     policy.keptBytes += bytes;
+    this.depart(mark, letters);
   }
 
   /** The oldest dead letter. There must be one. */
@@ -183,7 +214,8 @@ export class Letters {
   /** Removes the oldest dead letter after it was routed. */
   shift(): void {
     const { mark } = this;
-    if (isKept(mark) && this.heldFor < 0) this.count(mark, -this.bytes, -1);
+    if (!isKept(mark)) this.depart(mark, -1);
+    else if (this.heldFor < 0) this.count(mark, -this.bytes, -1);
     this.#rows.shift();
     this.routed++;
     this.release(mark);
@@ -251,12 +283,13 @@ export class Letters {
       policy.current = (flags & 1) !== 0;
       policy.purged = (flags & 4) !== 0;
       this.#policies.set(id, policy);
-      if (kind === 'relayed') this.#relays.set(vhost, policy);
+      if (kind === 'relayed' || kind === 'postponed') this.#relays.set(`${kind} ${vhost}`, policy);
       else if (policy.current) visitCurrent(policy);
     }
     yield* this.#rows.restore(reader, (index, ordinal, values) => {
       this.retain(values[0]!);
-      if (isKept(values[0]!) && values.length === 2) this.count(values[0]!, values[1]!);
+      if (!isKept(values[0]!)) this.depart(values[0]!, 1);
+      else if (values.length === 2) this.count(values[0]!, values[1]!);
       visit(index, ordinal);
     });
   }

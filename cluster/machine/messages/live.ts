@@ -15,8 +15,9 @@ interface Page {
 
 export class LiveCounts {
   readonly #pages = new Map<number, Page>();
-  /** The page last added to, kept even if nothing in it is live, because more will follow; then the page last removed from. */
+  /** The page last added to. It is kept even if nothing in it is live, because more will follow. */
   #newest: Page | null = null;
+  /** The page last removed from. */
   #recent: Page | null = null;
 
   add(index: number): void {

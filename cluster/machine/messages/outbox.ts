@@ -51,9 +51,11 @@ export interface DoneRow {
 }
 
 interface Target {
-  /** Numbers of the last row released, the last row done, and the last row added. */
+  /** Number of the last row released. */
   released: number;
+  /** Number of the last row that is done. */
   done: number;
+  /** Number of the last row added. */
   last: number;
   /**
    * Rows (released, last]. Values of a row: the mark and the queues' uids; for a kept dead letter the mark, one uid, the bytes of the body, and
@@ -118,7 +120,7 @@ export class Outbox implements OutboxView {
     return this.#targets.get(target)?.done ?? 0;
   }
 
-  /** The target has applied the rows up to this one. False if no such row exists. */
+  /** The target has applied the rows up to `upTo`. False if no such row exists. */
   done(target: number, upTo: number): boolean {
     const to = this.#targets.get(target);
     if (to === undefined || upTo > to.last) return false;
@@ -165,7 +167,7 @@ export class Outbox implements OutboxView {
     return before - this.debt;
   }
 
-  /** `withRefusals`: from machine version 5 on. */
+  /** Captures the outbox for a snapshot. `withRefusals`: true from machine version 5 on. */
   capture(sections: Sections, withRefusals: boolean): void {
     const writer = sections.bytes;
     writer.u32(this.#targets.size);
@@ -258,7 +260,7 @@ export class Inbox {
     this.#sources.delete(source);
   }
 
-  /** `withRefusals`: from machine version 5 on. */
+  /** Writes which rows of each source were applied. `withRefusals`: true from machine version 5 on. */
   serialise(writer: ByteWriter, withRefusals: boolean): void {
     writer.u32(this.#sources.size);
     for (const [source, { last, refused }] of [...this.#sources].sort(([a], [b]) => a - b)) {

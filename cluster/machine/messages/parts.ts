@@ -9,7 +9,7 @@ import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { unknownBytes } from '../images.ts';
 import type { LiveCounts } from './live.ts';
 
-/** Enough for a body of 1 GiB. */
+/** Maximum of parts of one message: enough for a body of 1 GiB. */
 export const partsPerMessageMax = 4096;
 
 /** Where a part is stored. */

@@ -8,16 +8,18 @@
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { ChunkImage, type Rows, type Sections, unknownBytes, type WriteRows, writtenAtOnceMax } from '../images.ts';
 
-/** Words in the first chunk, and in all others. A row that needs more gets its own chunk. */
+/** Words in the first chunk. */
 const firstChunkWords = 64;
+/** Words in each later chunk. A row that needs more gets its own chunk. */
 const chunkWords = 4096;
 const headWords = 3;
 
 interface Chunk extends Rows {
-  /** Words removed from the front, and words written. */
+  /** Number of words removed from the front. */
   start: number;
+  /** Number of words written. */
   end: number;
-  /** Number of rows between them. */
+  /** Number of rows that the chunk still has. */
   rows: number;
   next: Chunk | null;
 }

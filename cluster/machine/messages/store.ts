@@ -10,19 +10,21 @@
 import type { ByteReader, Steps } from '../bytes.ts';
 import { isEndedVolatileGroup } from '../groups.ts';
 import type { Sections } from '../images.ts';
+import { letterVhostOf } from '../metadata/graph.ts';
 import type { HeldLetter } from './held-letters.ts';
 import { KeptLetters, type KeptLettersHost } from './kept-letters.ts';
 import { isKept, Letters, type Policy } from './letters.ts';
 import { LiveCounts } from './live.ts';
 import { type Destination, type DoneRow, Inbox, Outbox } from './outbox.ts';
 import { Parts } from './parts.ts';
+import { Postponed } from './postponed.ts';
 import { type Ticket, Tickets } from './tickets.ts';
 
 /** The JSON of a `route` command. */
 export interface LetterRoutes {
   /** Number of the first dead letter in this command, counted as `Letters.routed`. */
   readonly first: number;
-  /** The version of the metadata by which they were routed. */
+  /** The version of the metadata by which the dead letters were routed. */
   readonly version: number;
   /** The destinations of each dead letter, in order. */
   readonly letters: readonly (readonly Destination[])[];
@@ -37,7 +39,7 @@ export interface MessageHost {
   fold(value: number): void;
   /** All messages of a transaction have arrived. */
   ticketDone(ticket: Ticket): void;
-  /** A redriven message had no queue to go to, and is ready again. False if its queue was deleted. */
+  /** A redriven or moved message had no queue to go to, and is ready again. False if its queue was deleted. */
   takeBack(policy: Policy, index: number, ordinal: number, bytes: number): boolean;
 }
 
@@ -48,6 +50,7 @@ export class MessageStore implements KeptLettersHost {
   readonly outbox = new Outbox();
   readonly inbox = new Inbox();
   readonly tickets = new Tickets();
+  readonly postponed = new Postponed();
   readonly kept: KeptLetters;
   readonly #host: MessageHost;
 
@@ -67,14 +70,39 @@ export class MessageStore implements KeptLettersHost {
   }
 
   underway(mark: number, index: number, by: number): void {
-    if (this.letters.terms(mark).kind !== 'relayed') return;
+    const { kind } = this.letters.terms(mark);
+    if (kind !== 'relayed' && kind !== 'moved') return;
     const ticket = this.tickets.change(index, by);
     if (ticket !== null) this.#host.ticketDone(ticket);
   }
 
   takeBack(letter: HeldLetter): boolean {
     const policy = this.letters.policy(letter.mark);
-    return policy.terms.kind === 'redriven' && this.#host.takeBack(policy, letter.index, letter.ordinal, letter.bytes);
+    const { kind } = policy.terms;
+    const returns = kind === 'redriven' || kind === 'moved';
+    return returns && this.#host.takeBack(policy, letter.index, letter.ordinal, letter.bytes);
+  }
+
+  /** An entry begins: what its time makes due is routed. */
+  begin(): void {
+    this.kept.advance();
+    if (this.postponed.due > this.now) return;
+    this.postponed.advance(this.now, ({ index, ordinal, value: bytes, history: vhost }) => {
+      this.letters.relay('postponed', letterVhostOf(vhost), index, ordinal, bytes);
+      this.fold(index);
+    });
+  }
+
+  /** When the next work of `begin` is due. */
+  get due(): number {
+    return Math.min(this.kept.held.due, this.postponed.due);
+  }
+
+  /** Keeps a message until it is due. `vhost`: uid of the virtual host to route it in. */
+  postpone(due: number, index: number, ordinal: number, bytes: number, vhost: number): void {
+    this.retain(index, ordinal);
+    this.postponed.push(due, index, ordinal, bytes, vhost);
+    this.fold(bytes);
   }
 
   /** Adds a reference to the message. */
@@ -105,6 +133,7 @@ export class MessageStore implements KeptLettersHost {
         for (const [group, uids] of destinations) {
           this.retain(index, ordinal);
           letters.retain(mark);
+          letters.depart(mark, 1);
           this.fold(outbox.push(group, index, ordinal, mark, uids));
         }
       letters.shift();
@@ -123,10 +152,11 @@ export class MessageStore implements KeptLettersHost {
     const mark = row.values[0]!;
     if (isKept(mark)) return this.kept.settle(row);
     this.release(row.index, row.ordinal);
+    this.letters.depart(mark, -1);
     this.letters.release(mark);
   }
 
-  /** The node's incarnations up to this one have ended: drops the rows for, and of, their volatile groups. */
+  /** Drops the rows for, and of, the volatile groups of a node's incarnations up to `incarnation`, which have ended. */
   endIncarnations(node: number, incarnation: number): void {
     const isEnded = (group: number) => isEndedVolatileGroup(group, node, incarnation);
     for (const target of this.outbox.known().filter(isEnded)) this.outbox.end(target);
@@ -138,10 +168,11 @@ export class MessageStore implements KeptLettersHost {
     this.letters.captureReferences(sections);
     this.outbox.captureReferences(sections);
     this.kept.held.captureReferences(sections);
+    this.postponed.captureReferences(sections);
     this.parts.writeReferences(sections.bytes);
   }
 
-  /** Everything except held dead letters, which have their own place in a snapshot. `keepsLetters`: from machine version 5 on. */
+  /** Captures everything except held dead letters, which have their own place in a snapshot. `keepsLetters`: from machine version 5 on. */
   capture(sections: Sections, keepsLetters: boolean): void {
     this.letters.capture(sections);
     this.outbox.capture(sections, keepsLetters);
@@ -156,10 +187,15 @@ export class MessageStore implements KeptLettersHost {
     yield* this.outbox.restore(reader, keepsLetters, (index, [mark, _uid, bytes, wasHeld]) => {
       countLive(index);
       this.letters.retain(mark!);
-      if (isKept(mark!) && wasHeld === 0) this.letters.count(mark!, bytes!);
+      if (!isKept(mark!)) this.letters.depart(mark!, 1);
+      else if (wasHeld === 0) this.letters.count(mark!, bytes!);
     });
     this.inbox.restore(reader, keepsLetters);
     yield* this.parts.restore(reader);
+  }
+
+  restorePostponed(reader: ByteReader): Steps {
+    return this.postponed.restore(reader, ({ index }) => this.live.add(index));
   }
 
   *restoreHeld(reader: ByteReader): Steps {

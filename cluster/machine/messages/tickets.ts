@@ -15,7 +15,7 @@ export interface Ticket extends PipeId {
 }
 
 export class Tickets {
-  /** By the index of the transaction's entry. */
+  /** Tickets by the index of their transaction's entry. */
   readonly #tickets = new Map<number, Ticket>();
 
   add(index: number, ticket: Ticket): void {
@@ -50,7 +50,7 @@ export class Tickets {
 
   serialise(writer: ByteWriter): void {
     writer.u32(this.#tickets.size);
-    // In the order of their entries.
+    // Tickets are written in the order of their entries.
     for (const [index, { node, incarnation, number, left }] of this.#tickets) {
       writer.u64(index);
       writer.u32(node);

@@ -1,8 +1,8 @@
-// Users, and what they may do in which virtual host. Patterns, passwords and keys are kept as given: the nodes check them.
+// Users and their permissions in each virtual host. Patterns, passwords and keys are stored as given: the nodes check them.
 //
 // State owned: users, permissions and topic permissions; the last uid given to a user.
 //
-// Invariants: permissions are of a user and a virtual host that are there; an access key's id belongs to one user.
+// Invariants: each permission belongs to an existing user and virtual host; an access key's id belongs to one user.
 //
 // PURE.
 
@@ -10,15 +10,12 @@ import { foldHash } from '../bytes.ts';
 import { ResultCode } from '../commands.ts';
 import { cluster, RecordTable } from './records.ts';
 import { Refusal } from './refusals.ts';
+import { tenantLimits } from './tenant-limits.ts';
 import type { AccessCommand, AccessView, PermissionRecord, TopicPermissionRecord, UserRecord } from './tenant-types.ts';
 import type { VhostTable } from './vhosts.ts';
 
 type CommandOf<K extends AccessCommand['kind']> = Extract<AccessCommand, { readonly kind: K }>;
 type Filter = Parameters<AccessView['permissions']>[0];
-
-const usersMax = 100_000;
-/** Largest number of topic permissions that a user has in one virtual host. */
-const topicPermissionsMax = 1_024;
 
 /** Topic permissions of a user in one virtual host. */
 export interface UserTopics {
@@ -31,7 +28,7 @@ export class Access implements AccessView {
   readonly userTable = new RecordTable<UserRecord>(({ name }) => name);
   readonly permissionTable = new RecordTable<PermissionRecord>(({ user }) => user);
   readonly topicTable = new RecordTable<UserTopics>(({ user }) => user);
-  /** By the id of an access key: its user. Follows from the users. */
+  /** User names by the id of their access keys. Derived from the users. */
   readonly #keys = new Map<string, string>();
   #lastUid = 0;
   #version = 1;
@@ -40,7 +37,7 @@ export class Access implements AccessView {
     this.#vhosts = vhosts;
   }
 
-  // The view.
+  // ---- read by other parts ----
 
   get version(): number {
     return this.#version;
@@ -76,13 +73,14 @@ export class Access implements AccessView {
     for (const topics of all) if (user === undefined || topics.user === user) yield* topics.permissions;
   }
 
-  // Commands.
+  // ---- commands ----
 
   setUser(command: CommandOf<'setUser'>): { readonly refusal: ResultCode | Refusal } | { readonly uid: number } {
     const { name, permissions = [] } = command;
     const known = this.user(name);
     if (command.isFirst === true && this.hadUsers) return { refusal: Refusal.notFirst };
-    if (known === undefined && this.userTable.count(cluster) >= usersMax) return { refusal: Refusal.tooManyUsers };
+    if (known === undefined && this.userTable.count(cluster) >= tenantLimits.users)
+      return { refusal: Refusal.tooManyUsers };
     if (permissions.some(({ vhost }) => this.#vhosts.get(vhost) === undefined)) return { refusal: ResultCode.notFound };
     const isTaken = (id: string) => (this.#keys.get(id) ?? name) !== name;
     if (command.accessKeys?.some(({ id }) => isTaken(id)) === true) return { refusal: Refusal.accessKeyTaken };
@@ -98,6 +96,11 @@ export class Access implements AccessView {
     for (const { vhost, configure, write, read } of permissions)
       this.setPermission({ kind: 'setPermission', user: name, vhost, configure, write, read });
     return { uid: before.uid };
+  }
+
+  dropScramKeys(): void {
+    for (const user of [...this.users()])
+      if (user.password?.scram != null) this.#putUser({ ...user, password: { ...user.password, scram: null } });
   }
 
   setUserLimit({ user, name, value }: CommandOf<'setUserLimit'>): ResultCode {
@@ -137,7 +140,7 @@ export class Access implements AccessView {
     const uid = this.#vhosts.get(vhost)?.record.uid;
     if (uid === undefined || this.user(user) === undefined) return ResultCode.notFound;
     const others = this.topicPermissionsOf(user, vhost).filter((other) => other.exchange !== exchange);
-    if (others.length >= topicPermissionsMax) return Refusal.tooManyTopicPermissions;
+    if (others.length >= tenantLimits.topicPermissions) return Refusal.tooManyTopicPermissions;
     this.topicTable.put(uid, { user, permissions: [...others, { user, vhost, exchange, write, read }] });
     return this.changed();
   }
@@ -157,25 +160,25 @@ export class Access implements AccessView {
     this.changed();
   }
 
-  /** Also for virtual hosts, which sessions are in. */
+  /** Raises the version, so that sessions check their rights again. Also called for changes of virtual hosts. */
   changed(): ResultCode {
     this.#version++;
     return ResultCode.ok;
   }
 
-  // State.
+  // ---- state ----
 
   get lastUid(): number {
     return this.#lastUid;
   }
 
-  /** After the tables were filled from a snapshot. */
+  /** Rebuilds derived state after the tables were filled from a snapshot. */
   restored(lastUid: number): void {
     this.#lastUid = lastUid;
     for (const { name, accessKeys } of this.users()) for (const { id } of accessKeys) this.#keys.set(id, name);
   }
 
-  /** This takes the place of what had that version. */
+  /** Raises the version to at least `version`, so that a replaced object's version is never used again. */
   skipVersionsTo(version: number): void {
     this.#version = Math.max(this.#version, version);
   }
@@ -192,7 +195,7 @@ export class Access implements AccessView {
     this.changed();
   }
 
-  /** 0, which holds no permissions, for one that is not there. */
+  /** Returns 0, which owns no permissions, for a virtual host that does not exist. */
   #uidOf(vhost: string): number {
     return this.#vhosts.get(vhost)?.record.uid ?? 0;
   }

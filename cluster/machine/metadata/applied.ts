@@ -1,7 +1,7 @@
-// Which policies apply to which queues and exchanges. Most have none, and cost nothing here.
+// The policies that apply to each queue and exchange. Those without policies take no memory here.
 //
-// State owned: the field `applied` of queues and exchanges, and the running sum of all these fields. A Map of 100,000 queues would stop the node for
-// 20 ms each time it grows.
+// State owned: the field `applied` of queues and exchanges, and the running sum of all these fields. It is a field because a Map of 100,000 queues
+// would stop the node for 20 ms each time it grows.
 //
 // PURE.
 
@@ -9,7 +9,7 @@ import { foldHash } from '../bytes.ts';
 import type { Applied, ExchangeNode, QueueNode } from './graph.ts';
 import { textHash } from './hash.ts';
 
-/** In a snapshot: queues by uid, exchanges by their place among all, with a minus. */
+/** A row in a snapshot. `target`: a queue's uid, or the negated position of an exchange in the snapshot. */
 export type AppliedRow = readonly [
   target: number,
   policy: string | null,
@@ -44,7 +44,7 @@ export class AppliedTable {
     this.#sum = (this.#sum - hashOf(target, applied)) >>> 0;
   }
 
-  /** Takes references only: those of the queues, then those of the exchanges. */
+  /** Copies only references: first of queues, then of exchanges. */
   capture(queues: readonly QueueNode[], exchanges: readonly ExchangeNode[]): AppliedEntry[] {
     const entries: AppliedEntry[] = [];
     if (this.#count === 0) return entries;
@@ -63,7 +63,7 @@ export function appliedRow([target, applied]: AppliedEntry, places: ReadonlyMap<
 const hashOf = (target: QueueNode | ExchangeNode, applied: Applied): number =>
   foldHash(foldHash(namesHash(applied), applied.version), target.hash);
 
-/** A step of a sweep replaces one shared object by another, thousands of times. */
+/** Cached hashes, because thousands of queues share one `Applied`. */
 const namesHashes = new WeakMap<Applied, number>();
 
 function namesHash(applied: Applied): number {

@@ -1,14 +1,14 @@
-// Argument tables: equality of values as clients see it, and the text that names a table.
+// Argument tables: when two values are equal for clients, and a canonical text for each table.
 //
-// Two values are equal if they are of one class and mean the same: integers by value whatever their width on the wire, tables whatever the
-// order of their fields. Equal values have the same canonical text, and different values different texts.
+// Two values are equal if they have the same type and meaning: the width of an integer on the wire and the order of a table's fields do not matter.
+// Equal values have the same canonical text, different values have different texts.
 //
-// PURE. Values are trusted here: `parse.ts` let nothing else in. Tables come from clients, so a field may be called `__proto__`: they are
-// only ever read through their own keys and never rebuilt by assignment.
+// PURE. `parse.ts` has checked all values. But clients choose the names of fields, even `__proto__`: so read a table only by its own keys, and never
+// rebuild one by assignment.
 
 import type { Arguments, ArgumentValue, ExchangeRecord, MetadataCommand, QueueRecord } from '../metadata-types.ts';
 
-/** Shared by the many records that have none. */
+/** One object for all records without arguments. */
 export const noArguments: Arguments = Object.freeze({});
 
 export const shareEmpty = (table: Arguments): Arguments => (Object.keys(table).length === 0 ? noArguments : table);
@@ -18,7 +18,7 @@ export function argumentOf(table: Arguments, name: string): ArgumentValue | unde
   return Object.hasOwn(table, name) ? table[name] : undefined;
 }
 
-/** A text that two values share exactly if they are equal. */
+/** Returns the same text for two values if, and only if, they are equal. */
 export function canonicalValue(value: ArgumentValue): string {
   if (value === null) return 'n';
   if (typeof value === 'boolean') return value ? 't' : 'f';
@@ -27,7 +27,7 @@ export function canonicalValue(value: ArgumentValue): string {
   if (typeof value === 'string') return JSON.stringify(value);
   if (Array.isArray(value)) return `[${value.map(canonicalValue).join()}]`;
   if ('int64' in value) return `#${BigInt(value.int64)}`;
-  // A header of a message: bindings have the plain number, which it is compared with.
+  // Only headers of messages have doubles. They are compared with the plain numbers of bindings.
   if ('double' in value) return `#${value.double + 0}`;
   if ('bytes' in value) return `b${JSON.stringify(value.bytes)}`;
   if ('timestamp' in value) return `T${value.timestamp}`;
@@ -36,7 +36,7 @@ export function canonicalValue(value: ArgumentValue): string {
   throw new Error('argument value of no known shape passed the parser');
 }
 
-/** The canonical text of a whole table; the empty one's is empty. */
+/** Returns a table's canonical text; '' for an empty table. */
 export function canonicalArguments(table: Arguments): string {
   const names = Object.keys(table);
   if (names.length === 0) return '';
@@ -46,7 +46,7 @@ export function canonicalArguments(table: Arguments): string {
 
 export function sameValue(left: ArgumentValue, right: ArgumentValue): boolean {
   if (left === right) return true;
-  // Different texts, or different primitives of any kind: only a number may still equal an object, an int64.
+  // Two different primitives are never equal. But a number may equal an int64, which is an object.
   if (typeof left !== 'object' && typeof right !== 'object') return false;
   return canonicalValue(left) === canonicalValue(right);
 }
@@ -77,10 +77,10 @@ export const comparedQueueArguments: readonly string[] = [
 ];
 export const comparedExchangeArguments: readonly string[] = ['alternate-exchange'];
 
-/** A client that names no type asks for the default one, so that no type and `classic` are the same wish (RabbitMQ 4). */
+/** Values that absent arguments are compared as: a queue declared without a type equals a `classic` one, as in RabbitMQ 4. */
 const defaultArguments: { readonly [name: string]: ArgumentValue } = { 'x-queue-type': 'classic' };
 
-/** What differs between what exists and what was declared, for the text of the error. Undefined: the argument is absent. */
+/** A difference between an existing queue or exchange and its new declaration, for the error message. Undefined: the argument is absent. */
 export interface Difference {
   readonly name: string;
   readonly existing: ArgumentValue | undefined;
@@ -88,7 +88,7 @@ export interface Difference {
 }
 
 function differentArgument(existing: Arguments, wanted: Arguments, names: readonly string[]): Difference | null {
-  // Hardly any declaration has arguments.
+  // Most declarations have no arguments, and share `noArguments`.
   if (existing === wanted) return null;
   for (const name of names) {
     const left = argumentOf(existing, name) ?? defaultArguments[name];
@@ -100,7 +100,7 @@ function differentArgument(existing: Arguments, wanted: Arguments, names: readon
 }
 
 type QueueProperties = Pick<QueueRecord, 'durable' | 'autoDelete' | 'arguments'>;
-/** What makes a redeclaration of a queue inequivalent, or null. Exclusive ownership is another matter: `locked`. */
+/** Returns what makes a queue's redeclaration inequivalent, or null. Does not compare owners: a wrong owner gets `locked` instead. */
 export function queueDifference(existing: QueueProperties, wanted: QueueProperties): Difference | null {
   if (existing.durable !== wanted.durable)
     return { name: 'durable', existing: existing.durable, wanted: wanted.durable };
@@ -110,7 +110,7 @@ export function queueDifference(existing: QueueProperties, wanted: QueueProperti
 }
 
 type ExchangeProperties = Pick<ExchangeRecord, 'type' | 'durable' | 'autoDelete' | 'internal' | 'arguments'>;
-/** What makes a redeclaration of an exchange inequivalent, or null. */
+/** Returns what makes an exchange's redeclaration inequivalent, or null. */
 export function exchangeDifference(existing: ExchangeProperties, wanted: ExchangeProperties): Difference | null {
   if (existing.type !== wanted.type) return { name: 'type', existing: existing.type, wanted: wanted.type };
   if (existing.durable !== wanted.durable)

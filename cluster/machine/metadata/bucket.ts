@@ -1,8 +1,8 @@
-// A few bindings, of which there is usually one: kept as such, since a Set for each of 100,000 would take 20 MB and most of a restart. PURE.
+// A set of bindings that usually has only one, which is stored without a Set: 100,000 Sets would take 20 MB, and most of the time of a restart. PURE.
 //
-// Invariant: an entry is added once, and removed only if it is there. A breach is a bug, and throws.
+// Invariant: an entry is added once, and removed only while it is present. Anything else is a bug, and throws.
 
-/** One entry, or several; none is undefined. */
+/** One entry or several. An empty bucket is undefined. */
 export type Bucket<T> = T | Set<T>;
 
 export function addTo<T extends object>(bucket: Bucket<T> | undefined, entry: T): Bucket<T> {

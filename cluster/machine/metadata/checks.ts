@@ -1,4 +1,4 @@
-// What the fields of a command may hold. The parsers of all subjects are made of these.
+// Checks for the fields of metadata commands, shared by all parsers.
 //
 // The bounds are constants, not options: every replica has to refuse the same commands.
 //
@@ -11,12 +11,12 @@ import type { Arguments, ArgumentValue } from './topology-types.ts';
 
 /** Bytes of a name or routing key: what an AMQP short string can hold. */
 export const nameBytesMax = 255;
-/** Tables and arrays within each other. */
+/** How deep tables and arrays may be nested. */
 const argumentsDepthMax = 32;
 
 export type Fields = { readonly [name: string]: unknown };
 
-/** The table itself, not a copy: `JSON.parse` made it, and nobody else has it. */
+/** Returns the table itself, not a copy: `JSON.parse` created it for this command alone. */
 export function parseArguments(value: unknown): Arguments | null {
   if (!isArguments(value, 1)) return null;
   return shareEmpty(value);
@@ -29,7 +29,7 @@ function isArguments(value: unknown, depth: number): value is Arguments {
 
 function isArgumentValue(value: unknown, depth: number): value is ArgumentValue {
   if (value === null || typeof value === 'boolean' || typeof value === 'string') return true;
-  // 1e999 is JSON, and infinite.
+  // `JSON.parse` reads 1e999 as Infinity.
   if (typeof value === 'number') return Number.isFinite(value);
   if (Array.isArray(value))
     return depth < argumentsDepthMax && value.every((element) => isArgumentValue(element, depth + 1));
@@ -79,7 +79,7 @@ export function isVersion(value: unknown): value is number {
 }
 
 export function isName(value: unknown): value is string {
-  // A string of n UTF-16 units has n to 3n bytes: hardly ever is there a need to count them.
+  // A string of n UTF-16 units has n to 3n bytes, so most names need no exact count.
   if (typeof value !== 'string' || value.length > nameBytesMax) return false;
   return value.length * 3 <= nameBytesMax || Buffer.byteLength(value, 'utf8') <= nameBytesMax;
 }

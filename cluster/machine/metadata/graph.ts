@@ -1,7 +1,6 @@
-// What the topology is made of: queues, exchanges and the bindings between them, the homes of volatile queues, and how each is named and
-// hashed. Holds nothing and changes nothing.
+// The parts of the topology: types for queues, exchanges, bindings and the homes of volatile queues, and functions that name and hash them. No state.
 //
-// Hashes are of one thing each, signed 32 bits (so that they take no object of their own), and made to be added up.
+// Each part has a hash, and the state hash adds them up. Hashes are signed 32 bits, because V8 stores such numbers without an allocation.
 //
 // PURE.
 
@@ -17,11 +16,11 @@ import type { VhostRecord } from './tenant-types.ts';
 /** Uid of "/", the virtual host that every cluster begins with. */
 export const firstVhostUid = 1;
 
-/** The policies of a queue or exchange. Queues with the same ones share one object. */
+/** The policies of a queue or exchange. Queues with the same policies share one object. */
 export interface Applied {
   readonly policy: string | null;
   readonly operatorPolicy: string | null;
-  /** `PoliciesView.versionOf` when they were found: the definitions of that time are in force. */
+  /** `PoliciesView.versionOf` when these policies were matched. */
   readonly version: number;
 }
 
@@ -29,22 +28,22 @@ export interface QueueNode {
   readonly record: QueueRecord;
   readonly vhost: Vhost;
   readonly hash: number;
-  /** Null: it is in a shard. */
+  /** The incarnation that holds the queue in memory; null: the queue is in a shard. */
   readonly home: Home | null;
   /** Bindings to this queue; undefined for none. */
   incoming: Bucket<Binding> | undefined;
-  /** Its policies; undefined for none. `AppliedTable` sets it. */
+  /** The queue's policies; undefined for none. `AppliedTable` sets it. */
   applied: Applied | undefined;
 }
 
 /** An incarnation with volatile queues. */
 export interface Home {
-  /** Shared by the records of its queues. */
+  /** The incarnation, in one object that the records of its queues share. */
   readonly id: PipeId;
-  /** Its queues are gone, and only have to be removed yet. */
+  /** True if the incarnation has ended: its queues are invisible, and are removed step by step. */
   isEnded: boolean;
   readonly queues: Set<QueueNode>;
-  /** The exclusive ones, by connection. */
+  /** Exclusive queues, by the number of their connection. */
   readonly owned: Map<number, Set<QueueNode>>;
 }
 
@@ -53,19 +52,19 @@ export interface ExchangeNode {
   readonly vhost: Vhost;
   readonly hash: number;
   readonly type: RoutingType;
-  /** Undefined: the default exchange, which binds every queue by its name and has no bindings of its own. */
+  /** How the exchange routes. Undefined: the default exchange, which binds every queue by its name and has no bindings of its own. */
   readonly matcher: Matcher<Binding> | undefined;
-  /** The exchange that gets what no binding of this one takes; by its arguments, or else by a policy. */
+  /** Name of the exchange that gets messages without a matching binding. Set by an argument, or else by a policy. */
   alternate: string | undefined;
-  /** Bindings from this exchange, by what identifies them. */
+  /** Bindings from this exchange, by their `identity`. */
   readonly outgoing: Map<string, Binding>;
   /** Bindings to this exchange; undefined for none. */
   incoming: Bucket<Binding> | undefined;
-  /** Its policies; undefined for none. `AppliedTable` sets it. */
+  /** The exchange's policies; undefined for none. `AppliedTable` sets it. */
   applied: Applied | undefined;
 }
 
-/** From an exchange to a queue, or to another exchange: exactly one of the two is there. */
+/** Leads from an exchange to a queue or to another exchange: either `queue` or `exchange` is set. */
 export interface Binding {
   readonly source: ExchangeNode;
   readonly queue: QueueNode | undefined;
@@ -77,24 +76,24 @@ export interface Binding {
   readonly hash: number;
 }
 
-/** A binding in a snapshot. Exchanges are named by their place in the order of all; a destination that is one with a minus. */
+/** A binding in a snapshot. `source`: position of the exchange in the snapshot. `destination`: a queue's uid, or the negated position of an exchange. */
 export type BindingRow = readonly [source: number, destination: number, routingKey: string, arguments?: Arguments];
 
 export interface Vhost {
-  /** Replaced when a setting changes. */
+  /** The virtual host's settings. The record is replaced when one of them changes. */
   record: VhostRecord;
-  /** Deleted: everything in it is gone, and only has to be removed yet. */
+  /** True if the virtual host is deleted: its contents are invisible, and are removed step by step. */
   isLeaving: boolean;
   readonly queues: Map<string, QueueNode>;
   readonly exchanges: Map<string, ExchangeNode>;
 }
 
-/** The queue, unless it is gone with its home or its virtual host. */
+/** Returns the queue, or undefined if its home has ended or its virtual host is deleted. */
 export function live(queue: QueueNode | undefined): QueueNode | undefined {
   return queue === undefined || queue.home?.isEnded === true || queue.vhost.isLeaving ? undefined : queue;
 }
 
-/** Does it not lead to a queue that is gone with its home? */
+/** False if the binding leads to a queue whose home has ended. */
 export const isLive = ({ queue }: Binding): boolean => queue === undefined || queue.home?.isEnded !== true;
 
 /** Bindings that lead to a queue or exchange, as a new list. */
@@ -104,7 +103,7 @@ export function bindingsOf(incoming: Bucket<Binding> | undefined): Binding[] {
   return bindings;
 }
 
-/** The binding as others may see it. */
+/** Converts a binding to the form that `MetadataView` returns. */
 export function bindingRecord(binding: Binding): BindingRecord {
   const { record } = binding.source;
   return {
@@ -122,17 +121,17 @@ export function bindingRecord(binding: Binding): BindingRecord {
 export const bindingIdentity = ({ destination: { kind, name }, routingKey, arguments: table }: BindingRecord): string =>
   identityOf(kind, name, routingKey, table);
 
-/** Names are preceded by their lengths: whatever is in them, two bindings never get the same text. */
+/** Writes the length of each name before it, so that two different bindings never get the same text. */
 export function identityOf(kind: 'queue' | 'exchange', name: string, routingKey: string, table: Arguments): string {
   return `${kind}${name.length}:${name}${routingKey.length}:${routingKey}${table === noArguments ? '' : canonicalArguments(table)}`;
 }
 
-/** Does it go with the incarnation that declared it? */
+/** True if the queue is deleted when the incarnation that declared it ends. */
 export function isVolatile({ durable, exclusive }: Pick<QueueRecord, 'durable' | 'exclusive'>): boolean {
   return exclusive !== null || !durable;
 }
 
-/** For the sum of the state. Folded from the fields: the text of the whole record would take ten times as long. */
+/** Hashes field by field: to hash the record's JSON would take ten times as long. */
 export function queueHash(record: QueueRecord): number {
   const { exclusive, home } = record;
   const flags = (record.durable ? 1 : 0) | (record.autoDelete ? 2 : 0) | (exclusive === null ? 0 : 4);
@@ -159,12 +158,12 @@ function tableHash(table: Arguments): number {
   return hash;
 }
 
-/** The virtual host as a queue's shard keeps it for dead letters: '/' is the first one, a number the uid of another. */
+/** Returns how shards name a virtual host, for dead letters: '/' for the first one, the uid for others. */
 export const letterVhost = ({ record: { uid } }: Vhost): string => letterVhostOf(uid);
 export const letterVhostOf = (uid: number): string => (uid === firstVhostUid ? '/' : String(uid));
 export const letterVhostUid = (vhost: string): number => (vhost === '/' ? firstVhostUid : Number(vhost));
 
-/** What the first virtual host holds is hashed as before there were others; elsewhere two of the same name must not be mixed up. */
+/** Adds the virtual host to a hash, so that equal names in two virtual hosts differ. Hashes in the first one stay as they were when it was the only one. */
 export const hashWithin = ({ record: { uid } }: Vhost, hash: number): number =>
   uid === firstVhostUid ? hash : foldHash(hash, uid) | 0;
 

@@ -1,10 +1,10 @@
-// Commands about processes, members and placements: each field of its type and within its bound, or null. PURE.
+// Parses commands about processes, members and placements, and checks the type and bound of each field. PURE.
 
 import { nodeNumberMax } from '../groups.ts';
 import { type Fields, isCount, isFullName, isNode, isNodes, isObject, isVersion } from './checks.ts';
 import type { MemberCommand, NodeAddress, NodeCommand } from './member-types.ts';
 
-/** Null also for the commands of other subjects. */
+/** Parses a command about members. Null: the command is malformed, or about another subject. */
 export function parseMemberCommand(value: Fields): NodeCommand | MemberCommand | null {
   switch (value.kind) {
     case 'openNode':
@@ -36,7 +36,7 @@ export function parseMemberCommand(value: Fields): NodeCommand | MemberCommand |
 
 function parseOpenNode(value: Fields): NodeCommand | null {
   const { node, name, uuid, incarnation, machineVersion = 1 } = value;
-  // Its volatile groups' numbers hold the node's.
+  // The number of a volatile group includes the number of its node, which must therefore fit.
   if (
     !isNode(node) ||
     node > nodeNumberMax ||
@@ -63,9 +63,13 @@ function parseOpenNode(value: Fields): NodeCommand | null {
 }
 
 function parseJoinNode(value: Fields): MemberCommand | null {
-  const { name, uuid, replaces } = value;
+  const { name, uuid, replaces, processOf } = value;
   const address = parseAddress(value.address);
   if (!isFullName(name) || !isFullName(uuid) || address === null) return null;
+  if (processOf !== undefined)
+    return isNode(processOf) && replaces === null
+      ? { kind: 'joinNode', name, uuid, address, replaces, processOf }
+      : null;
   return replaces === null || isNode(replaces) ? { kind: 'joinNode', name, uuid, address, replaces } : null;
 }
 

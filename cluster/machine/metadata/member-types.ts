@@ -1,4 +1,4 @@
-// The nodes of the cluster: which processes run, who belongs to it, and which of them hold which shard. Types only.
+// Types for the nodes of the cluster: their processes, their membership, and the placement of shards on them.
 
 /** Where people and tools find a running node. */
 export interface NodeContact {
@@ -11,11 +11,12 @@ export interface NodeRecord {
   readonly node: number;
   readonly name: string;
   readonly uuid: string;
-  /** The latest incarnation that was opened, and the latest that was ended. */
+  /** The latest incarnation that was opened. */
   readonly incarnation: number;
+  /** The latest incarnation that was fenced. */
   readonly fencedTo: number;
   readonly contact: NodeContact;
-  /** The highest machine version that it knows, as its latest incarnation said. */
+  /** The highest machine version that the node's latest incarnation knows. */
   readonly machineVersion: number;
 }
 
@@ -25,44 +26,47 @@ export interface NodeAddress {
   readonly port: number;
 }
 
-/** `joining`: learns the metadata. `leaving`: gives its replicas away. `gone`: kept for ever, so that its number and name are not given again. */
+/**
+ * `joining`: the node does not vote on the metadata yet. `leaving`: its replicas move to other nodes. `gone`: it has left for good; its record stays,
+ * so that its number and name are never reused.
+ */
 export type MemberState = 'joining' | 'member' | 'leaving' | 'gone';
 
 export interface MemberRecord {
   readonly node: number;
   readonly name: string;
-  /** '': a node of the original format that has not opened yet. */
+  /** The node's UUID. '': an original node that has not sent `openNode` yet. */
   readonly uuid: string;
-  /** As the node last said; port 0: it has not yet. An address in a node's own settings goes before it. */
+  /** The address that the node last reported; port 0: none yet. Each node's own settings may override it. */
   readonly address: NodeAddress;
   readonly state: MemberState;
+  /** What the node says of itself (`describeNode`). Absent before machine version 9, and until it has said so. */
+  readonly described?: NodeDescription;
 }
 
-/** A node of the format that the cluster was formed with. Without its address, which each node may have another of in its settings. */
+export interface NodeDescription {
+  /** A name that the nodes of one rack or availability zone share; '': none. */
+  readonly zone: string;
+  /** The member that is the first process of this one's node; for a first process itself. It never changes. */
+  readonly processOf: number;
+  /** Where clients reach the node: HOST:PORT by the name of the protocol. */
+  readonly doors: Readonly<Record<string, string>>;
+}
+
+/** A node that the cluster was formed with. Without an address, because the settings of each node may name another one. */
 export interface OriginalNode {
   readonly node: number;
   readonly name: string;
-  /** '' if it is only known from the node's first opening. */
+  /** '' if unknown until the node's first `openNode`. */
   readonly uuid: string;
 }
 
-/** What the cluster began with: the same for every node for ever, also for one that joined later. */
+/** What the cluster was formed with. It never changes, and is the same on all nodes, also on those that joined later. */
 export interface OriginalFormat {
-  /** Ascending. */
+  /** The nodes that formed the cluster, by ascending number. */
   readonly nodes: readonly OriginalNode[];
-  /** Nodes that are to hold a replica of each shard, as far as there are so many. */
+  /** Wanted number of replicas of each shard. There are fewer if there are too few nodes. */
   readonly replication: number;
-}
-
-/**
- * The nodes that hold a shard's replicas. `target`: those that are to; null: nothing is under way. Both ascending. The shard's leader works
- * towards `target ?? voters`, whatever configuration it finds (a move that is taken back may have been done all the same), and says `placed`.
- */
-export interface Placement {
-  readonly voters: readonly number[];
-  readonly target: readonly number[] | null;
-  /** The metadata version that set the target or ended the last move; 0: the original placement. */
-  readonly version: number;
 }
 
 export type NodeCommand =
@@ -74,37 +78,55 @@ export type NodeCommand =
       readonly uuid: string;
       readonly incarnation: number;
       readonly contact: NodeContact;
-      /** The highest machine version that its code knows; left out: 1. One below that in force is refused. */
+      /** The highest machine version that the process knows; absent: 1. The command is refused if a higher version is in force. */
       readonly machineVersion?: number;
-      /** Where the others find it now; left out: where they did before. */
+      /** The address for other nodes; absent: unchanged. */
       readonly address?: NodeAddress;
     }
-  /** Ends (node, incarnation and earlier): its volatile queues go, every shard and every living volatile group gets a fence row. */
+  /** Sent by the node itself once machine version 9 is in force, and whenever its settings differ from its record. */
+  | {
+      readonly kind: 'describeNode';
+      readonly node: number;
+      readonly incarnation: number;
+      readonly described: NodeDescription;
+    }
+  /** Fences this incarnation and earlier ones: deletes their volatile queues, and adds a fence row for every shard and every living volatile group. */
   | { readonly kind: 'fenceNode'; readonly node: number; readonly incarnation: number }
-  /** From now on leaders write entries of this machine version. Refused unless every node knows it. From the metadata's leader. */
+  /** Leaders write entries of this machine version from now on. Refused unless every node knows it. Sent by the metadata's leader. */
   | { readonly kind: 'raiseVersion'; readonly version: number };
 
 export type MemberCommand =
-  /** A new node, to which the result gives a number that no node ever had; the same one again for the same UUID. `replaces` leaves with it. */
+  /**
+   * Adds a node. The result is its number, which no other node ever had; a repeated command for the same UUID returns the same number. `replaces`: a
+   * node that leaves in exchange.
+   */
   | {
       readonly kind: 'joinNode';
       readonly name: string;
       readonly uuid: string;
       readonly address: NodeAddress;
       readonly replaces: number | null;
+      /** The first process of the node, if this is a further one. Needs machine version 11. */
+      readonly processOf?: number;
     }
-  /** A member is to leave: its replicas first. Refused, with a reason, where the others could not go on without it. */
+  /**
+   * Starts the leaving of a node with all its processes, or of a further process alone: first the replicas move away. Refused, with a reason, if the other nodes
+   * could not continue without it.
+   */
   | { readonly kind: 'leaveNode'; readonly node: number }
-  /** It votes in the metadata group: it is a member. From the metadata's leader. */
+  /** A joining node votes in the metadata group now, so it is a full member. Sent by the metadata's leader. */
   | { readonly kind: 'memberJoined'; readonly node: number }
-  /** It votes nowhere any more: its incarnations end, and it is no part of the cluster. From the metadata's leader. */
+  /** A leaving node votes in no group any more. Fences its incarnations, and ends its membership. Sent by the metadata's leader. */
   | { readonly kind: 'memberGone'; readonly node: number }
   /**
-   * Where a shard's replicas are to be: at most one shard moves at a time. From the metadata's leader. Again for the shard that moves, when
-   * that cannot go on: another target, or its voters, which takes the move back.
+   * Moves a shard's replicas to these nodes. Before machine version 9 only one shard moves at a time. Sent by the metadata's leader. If a move cannot continue, the leader
+   * sends the command again with another target, or with the shard's voters, which cancels the move.
    */
   | { readonly kind: 'place'; readonly group: number; readonly target: readonly number[] }
-  /** The shard's configuration is the placement's target, and committed. `version`: the placement's, that a late word ends no later move. From the shard's leader. */
+  /**
+   * A shard has committed the configuration of its target. `version`: of the placement, so that a late command ends no later move. Sent by the
+   * shard's leader.
+   */
   | {
       readonly kind: 'placed';
       readonly group: number;

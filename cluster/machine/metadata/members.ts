@@ -1,56 +1,67 @@
-// Which nodes belong to the cluster, and which of them hold which shard: decided here alone, and changed by commands only.
+// The members of the cluster. Only commands change them.
 //
 //   joinNode → joining → memberJoined → member → leaveNode → leaving → memberGone → gone (for ever)
-//   place → a shard has a target → placed → the target are its voters
 //
-// State owned: a record for each node that ever was, a placement for each shard, the last number given. Where the preferred leaders are
-// follows from these and is kept beside them.
+// State owned: a record for each node that ever joined, the last assigned node number, and the groups that nodes hold (`group-table.ts`).
 //
-// Invariants: a number, a name and a UUID each belong to one node, also after it is gone; at most one shard has a target; a target is odd in
-// number (or takes a move back) and none of its nodes is new to the shard but full members; voters and targets are never gone.
+// Invariants:
+// - A number, a name and a UUID each belong to one member, also after it has left. Only the name of a further process can then be used again.
+// - Members that hold a group have not left.
+// - The processes of a node leave when their first one does.
 //
 // PURE.
 
-import { isVolatileGroup, metadataGroup, nodeNumberMax, nodeOfVolatileGroup, replicasOf } from '../groups.ts';
+import { isVolatileGroup, metadataGroup, nodeNumberMax, nodeOfVolatileGroup } from '../groups.ts';
 import type { MemberRecord, MetadataCommand, OriginalFormat, Placement } from '../metadata-types.ts';
+import { GroupTable, type MemberOutcome } from './group-table.ts';
 import { textHash } from './hash.ts';
 import { preferredLeaders } from './preferences.ts';
 import { MemberRefusal } from './refusals.ts';
 
 type CommandOf<K extends MetadataCommand['kind']> = Extract<MetadataCommand, { readonly kind: K }>;
 
-/** Nodes that are part of the cluster at the same time, those that leave not counted: all of them vote on the metadata. */
+/** The most nodes that a cluster can have before machine version 9, not counting leaving ones: all of them vote on the metadata. */
 export const membersMax = 7;
-
-/** What a command came to: refused, or done with a value (the number of a node that joins). */
-export type MemberOutcome = { readonly refusal: MemberRefusal } | { readonly refusal: null; readonly value: number };
+/** The highest number of a member before machine version 11. */
+const numberMaxBefore = 1023;
+/** The last numbers are for nodes alone: a cluster that cannot add processes goes on, but one that cannot replace a node does not. */
+const numbersForNodes = 512;
 
 /** The members in a snapshot. */
 export interface MembersState {
   readonly lastNode: number;
   readonly members: readonly MemberRecord[];
-  /** Placements of the shards 1, 2, … */
+  /** Placements of the shards 1, 2, … From machine version 9 on empty, because each group has a record in a block of its own. */
   readonly placements: readonly Placement[];
 }
 
 const done: MemberOutcome = { refusal: null, value: 0 };
 const refuse = (refusal: MemberRefusal): MemberOutcome => ({ refusal });
 
-/** The largest odd number of replicas, of `replication` wanted, that so many nodes can hold. */
-export function replicasPossible(replication: number, nodes: number): number {
+/**
+ * Returns how many replicas of a shard a cluster of `nodes` nodes should have: the largest odd number up to `replication`, because one more replica
+ * would not let more nodes fail. Two nodes have two replicas: with one, the loss of a disk would lose messages, and the metadata needs both nodes anyway.
+ */
+export function replicasPossible(replication: number, nodes: number, allowsTwo: boolean): number {
   const count = Math.min(replication, nodes);
+  if (count === 2 && allowsTwo) return 2;
   return count % 2 === 1 ? count : Math.max(0, count - 1);
 }
 
 export class MemberTable {
+  readonly groups: GroupTable;
   readonly #format: OriginalFormat;
   readonly #members = new Map<number, MemberRecord>();
-  readonly #placements: Placement[];
   #lastNode: number;
+  /** The most nodes at one time, not counting leaving ones, by the rules of the machine's version (`MetadataRules`). */
+  membersMax = membersMax;
+  /** A node can have several processes, by the rules of the machine's version. */
+  #hasProcesses = false;
   #version = 1;
-  /** Follow from the state, made when asked for after a change. */
+  /** Derived from the state when needed; null after a change. `#derivedAt`: the version of members and groups that they were derived from. */
   #hash: number | null = null;
-  #replicas: ReadonlyMap<number, readonly number[]> | null = null;
+  #preferred: ReadonlyMap<number, readonly number[]> | null = null;
+  #derivedAt = 0;
 
   constructor(format: OriginalFormat, shards: number) {
     this.#format = format;
@@ -60,19 +71,28 @@ export class MemberTable {
     for (const { node, name, uuid } of format.nodes)
       this.#members.set(node, { node, name, uuid, address: { host: '', port: 0 }, state: 'member' });
     this.#lastNode = nodes[nodes.length - 1]!;
-    this.#placements = Array.from({ length: shards }, (_, i) => ({
-      voters: ascending(replicasOf(i + 1, nodes, format.replication)),
-      target: null,
-      version: 0,
-    }));
+    this.groups = new GroupTable({
+      format,
+      shards,
+      stateOf: (node) => this.#members.get(node)?.state,
+      nodeOf: (member) => this.#nodeOf(member),
+    });
+  }
+
+  set hasProcesses(has: boolean) {
+    this.#hasProcesses = has;
+    this.groups.hasProcesses = has;
   }
 
   get replication(): number {
     return this.#format.replication;
   }
-  /** Counts changes on this replica alone. */
+  get allowsTwoReplicas(): boolean {
+    return this.groups.allowsTwoReplicas;
+  }
+  /** Counts the changes of members and groups on this replica. Not part of the replicated state. */
   get version(): number {
-    return this.#version;
+    return this.#version + this.groups.version;
   }
 
   get(node: number): MemberRecord | undefined {
@@ -81,22 +101,24 @@ export class MemberTable {
   values(): Iterable<MemberRecord> {
     return this.#members.values();
   }
-  placement(group: number): Placement | undefined {
-    return this.#placements[group - 1];
-  }
-  *placements(): Generator<readonly [number, Placement]> {
-    for (let i = 0; i < this.#placements.length; i++) yield [i + 1, this.#placements[i]!];
-  }
 
+  /** The nodes that vote in a group, the one that should lead it first. */
   replicas(group: number): readonly number[] {
     if (isVolatileGroup(group)) return [nodeOfVolatileGroup(group)];
-    this.#replicas ??= this.#replicasByPreference();
-    return this.#replicas.get(group) ?? [];
+    if (this.groups.kinds !== null) return this.groups.replicas(group);
+    this.#forgetDerived();
+    this.#preferred ??= this.#replicasByPreference();
+    return this.#preferred.get(group) ?? [];
   }
 
-  // Nodes.
+  /** The first entry of machine version 9: from now on each group has a record with its leader. */
+  beginRecords(): void {
+    this.groups.begin(this.#replicasByPreference());
+  }
 
-  /** Why this node must not open, or null. */
+  // ---- nodes ----
+
+  /** Returns why `openNode` must be refused, or null. */
   openProblem({ node, name, uuid }: CommandOf<'openNode'>): MemberRefusal | null {
     const member = this.#members.get(node);
     if (member === undefined) return MemberRefusal.unknownNode;
@@ -105,46 +127,80 @@ export class MemberTable {
     for (const other of this.#members.values()) {
       if (other.node === node) continue;
       if (other.uuid === uuid) return MemberRefusal.otherData;
-      if (other.name === name) return MemberRefusal.nameTaken;
+      if (other.name === name && !isFormerProcess(other)) return MemberRefusal.nameTaken;
     }
     return null;
   }
 
-  /** It has opened: its name and address are those it said. */
+  /** Stores the name and address that an accepted `openNode` has reported. */
   opened({ node, name, uuid, address }: CommandOf<'openNode'>): void {
     const member = this.#members.get(node)!;
     this.#put({ ...member, name, uuid, address: address ?? member.address });
+  }
+
+  describe({ node, described }: CommandOf<'describeNode'>): void {
+    const member = this.#members.get(node);
+    if (member === undefined) return;
+    const processOf = this.#hasProcesses ? this.#nodeOf(node) : described.processOf;
+    this.#put({ ...member, described: { ...described, processOf } });
   }
 
   join(command: CommandOf<'joinNode'>, isUp: (node: number) => boolean): MemberOutcome {
     const { name, uuid, address, replaces } = command;
     for (const member of this.#members.values()) {
       if (member.uuid !== uuid) {
-        if (member.name === name) return refuse(MemberRefusal.nameTaken);
+        if (member.name === name && !isFormerProcess(member)) return refuse(MemberRefusal.nameTaken);
         continue;
       }
-      // It asks again: the answer to its first request was lost.
+      // The node repeats its request, because the answer to the first one was lost.
       if (member.state === 'gone') return refuse(MemberRefusal.nodeGone);
       if (member.name !== name) return refuse(MemberRefusal.otherData);
       this.#put({ ...member, address });
       return { refusal: null, value: member.node };
     }
-    if (this.#lastNode >= nodeNumberMax) return refuse(MemberRefusal.numbersUsedUp);
-    if (replaces !== null) {
-      const leaving = this.#members.get(replaces);
-      if (leaving === undefined) return refuse(MemberRefusal.unknownNode);
-      if (leaving.state === 'gone') return refuse(MemberRefusal.nodeGone);
-      const problem = leaving.state === 'leaving' ? null : this.#leaveProblem(replaces, 1, isUp);
-      if (problem !== null) return refuse(problem);
-    }
-    const present = [...this.#members.values()].filter(({ state, node }) => isStaying(state) && node !== replaces);
-    if (present.length >= membersMax) return refuse(MemberRefusal.tooManyNodes);
+    const processOf = this.#hasProcesses ? command.processOf : undefined;
+    const problem = processOf === undefined ? this.#nodeProblem(replaces, isUp) : this.#processProblem(processOf);
+    if (problem !== null) return refuse(problem);
+    const leaving = replaces === null ? [] : this.#leavingWith(replaces);
+    const present = [...this.#members.values()].filter((other) => isStaying(other.state) && !leaving.includes(other));
+    if (present.length >= this.membersMax) return refuse(MemberRefusal.tooManyNodes);
     if (present.some((other) => other.address.host === address.host && other.address.port === address.port))
       return refuse(MemberRefusal.addressTaken);
-    if (replaces !== null) this.#put({ ...this.#members.get(replaces)!, state: 'leaving' });
+    for (const member of leaving) this.#put({ ...member, state: 'leaving' });
     const node = ++this.#lastNode;
-    this.#put({ node, name, uuid, address, state: 'joining' });
+    const joining: MemberRecord = { node, name, uuid, address, state: 'joining' };
+    const zone = this.#members.get(processOf ?? 0)?.described?.zone ?? '';
+    this.#put(processOf === undefined ? joining : { ...joining, described: { zone, processOf, doors: {} } });
     return { refusal: null, value: node };
+  }
+
+  /** Why a new node cannot join, or null. */
+  #nodeProblem(replaces: number | null, isUp: (node: number) => boolean): MemberRefusal | null {
+    if (this.#lastNode >= (this.#hasProcesses ? nodeNumberMax : numberMaxBefore)) return MemberRefusal.numbersUsedUp;
+    if (replaces === null) return null;
+    const leaving = this.#members.get(replaces);
+    if (leaving === undefined) return MemberRefusal.unknownNode;
+    if (leaving.state === 'gone') return MemberRefusal.nodeGone;
+    return leaving.state === 'leaving' ? null : this.#leaveProblem(this.#leavingWith(replaces), 1, isUp);
+  }
+
+  /** Why a further process of a node cannot join, or null. */
+  #processProblem(processOf: number): MemberRefusal | null {
+    const first = this.#members.get(processOf);
+    if (first === undefined || !isStaying(first.state) || this.#nodeOf(processOf) !== processOf)
+      return MemberRefusal.noFirstProcess;
+    return this.#lastNode >= nodeNumberMax - numbersForNodes ? MemberRefusal.tooManyProcesses : null;
+  }
+
+  /** The number of the node that this member is a process of. */
+  #nodeOf(member: number): number {
+    return (this.#hasProcesses ? this.#members.get(member)?.described?.processOf : undefined) ?? member;
+  }
+
+  /** The members that leave if this one does: of a first process all of its node. Leaving ones are not among them. */
+  #leavingWith(member: number): MemberRecord[] {
+    const isWith = (other: number) => other === member || this.#nodeOf(other) === member;
+    return [...this.#members.values()].filter(({ node, state }) => isStaying(state) && isWith(node));
   }
 
   leave(node: number, isUp: (node: number) => boolean): MemberOutcome {
@@ -152,10 +208,11 @@ export class MemberTable {
     if (member === undefined) return refuse(MemberRefusal.unknownNode);
     if (member.state === 'gone') return refuse(MemberRefusal.nodeGone);
     if (member.state === 'leaving') return done;
-    // A node that is joining holds nothing yet.
-    const problem = member.state === 'joining' ? null : this.#leaveProblem(node, 0, isUp);
+    const leaving = this.#leavingWith(node);
+    // A joining node holds no replicas yet.
+    const problem = member.state === 'joining' ? null : this.#leaveProblem(leaving, 0, isUp);
     if (problem !== null) return refuse(problem);
-    this.#put({ ...member, state: 'leaving' });
+    for (const one of leaving) this.#put({ ...one, state: 'leaving' });
     return done;
   }
 
@@ -163,7 +220,8 @@ export class MemberTable {
     const member = this.#members.get(node);
     if (member === undefined) return refuse(MemberRefusal.unknownNode);
     if (member.state === 'gone') return refuse(MemberRefusal.nodeGone);
-    if (member.state === 'joining') this.#put({ ...member, state: 'member' });
+    if (member.state !== 'joining') return done;
+    this.#put({ ...member, state: 'member' });
     return done;
   }
 
@@ -172,103 +230,90 @@ export class MemberTable {
     if (member === undefined) return refuse(MemberRefusal.unknownNode);
     if (member.state === 'gone') return done;
     if (member.state !== 'leaving') return refuse(MemberRefusal.notLeaving);
-    if (this.#placements.some(({ voters, target }) => voters.includes(node) || target?.includes(node) === true))
-      return refuse(MemberRefusal.hasReplicas);
+    if (this.groups.holds(node)) return refuse(MemberRefusal.hasReplicas);
     this.#put({ ...member, state: 'gone' });
     return done;
   }
 
-  /** Why the others could not go on without it; `joining`: so many more than are known come in its place. */
-  #leaveProblem(node: number, joining: number, isUp: (node: number) => boolean): MemberRefusal | null {
-    const others = [...this.#members.values()].filter((member) => member.node !== node);
+  /**
+   * Returns why the cluster could not continue without these members, or null. `joining`: number of new nodes that replace them and are not in the table
+   * yet.
+   */
+  #leaveProblem(leaving: readonly MemberRecord[], joining: number, isUp: (node: number) => boolean) {
+    const others = [...this.#members.values()].filter((member) => !leaving.includes(member));
     const staying = others.filter(({ state }) => state === 'member');
-    const coming = joining + others.filter(({ state }) => state === 'joining').length;
-    if (staying.length + coming === 0) return MemberRefusal.lastNode;
-    const up = staying.filter((member) => isUp(member.node)).length;
-    if (staying.length > 0 && 2 * up <= staying.length) return MemberRefusal.tooFewUp;
-    for (const { voters } of this.#placements)
-      if (voters.includes(node) && 2 * voters.filter(isUp).length <= voters.length) return MemberRefusal.shardDown;
-    // Fewer replicas than now: node by node, so that whoever asks sees each step.
-    const possible = (nodes: number) => replicasPossible(this.replication, nodes);
-    const isShrinking = possible(staying.length + coming) < possible(staying.length + 1 + coming - joining);
-    return isShrinking && others.some(({ state }) => state === 'leaving') ? MemberRefusal.oneAtATime : null;
+    const coming = others.filter(({ state }) => state === 'joining');
+    const after = joining + this.#countNodes([...staying, ...coming]);
+    if (after === 0) return MemberRefusal.lastNode;
+    const voting = this.#votingOf(staying);
+    const up = voting.filter((member) => isUp(member.node)).length;
+    if (voting.length > 0 && 2 * up <= voting.length) return MemberRefusal.tooFewUp;
+    for (const [, { voters }] of this.groups.entries())
+      if (leaving.some(({ node }) => voters.includes(node)) && 2 * voters.filter(isUp).length <= voters.length)
+        return MemberRefusal.shardDown;
+    // Shards would have fewer replicas than now. Allow that for one node at a time, so that each reduction is a request of its own.
+    const possible = (nodes: number) => replicasPossible(this.replication, nodes, this.allowsTwoReplicas);
+    const isShrinking = possible(after) < possible(this.#countNodes([...staying, ...coming, ...leaving]));
+    const isNodeLeaving = ({ node, state }: MemberRecord) =>
+      state === 'leaving' && !staying.some((other) => this.#nodeOf(other.node) === this.#nodeOf(node));
+    return isShrinking && others.some(isNodeLeaving) ? MemberRefusal.oneAtATime : null;
   }
 
-  // Placements.
-
-  place({ group, target }: CommandOf<'place'>, version: number): MemberOutcome {
-    const placement = this.placement(group);
-    if (placement === undefined) return refuse(MemberRefusal.unknownShard);
-    const { voters } = placement;
-    if (placement.target === null ? isEqual(target, voters) : isEqual(target, placement.target)) return done;
-    if (placement.target === null && this.#placements.some((other) => other.target !== null))
-      return refuse(MemberRefusal.anotherMoves);
-    const isOdd = target.length % 2 === 1 && target.length <= this.replication;
-    const isOrdered = target.every((node, i) => i === 0 || node > target[i - 1]!);
-    const canHold = (node: number) => voters.includes(node) || this.#members.get(node)?.state === 'member';
-    if (!isOrdered || !target.every(canHold) || !(isOdd || isEqual(target, voters)))
-      return refuse(MemberRefusal.badTarget);
-    this.#putPlacement(group, { voters, target, version });
-    return done;
+  #countNodes(members: readonly MemberRecord[]): number {
+    return new Set(members.map(({ node }) => this.#nodeOf(node))).size;
   }
 
-  placed({ group, voters, version: moved }: CommandOf<'placed'>, version: number): MemberOutcome {
-    const placement = this.placement(group);
-    if (placement === undefined) return refuse(MemberRefusal.unknownShard);
-    // Another leader said so already.
-    if (placement.target === null && isEqual(placement.voters, voters)) return done;
-    if (placement.target === null || placement.version !== moved || !isEqual(placement.target, voters))
-      return refuse(MemberRefusal.moveIsOver);
-    this.#putPlacement(group, { voters: placement.target, target: null, version });
-    return done;
+  /** Picks the members that vote on the metadata; returns all of them if none does yet. */
+  #votingOf(members: readonly MemberRecord[]): readonly MemberRecord[] {
+    if (this.groups.kinds === null) return members;
+    const voters = this.groups.replicas(metadataGroup);
+    const voting = members.filter(({ node }) => voters.includes(node));
+    return voting.length > 0 ? voting : members;
   }
 
-  // State.
+  // ---- state ----
 
   hash(): number {
+    this.#forgetDerived();
     this.#hash ??= textHash(JSON.stringify(this.state()));
     return this.#hash;
   }
 
   state(): MembersState {
-    return { lastNode: this.#lastNode, members: [...this.#members.values()], placements: [...this.#placements] };
+    const placements = this.groups.kinds === null ? this.groups.placements() : [];
+    return { lastNode: this.#lastNode, members: [...this.#members.values()], placements };
   }
 
   restore({ lastNode, members, placements }: MembersState): void {
-    if (placements.length !== this.#placements.length)
-      throw new Error(`the snapshot has placements of ${placements.length} shards`);
+    if (this.groups.kinds === null) this.groups.restorePlacements(placements);
+    else this.groups.forget();
     this.#lastNode = lastNode;
     this.#members.clear();
     for (const member of members) this.#members.set(member.node, member);
-    for (const [i, placement] of placements.entries()) this.#placements[i] = placement;
-    this.#changed();
+    this.#version++;
   }
 
-  /** This table takes the place of one that had this version. */
+  /** Raises the version to at least `version`, so that a replaced table's version is never used again. */
   skipVersionsTo(version: number): void {
     this.#version = Math.max(this.#version, version);
   }
 
   #put(member: MemberRecord): void {
     this.#members.set(member.node, member);
-    this.#changed();
-  }
-
-  #putPlacement(group: number, placement: Placement): void {
-    this.#placements[group - 1] = placement;
-    this.#changed();
-  }
-
-  #changed(): void {
     this.#version++;
+  }
+
+  #forgetDerived(): void {
+    if (this.#derivedAt === this.version) return;
+    this.#derivedAt = this.version;
     this.#hash = null;
-    this.#replicas = null;
+    this.#preferred = null;
   }
 
   #replicasByPreference(): Map<number, readonly number[]> {
     const voting = [...this.#members.values()].filter(({ state }) => state === 'member' || state === 'leaving');
     const groups = new Map<number, readonly number[]>([[metadataGroup, voting.map(({ node }) => node)]]);
-    for (const [group, { voters }] of this.placements()) groups.set(group, voters);
+    for (const [group, { voters }] of this.groups.entries()) groups.set(group, voters);
     const original = this.#format.nodes.map(({ node }) => node);
     const leaders = preferredLeaders(groups, original, (node) => this.#members.get(node)?.state === 'member');
     const replicas = new Map<number, readonly number[]>();
@@ -280,9 +325,8 @@ export class MemberTable {
   }
 }
 
+/** The name of a further process that has left is free for a later one. */
+const isFormerProcess = ({ node, state, described }: MemberRecord): boolean =>
+  state === 'gone' && (described?.processOf ?? node) !== node;
+
 const isStaying = (state: MemberRecord['state']): boolean => state === 'member' || state === 'joining';
-
-const ascending = (nodes: number[]): number[] => nodes.sort((a, b) => a - b);
-
-const isEqual = (left: readonly number[], right: readonly number[]): boolean =>
-  left.length === right.length && left.every((node, i) => node === right[i]);

@@ -1,13 +1,13 @@
-// The nodes of the cluster and their incarnations. The metadata alone decides that an incarnation has ended.
+// The nodes of the cluster and their incarnations. Only the metadata group decides that an incarnation has ended.
 //
-// Invariants: a number, a name and a UUID each belong to one node; `incarnation` and `fencedTo` of a node never decrease; at most
+// Invariants: a number and a UUID belong to one member; `incarnation` and `fencedTo` of a node never decrease; at most
 // the latest incarnation of a node is open. PURE.
 
 import type { MetadataCommand, NodeRecord } from '../metadata-types.ts';
 
 type OpenNode = Extract<MetadataCommand, { readonly kind: 'openNode' }>;
 
-/** `fenceTo`: the incarnation up to which the node is ended by this; null: nothing new was ended. */
+/** A change of a node. `fenceTo`: the latest of the node's incarnations that it fenced, with all earlier ones; null: it fenced none. */
 export type NodeChange =
   | {
       readonly ok: true;
@@ -32,19 +32,17 @@ export class NodeTable {
     this.#nodes.set(record.node, record);
   }
 
-  /** Known, and not ended. */
+  /** True if this is the node's latest incarnation, and not fenced. */
   isOpen(node: number, incarnation: number): boolean {
     const record = this.#nodes.get(node);
     return record !== undefined && incarnation === record.incarnation && incarnation > record.fencedTo;
   }
 
-  /** A new incarnation of a node, which ends all earlier ones; or the same one again. */
+  /** Opens an incarnation of a node, and fences all earlier ones. May be repeated for the same incarnation. */
   open(command: OpenNode): NodeChange {
     for (const other of this.#nodes.values()) {
-      const same = other.node === command.node;
-      // A folder that was wiped, or copied, does not get the name or the number of the one that it was.
-      if (same !== (other.uuid === command.uuid)) return { ok: false, reason: 'conflict' };
-      if (!same && other.name === command.name) return { ok: false, reason: 'conflict' };
+      // Refuse a data folder that was wiped or copied: it must not take over the number of the original one. Members guard the names.
+      if ((other.node === command.node) !== (other.uuid === command.uuid)) return { ok: false, reason: 'conflict' };
     }
     const before = this.#nodes.get(command.node) ?? null;
     const fencedTo = before?.fencedTo ?? 0;
@@ -64,7 +62,7 @@ export class NodeTable {
     return { ok: true, fenceTo, before, after };
   }
 
-  /** Ends the incarnations up to this one; also one that was never opened, which then cannot be any more. */
+  /** Fences the node's incarnations up to `incarnation`. One that was never opened can then no longer open. */
   fence(node: number, incarnation: number): NodeChange {
     const before = this.#nodes.get(node);
     if (before === undefined) return { ok: false, reason: 'unknown' };

@@ -1,17 +1,15 @@
-// Parameters: what people and tools keep in the cluster by component and name, for a virtual host or for all. The machine does not read them.
+// Parameters: JSON values that users and tools store by component and name, for one virtual host or globally. The machine does not interpret them.
 //
 // PURE.
 
 import { ResultCode } from '../commands.ts';
 import { cluster, RecordTable } from './records.ts';
 import { Refusal } from './refusals.ts';
+import { tenantLimits } from './tenant-limits.ts';
 import type { ParameterCommand, ParameterRecord, ParametersView } from './tenant-types.ts';
 import type { VhostTable } from './vhosts.ts';
 
 type CommandOf<K extends ParameterCommand['kind']> = Extract<ParameterCommand, { readonly kind: K }>;
-
-/** Largest number of parameters in a virtual host, and of global ones. */
-const parametersMax = 4_096;
 
 const keyOf = (component: string, name: string): string => JSON.stringify([component, name]);
 
@@ -41,7 +39,7 @@ export class Parameters implements ParametersView {
     const owner = this.#ownerOf(vhost);
     if (owner === undefined) return ResultCode.notFound;
     const isNew = this.table.get(owner, keyOf(component, name)) === undefined;
-    if (isNew && this.table.count(owner) >= parametersMax) return Refusal.tooManyParameters;
+    if (isNew && this.table.count(owner) >= tenantLimits.parameters) return Refusal.tooManyParameters;
     this.table.put(owner, { vhost, component, name, value });
     return ResultCode.ok;
   }

@@ -1,18 +1,22 @@
-// From the text of a metadata command to a command that can be trusted, or null. Never throws.
+// Parses and checks the text of a metadata command. Returns null if it is malformed. Never throws.
 //
-// What comes out has exactly the known fields, each of its type and within its bound (`checks.ts`). So nothing that a client or a peer made
-// up gets into the replicated state, and nothing in there is nested deeper than recursion bears.
+// A parsed command has only known fields, each with a checked type and bound (`checks.ts`). So no invented field of a client or peer gets into the
+// replicated state, and no value in it is nested too deeply for recursion.
 //
 // PURE.
 
 import type { MetadataCommand } from '../metadata-types.ts';
 import { isNode, isObject } from './checks.ts';
+import { parseGroupCommand } from './group-parse.ts';
 import { parseMemberCommand } from './member-parse.ts';
 import { parseTenantCommand } from './tenant-parse.ts';
 import { parseTopologyCommand } from './topology-parse.ts';
 
-/** `hasTenants`: the machine version has tenants. Earlier versions do not know their commands and fields. */
-export function parseMetadataCommand(text: string, hasTenants: boolean): MetadataCommand | null {
+/**
+ * `hasTenants`: true from machine version 6 on, which added virtual hosts, users, policies and parameters. `hasGroups`: from version 9 on, which added
+ * groups that come and go.
+ */
+export function parseMetadataCommand(text: string, hasTenants: boolean, hasGroups: boolean): MetadataCommand | null {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -23,5 +27,6 @@ export function parseMetadataCommand(text: string, hasTenants: boolean): Metadat
   const declared = parseTopologyCommand(value, hasTenants);
   const { vhostUid } = value;
   if (hasTenants && declared !== null && 'vhost' in declared && isNode(vhostUid)) return { ...declared, vhostUid };
-  return declared ?? parseMemberCommand(value) ?? (hasTenants ? parseTenantCommand(value) : null);
+  const changed = declared ?? parseMemberCommand(value) ?? (hasGroups ? parseGroupCommand(value) : null);
+  return changed ?? (hasTenants ? parseTenantCommand(value) : null);
 }

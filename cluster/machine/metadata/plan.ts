@@ -1,161 +1,291 @@
-// Which shard should move next, and where to: what the metadata's leader asks itself after every change of members, placements or who is up.
+// Plans which groups move next, and where to. The metadata's leader asks every now and then.
 //
-//   a move that cannot go on is taken back → replicas leave the nodes that leave → shards grow to as many replicas as there may be →
-//   replicas are spread evenly
+//   cancel moves that cannot continue → move replicas off leaving nodes → add missing replicas → spread replicas over zones → over nodes
 //
-// One move at a time, one replica exchanged with it. Each move comes nearer to a state in which there is nothing to do: fewer replicas on nodes
-// that leave; or as few, and more in all; or as many, and more evenly spread. Who should lead what follows (`preferences.ts`).
+// Before machine version 9 one shard moves at a time. From then on several do: one replica in and one out for each node. The moves come to an end,
+// because each one leaves fewer replicas on leaving nodes, or else more replicas in all, or else a better spread over zones, or else over nodes.
 //
-// PURE: everybody who asks with the same metadata and the same nodes up gets the same answer.
+// No two replicas of a group are on one node: its processes are members of their own, and die together.
+//
+// Moves for the sake of zones begin once every member has one, so a rolling restart can set them. No other move leaves a group in fewer zones, unless
+// the zone has no other node.
+//
+// Groups of queues are spread by their number. Groups of streams weigh more the fuller they are, and are spread by that, apart from those of queues.
+//
+// PURE: the same metadata and the same live nodes give the same plan.
 
 import type { MetadataView, Placement } from '../metadata-types.ts';
+import { isInForce } from '../versions.ts';
+import { streamsKind } from './group-table.ts';
 import { replicasPossible } from './members.ts';
+import { countNodes, type Nodes, nodesOf } from './processes.ts';
+import { crowding, leastCrowding, type Zones, zoneCount, zonesOf } from './zones.ts';
 
 export interface Move {
   readonly group: number;
-  /** Ascending. The shard's voters themselves: the move under way is taken back. */
+  /** Ascending. Equal to the group's voters: cancels the present move. */
   readonly target: readonly number[];
 }
 
-export type PlanView = Pick<MetadataView, 'original' | 'members' | 'placements' | 'replicas'>;
+export type PlanView = Pick<
+  MetadataView,
+  'original' | 'members' | 'placement' | 'placements' | 'replicas' | 'allowsTwoReplicas' | 'machineVersion'
+>;
+
+/** What the metadata's leader knows of the nodes besides the metadata. */
+export interface NodesSeen {
+  /** The nodes that are up, including this one. */
+  readonly alive: ReadonlySet<number>;
+  /** Nodes that are low on disk space: they get no new replicas. */
+  readonly low: ReadonlySet<number>;
+  /** How full groups of streams are, by what they store and take. 1: a group takes no new streams. Absent: unknown, which counts as empty. */
+  readonly fullness?: ReadonlyMap<number, number>;
+}
+
+/** A full group of streams weighs as much as this many empty ones, and one more. */
+const fullWeight = 8;
 
 interface Shard {
   readonly group: number;
   readonly voters: readonly number[];
-  /** The one that should lead it. */
+  /** The preferred leader. */
   readonly leader: number;
+  readonly weight: number;
 }
 
-interface Survey {
-  /** Shards that can move: a majority of their voters is up. */
+export interface Survey {
+  /** Groups that can move: a majority of their voters is up, and no move is in progress. */
   readonly shards: readonly Shard[];
   readonly alive: ReadonlySet<number>;
   readonly members: ReadonlySet<number>;
-  /** Members that are up: whom a replica can be given to. */
+  /** Members that can take a replica now. */
   readonly receivers: readonly number[];
-  /** Replicas on each node, those of all shards. */
+  /** Nodes that a replica is leaving: they give no other one away meanwhile, unless they are down. */
+  readonly givers: ReadonlySet<number>;
+  readonly nodes: Nodes;
+  readonly zones: Zones;
+  /** Every member has a zone. */
+  readonly isZoned: boolean;
+  /** Sum of the weights of the replicas on each node, after the present moves; for queues, their number. */
   readonly load: ReadonlyMap<number, number>;
-  /** Replicas that a shard can have now; and once those who join are members, for which nothing is given up meanwhile. */
+  /** Number of replicas that a group can have now. */
   readonly sizeNow: number;
+  /** Number of replicas that a group can have once the joining nodes are members. Until then no group is made smaller than that. */
   readonly sizeSoon: number;
-  /** No node ever joined or left, and no shard moved: where the shards began is even enough. */
+  /** True if no node ever joined or left, and no group moved or was made. The original placement counts as even. */
   readonly isAsFormed: boolean;
 }
 
-/** `alive`: the nodes that are up, this one too. Null: there is nothing to do, or nothing can be done now. */
-export function planPlacement(view: PlanView, alive: ReadonlySet<number>): Move | null {
-  const survey = surveyOf(view, alive);
+/** Returns the next move, while one shard moves at a time. Null: none is needed, or none is possible now. */
+export function planPlacement(view: PlanView, seen: NodesSeen): Move | null {
+  const survey = surveyOf(view, seen);
   for (const [group, placement] of view.placements())
     if (placement.target !== null) return underWay(survey, group, placement);
   return emptied(survey) ?? grown(survey) ?? balanced(survey);
 }
 
-function surveyOf(view: PlanView, alive: ReadonlySet<number>): Survey {
-  const { nodes, replication } = view.original;
-  const members = new Set<number>();
-  let [known, joining] = [0, 0];
-  for (const { node, state } of view.members()) {
+/** Returns the moves to begin or change now, while others continue. */
+export function planMoves(view: PlanView, seen: NodesSeen): Move[] {
+  const targets = new Map<number, readonly number[]>();
+  for (const [group, { target }] of view.placements()) if (target !== null) targets.set(group, target);
+  const moves: Move[] = [];
+  const isStreams = (group: number) => view.placement(group)!.kind === streamsKind;
+  for (const group of [...targets.keys()]) {
+    const others = new Map([...targets].filter(([other]) => other !== group));
+    const change = underWay(surveyOf(view, seen, others, isStreams(group)), group, view.placement(group)!);
+    if (change === null) continue;
+    moves.push(change);
+    targets.set(group, change.target);
+  }
+  const hasStreams = Array.from(view.placements(), ([group]) => group).some(isStreams);
+  for (;;) {
+    const surveys = (hasStreams ? [false, true] : [false]).map((are) => surveyOf(view, seen, targets, are));
+    const move = firstOf([emptied, grown, spreadOverZones, balanced], surveys);
+    if (move === null) return moves;
+    moves.push(move);
+    targets.set(move.group, move.target);
+  }
+}
+
+/** The first step that has a move for one of the surveys. */
+function firstOf(steps: readonly ((survey: Survey) => Move | null)[], surveys: readonly Survey[]): Move | null {
+  for (const step of steps)
+    for (const survey of surveys) {
+      const move = step(survey);
+      if (move !== null) return move;
+    }
+  return null;
+}
+
+/**
+ * `targets`: where groups are moving; they are left alone, and the nodes concerned take part in no further move of the same direction. `ofStreams`: surveys
+ * the groups of streams, or all others.
+ */
+export function surveyOf(
+  view: PlanView,
+  { alive, low, fullness }: NodesSeen,
+  targets: ReadonlyMap<number, readonly number[]> = new Map(),
+  ofStreams = false,
+): Survey {
+  const { nodes: originals, replication } = view.original;
+  const [members, coming, undescribed] = [new Set<number>(), new Set<number>(), new Set<number>()];
+  let known = 0;
+  for (const { node, state, described } of view.members()) {
     known++;
     if (state === 'member') members.add(node);
-    if (state === 'joining') joining++;
+    if (state === 'member' || state === 'joining') coming.add(node);
+    // The zone of such a member would be known only after it got replicas.
+    if (described === undefined && isInForce('processes', view.machineVersion)) undescribed.add(node);
   }
-  let isAsFormed = known === nodes.length && members.size === known;
+  let isAsFormed = known === originals.length && members.size === known;
   const load = new Map<number, number>();
   const shards: Shard[] = [];
-  for (const [group, { voters, version }] of view.placements()) {
+  const [taking, giving] = [new Set<number>(), new Set<number>()];
+  for (const [group, { voters, version, state, kind }] of view.placements()) {
+    const target = targets.get(group);
     if (version > 0) isAsFormed = false;
-    for (const node of voters) load.set(node, (load.get(node) ?? 0) + 1);
-    if (isMajority(voters, alive)) shards.push({ group, voters, leader: view.replicas(group)[0]! });
+    const isCounted = (kind === streamsKind) === ofStreams;
+    // Whole numbers: a few records must not hide that a node has two groups more than another.
+    const weight = ofStreams ? 1 + Math.round(fullWeight * (fullness?.get(group) ?? 0)) : 1;
+    if (isCounted) for (const node of target ?? voters) load.set(node, (load.get(node) ?? 0) + weight);
+    for (const node of target ?? []) if (!voters.includes(node)) taking.add(node);
+    if (target !== undefined)
+      for (const node of voters) if (!target.includes(node) && alive.has(node)) giving.add(node);
+    if (isCounted && target === undefined && state !== 'new' && isMajority(voters, alive))
+      shards.push({ group, voters, leader: view.replicas(group)[0]!, weight });
   }
+  const [nodes, zones] = [nodesOf(view), zonesOf(view)];
+  const canTake = (node: number) => alive.has(node) && !low.has(node) && !taking.has(node) && !undescribed.has(node);
   return {
     shards,
     alive,
     members,
-    receivers: [...members].filter((node) => alive.has(node)),
+    nodes,
+    zones,
+    isZoned: [...members].every((node) => zones.has(node)),
+    receivers: [...members].filter(canTake),
+    givers: giving,
     load,
-    sizeNow: replicasPossible(replication, members.size),
-    sizeSoon: replicasPossible(replication, members.size + joining),
+    sizeNow: replicasPossible(replication, countNodes(nodes, members), view.allowsTwoReplicas),
+    sizeSoon: replicasPossible(replication, countNodes(nodes, coming), view.allowsTwoReplicas),
     isAsFormed,
   };
 }
 
-/** What becomes of a move: null, it goes on. */
+/** Returns a change of the present move, or null if it continues. */
 function underWay(survey: Survey, group: number, { voters, target }: Placement): Move | null {
   if (!isEqual(target!, voters)) return canGoOn(survey, voters, target!) ? null : { group, target: voters };
-  // It may have come to its end in the shard before it was taken back: then one that is about to go would have to come back first.
+  // The shard may have completed the move before it was cancelled. Going back could then add a leaving node again, so plan without that node.
   const shard = survey.shards.find((other) => other.group === group);
   return shard === undefined ? null : emptiedOne(survey, shard);
 }
 
-/** It waits for nobody who is away, or about to go. */
+/** True if all nodes that the move adds are up and not leaving, and a majority of the target is up. */
 function canGoOn({ alive, members }: Survey, voters: readonly number[], target: readonly number[]): boolean {
   const added = target.filter((node) => !voters.includes(node));
   return added.every((node) => alive.has(node) && members.has(node)) && isMajority(target, alive);
 }
 
-/** A replica less on a node that leaves. */
+/** Moves one replica off a leaving node. */
 function emptied(survey: Survey): Move | null {
   for (const shard of survey.shards) {
     const move = emptiedOne(survey, shard);
-    if (move !== null) return move;
+    if (move !== null && !shard.voters.some((node) => survey.givers.has(node) && !move.target.includes(node)))
+      return move;
   }
   return null;
 }
 
-function emptiedOne(survey: Survey, shard: Shard): Move | null {
+/** Moves one replica of a group off a leaving node. Null: there is none, or no other node can take it now. */
+export function emptiedOne(survey: Survey, shard: Shard): Move | null {
   const { alive, members } = survey;
   const { voters, group } = shard;
-  // First those that are away: as long as they count, less may fail.
+  // Nodes that are down go first: while they count as voters, fewer other nodes may fail.
   const leaving = voters
     .filter((node) => !members.has(node))
     .sort((a, b) => Number(alive.has(a)) - Number(alive.has(b)));
   if (leaving.length === 0) return null;
   const target = withoutOne(survey, shard, leaving);
-  return target !== null && isMajority(target, alive) ? { group, target } : null;
+  return target !== null && isMajority(target, alive) && keepsZones(survey, voters, target) ? { group, target } : null;
 }
 
 function withoutOne(survey: Survey, shard: Shard, leaving: readonly number[]): number[] | null {
   const { members, sizeSoon } = survey;
   const { voters } = shard;
-  const spare = receiversFor(survey, voters);
-  if (voters.length % 2 === 1 && voters.length <= sizeSoon) {
-    // Without anybody to take it, it waits for a member that is away, or one that joins.
-    if (spare.length === 0) return null;
-    return ascending([...voters.filter((node) => node !== leaving[0]), spare[0]!]);
+  if (voters.length === sizeSoon || (voters.length % 2 === 1 && voters.length < sizeSoon)) {
+    const staying = voters.filter((node) => node !== leaving[0]);
+    // Null if no node can take the replica now: it waits until another member is up, or has joined.
+    return bestOf(survey, staying, staying.length + 1, voters);
   }
-  // There will not be enough nodes for so many replicas; or their number is even, as it can be from the start only.
+  // There will be too few nodes for this many replicas, or their number is even.
   const size =
     voters.length % 2 === 0 && voters.length < sizeSoon ? voters.length + 1 : Math.min(sizeSoon, voters.length - 1);
   const kept = byPreference(
     survey,
     voters.filter((node) => members.has(node)),
   );
-  const target = [...kept, ...spare].slice(0, size);
-  return target.length === size && size > 0 ? ascending(target) : null;
+  return size > 0 ? bestOf(survey, kept.slice(0, size), size) : null;
 }
 
-/** Two replicas more, or one where their number is even. */
+/** Adds two replicas to a shard; or one, if their number is even or two is the maximum. */
 function grown(survey: Survey): Move | null {
   for (const { group, voters } of survey.shards) {
-    const size = voters.length + (voters.length % 2 === 0 ? 1 : 2);
+    const isOneMore = voters.length % 2 === 0 || survey.sizeNow === 2;
+    const size = voters.length + (isOneMore ? 1 : 2);
     if (size > survey.sizeNow) continue;
-    const target = [...voters, ...receiversFor(survey, voters)].slice(0, size);
-    if (target.length === size && isMajority(target, survey.alive)) return { group, target: ascending(target) };
+    const target = bestOf(survey, voters, size);
+    if (target !== null && isMajority(target, survey.alive)) return { group, target };
   }
   return null;
 }
 
-/** A replica goes from a node that has two more than another, or still more, to that one; from the busiest first. */
+/** Moves one replica to another zone, if the group's replicas are then spread better over zones. */
+function spreadOverZones(survey: Survey): Move | null {
+  const { zones, isZoned, alive, givers, shards } = survey;
+  const zonesInAll = zoneCount(zones, [...zones.keys()]);
+  if (!isZoned || zonesInAll < 2) return null;
+  for (const { group, voters, leader } of shards) {
+    if (crowding(zones, voters) <= leastCrowding(voters.length, zonesInAll)) continue;
+    // Rather a replica that does not lead.
+    const leaving = voters
+      .filter((node) => !givers.has(node))
+      .sort((a, b) => Number(a === leader) - Number(b === leader));
+    for (const from of leaving) {
+      const staying = voters.filter((node) => node !== from);
+      const target = bestOf(survey, staying, voters.length, voters);
+      if (target === null || crowding(zones, target) >= crowding(zones, voters)) continue;
+      if (isMajority(target, alive)) return { group, target };
+    }
+  }
+  return null;
+}
+
+/**
+ * Moves one replica to a node that has at least two fewer, from the node with the most replicas if possible. A heavy one moves only if the nodes are clearly closer
+ * to each other afterwards.
+ */
 function balanced(survey: Survey): Move | null {
-  const { receivers, shards, alive, isAsFormed } = survey;
+  const { receivers, members, givers, shards, alive, isAsFormed } = survey;
   if (isAsFormed) return null;
   const loadOf = (node: number) => survey.load.get(node) ?? 0;
-  const line = [...receivers].sort((a, b) => loadOf(b) - loadOf(a) || a - b);
-  for (const from of line) {
-    for (const to of [...line].reverse()) {
-      if (loadOf(from) - loadOf(to) < 2) break;
-      const movable = shards.filter(({ voters }) => voters.includes(from) && !voters.includes(to));
-      // The leader stays where it is if another can go.
+  const fullestFirst = (nodes: number[]) => nodes.sort((a, b) => loadOf(b) - loadOf(a) || a - b);
+  const emptiestFirst = fullestFirst([...receivers]).reverse();
+  for (const from of fullestFirst([...members].filter((node) => alive.has(node) && !givers.has(node)))) {
+    const held = shards.filter(({ voters }) => voters.includes(from));
+    for (const to of emptiestFirst) {
+      const difference = loadOf(from) - loadOf(to);
+      if (difference < 2) break;
+      const movable = held.filter(
+        ({ voters, weight }) =>
+          weight + Math.max(1, weight / 4) <= difference &&
+          isApartFrom(
+            survey.nodes,
+            to,
+            voters.filter((node) => node !== from),
+          ) &&
+          isAsSpread(survey, voters, from, to),
+      );
+      // Prefer a shard whose leader does not have to move.
       const shard = movable.find(({ leader }) => leader !== from) ?? movable[0];
       if (shard === undefined) continue;
       const target = ascending([...shard.voters.filter((node) => node !== from), to]);
@@ -165,13 +295,51 @@ function balanced(survey: Survey): Move | null {
   return null;
 }
 
-/** Nodes that may get a replica, the ones with the fewest first. */
-function receiversFor({ receivers, load }: Survey, voters: readonly number[]): number[] {
-  const free = receivers.filter((node) => !voters.includes(node));
-  return free.sort((a, b) => (load.get(a) ?? 0) - (load.get(b) ?? 0) || a - b);
+/** True if a group is spread as well over zones with `to` in place of `from`. */
+function isAsSpread(survey: Survey, voters: readonly number[], from: number, to: number): boolean {
+  const target = [...voters.filter((node) => node !== from), to];
+  const { zones, isZoned } = survey;
+  return keepsZones(survey, voters, target) && (!isZoned || crowding(zones, target) <= crowding(zones, voters));
 }
 
-/** Whose replicas are kept: of those who are up, and have the fewest. */
+/** False if the group would be in fewer zones, of those that are up, though other members could keep it in as many. */
+function keepsZones({ zones, alive, members }: Survey, voters: readonly number[], target: readonly number[]): boolean {
+  const before = zoneCount(
+    zones,
+    voters.filter((node) => alive.has(node)),
+  );
+  return zoneCount(zones, target) >= Math.min(before, target.length, zoneCount(zones, [...members]));
+}
+
+/**
+ * Adds nodes to `kept` until there are `size`: those in zones of their own first, then those with the fewest replicas. Ascending. Null: there are too few.
+ * `except`: nodes that are not added.
+ */
+export function bestOf(
+  survey: Pick<Survey, 'receivers' | 'load' | 'nodes' | 'zones'>,
+  kept: readonly number[],
+  size: number,
+  except: readonly number[] = kept,
+): number[] | null {
+  const { receivers, load, nodes, zones } = survey;
+  const emptiestFirst = receivers
+    .filter((node) => !except.includes(node))
+    .sort((a, b) => (load.get(a) ?? 0) - (load.get(b) ?? 0) || a - b);
+  const chosen = [...kept];
+  while (chosen.length < size) {
+    const free = emptiestFirst.filter((node) => isApartFrom(nodes, node, chosen));
+    if (free.length === 0) return null;
+    const crowded = free.map((node) => crowding(zones, [...chosen, node]));
+    chosen.push(free[crowded.indexOf(Math.min(...crowded))]!);
+  }
+  return ascending(chosen);
+}
+
+/** True if none of the others is on the node of this member. */
+const isApartFrom = (nodes: Nodes, member: number, others: readonly number[]): boolean =>
+  others.every((other) => nodes.get(other) !== nodes.get(member));
+
+/** Sorts nodes by which should keep their replica: first those that are up, then those with the fewest replicas. */
 function byPreference({ alive, load }: Survey, nodes: number[]): number[] {
   return nodes.sort(
     (a, b) => Number(alive.has(b)) - Number(alive.has(a)) || (load.get(a) ?? 0) - (load.get(b) ?? 0) || a - b,

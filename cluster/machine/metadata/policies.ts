@@ -1,14 +1,14 @@
-// Policies and operator policies: what operators say of queues and exchanges by patterns of their names.
+// Policies and operator policies: settings for all queues and exchanges whose names match a pattern.
 //
-//   setPolicy → a later version → the metadata's leader matches all names (`leading/policy-sweep.ts`) → applyPolicies, in steps → swept
-//   declareQueue names the policies that its node found; of another version it is refused, and the node looks again
+//   setPolicy → a new version → the metadata's leader matches all names (`leading/policy-sweep.ts`) → applyPolicies, in steps → swept
+//   declareQueue has the policies that its node matched → refused if their version is outdated → the node matches again
 //
-// Patterns are never matched here: a library's update would split the replicas.
+// Patterns are never matched here: after an update of the pattern library, replicas could differ.
 //
-// State owned: the policies, and for each virtual host the version of its policies and whether all it holds was matched by it. Which
-// policies apply to what is in the topology, so that it goes with a queue.
+// State owned: the policies; for each virtual host, the version of its policies, and whether all its queues and exchanges were matched with that
+// version. The topology stores which policies apply to a queue, so that this is deleted with the queue.
 //
-// Invariant: a queue goes by definitions of the version that it was matched by, or by later ones of the same names.
+// Invariant: a queue has the policies that it was matched with, with their definitions of that version or a later one.
 //
 // PURE.
 
@@ -19,6 +19,7 @@ import { effectiveArguments, mergeDefinitions, noDefinition, withoutRetries } fr
 import type { Applied, ExchangeNode, QueueNode, Vhost } from './graph.ts';
 import { RecordTable } from './records.ts';
 import { Refusal } from './refusals.ts';
+import { tenantLimits } from './tenant-limits.ts';
 import type {
   AppliedPolicies,
   JsonObject,
@@ -32,15 +33,13 @@ import type { Arguments } from './topology-types.ts';
 
 type CommandOf<K extends PolicyCommand['kind']> = Extract<PolicyCommand, { readonly kind: K }>;
 
-/** Largest number of policies, and of operator policies, in a virtual host: each declaration is matched with all of them. */
-const policiesMax = 1_024;
 const noPolicies: PolicyMatch = { version: 0, policy: null, operatorPolicy: null };
 
 /** State of a virtual host that has, or had, policies. */
 export interface PoliciesState {
-  /** The entry that changed them last. */
+  /** Index of the entry that last changed a policy. */
   readonly version: number;
-  /** Were all names matched by that version? */
+  /** True once all names were matched with that version. */
   readonly isSwept: boolean;
 }
 
@@ -49,26 +48,26 @@ export class Policies implements PoliciesView {
   readonly ofUsers = new RecordTable<PolicyRecord>(({ name }) => name);
   readonly ofOperators = new RecordTable<PolicyRecord>(({ name }) => name);
   readonly states = new RecordTable<PoliciesState>(() => '');
-  /** Uids of virtual hosts. Follows from the states. */
+  /** Uids of virtual hosts whose sweep is not complete. Derived from `states`. */
   readonly #unswept = new Set<number>();
-  /** What policies that were applied together come to. Of this replica only. */
+  /** Cache of merged definitions. Not part of the replicated state. */
   readonly #merged = new Memo<Applied, Merged>(mergedMax);
   #delaysRetries = false;
-  /** What was applied last: what comes next mostly gets the same, and shares it. */
+  /** The policies that were assigned last. The next queue mostly gets the same ones, and shares this object. */
   #latest: { readonly vhost: Vhost; readonly applied: Applied } | null = null;
 
   constructor(topology: Topology) {
     this.#topology = topology;
   }
 
-  /** Do policies delay retries in the version in force? */
+  /** True if policies can delay retries in the machine version in force. */
   set delaysRetries(delays: boolean) {
     if (delays === this.#delaysRetries) return;
     this.#delaysRetries = delays;
     this.#merged.clear();
   }
 
-  // The view.
+  // ---- read by other parts ----
 
   versionOf(vhost: string): number {
     const found = this.#topology.vhost(vhost);
@@ -96,7 +95,7 @@ export class Policies implements PoliciesView {
     return this.#appliedTo(this.#topology.vhost(vhost)?.exchanges.get(name));
   }
 
-  // Commands.
+  // ---- commands ----
 
   set(command: CommandOf<'setPolicy'>, index: number): ResultCode | Refusal {
     const vhost = this.#topology.vhost(command.vhost);
@@ -105,8 +104,8 @@ export class Policies implements PoliciesView {
     const table = this.#table(policy.isOperator);
     const { uid } = vhost.record;
     const known = table.get(uid, policy.name);
-    if (known === undefined && table.count(uid) >= policiesMax) return Refusal.tooManyPolicies;
-    // Definitions that are loaded again at each start begin no sweep.
+    if (known === undefined && table.count(uid) >= tenantLimits.policies) return Refusal.tooManyPolicies;
+    // An unchanged policy starts no sweep: some nodes import the same definitions at each start.
     if (known !== undefined && JSON.stringify({ ...policy, version: known.version }) === JSON.stringify(known))
       return ResultCode.ok;
     table.put(uid, { ...policy, version: index });
@@ -121,7 +120,7 @@ export class Policies implements PoliciesView {
     return ResultCode.ok;
   }
 
-  /** `configured` hears of each queue that goes by other arguments now. */
+  /** Calls `configured` for each queue that gets policies. */
   apply(command: CommandOf<'applyPolicies'>, configured: (queue: QueueNode) => void): ResultCode | Refusal {
     const vhost = this.#topology.vhosts.withUid(command.vhost);
     if (vhost === undefined) return ResultCode.notFound;
@@ -144,9 +143,9 @@ export class Policies implements PoliciesView {
     return ResultCode.ok;
   }
 
-  // For declarations.
+  // ---- declarations ----
 
-  /** Were these policies found by an earlier version than the present one? */
+  /** True if these policies were matched with an outdated version. */
   isStale(vhost: Vhost, { version }: PolicyMatch = noPolicies): boolean {
     return version !== this.#versionIn(vhost);
   }
@@ -162,23 +161,23 @@ export class Policies implements PoliciesView {
       this.#topology.setAlternate(target, this.#appliedTo(target).definition['alternate-exchange']);
   }
 
-  /** The arguments that a queue's group goes by. */
+  /** Returns the arguments that a queue's group applies. */
   argumentsOf(queue: QueueNode): Arguments {
-    const declared = queue.record.arguments;
+    const declared = this.#topology.baseArguments(queue);
     const { applied } = queue;
     if (applied === undefined) return declared;
     const { inForce, plain } = this.#merge(queue.vhost, applied);
     return declared === noArguments ? plain : effectiveArguments(declared, inForce);
   }
 
-  /** All policies of a virtual host go with it. */
+  /** Deletes all policies of a virtual host. */
   deleteVhost(uid: number): void {
     for (const table of [this.ofUsers, this.ofOperators, this.states]) table.deleteOwner(uid);
     this.#unswept.delete(uid);
     this.#merged.clear();
   }
 
-  /** After the tables were filled from a snapshot. */
+  /** Rebuilds derived state after the tables were filled from a snapshot. */
   restored(): void {
     for (const { record } of this.#topology.vhosts.values())
       if (this.states.get(record.uid, '')?.isSwept === false) this.#unswept.add(record.uid);
@@ -217,12 +216,12 @@ export class Policies implements PoliciesView {
 
 interface Merged {
   readonly definition: JsonObject;
-  /** What counts of it in the version in force. */
+  /** The part of `definition` that applies in the machine version in force. */
   readonly inForce: JsonObject;
-  /** What a queue without arguments goes by. */
+  /** Arguments for a queue that was declared without any. */
   readonly plain: Arguments;
 }
-/** Kept at a time. */
+/** Largest number of cached definitions. */
 const mergedMax = 1_024;
 
 const nothingApplied: AppliedPolicies = { policy: null, operatorPolicy: null, version: 0, definition: noDefinition };

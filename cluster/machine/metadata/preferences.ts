@@ -1,9 +1,16 @@
-// Which node should lead which group: even numbers for all nodes that may lead, as near as the replicas allow, and where the cluster began
-// with them as long as that is even. A pure function of the placements, so that all nodes agree without a word. PURE.
+// Chooses the preferred leader of each group. The leaders are spread over the nodes as evenly as the replicas allow.
+//
+// Before machine version 9 each node derives all leaders from members and placements alone (`preferredLeaders`). From then on each group has a record with
+// its leader, and the metadata's leader changes as few of them as it can (`evenLeaders`).
+//
+// PURE.
 
 import { metadataGroup } from '../groups.ts';
 
-/** `groups`: the voters of each, ascending, by ascending number. A group of whose voters none may lead still prefers one. */
+/**
+ * `groups`: the voters of each group; groups and voters are ascending. A group gets a preferred leader even if none of its voters may lead. As long as the
+ * spread is even, a group prefers its original leader.
+ */
 export function preferredLeaders(
   groups: ReadonlyMap<number, readonly number[]>,
   original: readonly number[],
@@ -16,7 +23,7 @@ export function preferredLeaders(
     for (const node of able) if (!led.has(node)) led.set(node, new Set());
     const first = original[(group + original.length - 1) % original.length]!;
     const line = able.length > 0 ? able : voters;
-    // Nothing is gained by moving the metadata about: they stay with the oldest node when their first leader is gone.
+    // Once its original leader has left, the metadata group prefers the oldest node: that changes least often.
     const other = group === metadataGroup ? line[0]! : line[(group - 1) % line.length]!;
     const leader = line.includes(first) ? first : other;
     leaders.set(group, leader);
@@ -27,7 +34,34 @@ export function preferredLeaders(
   return leaders;
 }
 
-/** Takes one group off a node that leads two more than another, along a chain of hand-overs that ends there. False: there is no such chain. */
+/** Returns the groups that need another leader than the present one, so that leaders are spread evenly over the nodes that may lead. */
+export function evenLeaders(
+  groups: ReadonlyMap<number, readonly number[]>,
+  present: ReadonlyMap<number, number>,
+  mayLead: (node: number) => boolean,
+): Map<number, number> {
+  const leaders = new Map<number, number>();
+  const led = new Map<number, Set<number>>();
+  for (const voters of groups.values())
+    for (const node of voters) if (!led.has(node) && mayLead(node)) led.set(node, new Set());
+  for (const [group, voters] of groups) {
+    const able = voters.filter((node) => led.has(node));
+    if (able.length === 0) continue;
+    const leader = present.get(group)!;
+    const next = able.includes(leader) ? leader : able.reduce((a, b) => (led.get(b)!.size < led.get(a)!.size ? b : a));
+    leaders.set(group, next);
+    led.get(next)!.add(group);
+  }
+  const ledGroups = new Map([...groups].filter(([group]) => leaders.has(group)));
+  let isMoved = true;
+  while (isMoved) isMoved = evenOut(ledGroups, led, leaders);
+  return new Map([...leaders].filter(([group, leader]) => present.get(group) !== leader));
+}
+
+/**
+ * Moves the lead of one group from a node to another that leads at least two groups fewer. If they share no group, nodes between them each pass one on.
+ * False: there are no such nodes.
+ */
 function evenOut(
   groups: ReadonlyMap<number, readonly number[]>,
   led: ReadonlyMap<number, Set<number>>,
@@ -35,9 +69,10 @@ function evenOut(
 ): boolean {
   const count = (node: number) => led.get(node)!.size;
   const nodes = [...led.keys()].sort((a, b) => count(b) - count(a) || a - b);
+  if (nodes.length === 0) return false;
   for (const start of nodes) {
     if (count(start) - count(nodes[nodes.length - 1]!) < 2) return false;
-    /** By the node that would get it: the group, and from whom. */
+    /** For each node that can be reached: the group that it would get, and from which node. */
     const from = new Map<number, { readonly group: number; readonly node: number }>();
     const reached = [start];
     for (const node of reached) {

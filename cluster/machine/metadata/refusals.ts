@@ -1,6 +1,8 @@
-// Why a change is refused: a number in the command's result, a sentence for people. The only place of both.
+// The reasons for refusing a change: a number for the command's result, and a sentence for people.
 //
-// The numbers are part of the machine's version: never given another meaning, new ones are added at the end. PURE.
+// The numbers are part of the machine's version: never change the meaning of one, and add new ones at the end. PURE.
+
+import { tenantLimits } from './tenant-limits.ts';
 
 export const MemberRefusal = {
   unknownNode: 1,
@@ -23,12 +25,18 @@ export const MemberRefusal = {
   moveIsOver: 18,
   malformed: 19,
   oldVersion: 20,
+  unknownKind: 21,
+  otherState: 22,
+  notEmpty: 23,
+  tooManyGroups: 24,
+  noFirstProcess: 25,
+  tooManyProcesses: 26,
 } as const;
 export type MemberRefusal = (typeof MemberRefusal)[keyof typeof MemberRefusal];
 
 /** Reasons to refuse changes of virtual hosts, users, policies and parameters, and declarations. */
 export const Refusal = {
-  /** The declaring node found the policies of another version: it looks again. Never told to a client. */
+  /** The declaring node matched outdated policies. It matches again, so clients never see this refusal. */
   stalePolicies: 64,
   queueLimit: 65,
   tooManyVhosts: 66,
@@ -38,6 +46,7 @@ export const Refusal = {
   tooManyTopicPermissions: 70,
   accessKeyTaken: 71,
   notFirst: 72,
+  noStreamGroup: 73,
 } as const;
 export type Refusal = (typeof Refusal)[keyof typeof Refusal];
 
@@ -47,14 +56,14 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
     'the node has left the cluster for good: it can only come back with an empty data folder and a new name',
   [MemberRefusal.otherData]:
     'the node is known to the cluster with another data folder: one that lost its data joins as a new node, with a new name',
-  [MemberRefusal.newerProcess]: 'a newer process of this node has been started, or this one was ended',
+  [MemberRefusal.newerProcess]: 'a newer process of this node was started, or the cluster fenced this one',
   [MemberRefusal.nameTaken]: 'the name belongs to another node, or to one that has left: a new node needs a new name',
   [MemberRefusal.addressTaken]: 'another node of the cluster has this address: let that one leave, or replace it',
   [MemberRefusal.numbersUsedUp]: 'so many nodes have joined that there is no number left',
   [MemberRefusal.tooManyNodes]: 'the cluster has as many nodes as it can have',
-  [MemberRefusal.lastNode]: 'it is the last node: nobody would be left to hold the data',
+  [MemberRefusal.lastNode]: 'it is the last node of the cluster, so its data would be lost',
   [MemberRefusal.tooFewUp]:
-    'too few of the nodes that would stay are up: without a majority of them the cluster would stand still. Start them first',
+    'too few of the nodes that would stay are up: without a majority of them the cluster would stop. Start them first',
   [MemberRefusal.shardDown]:
     'a shard that the node holds has no majority of its replicas up, so it cannot be moved. Start its other nodes first',
   [MemberRefusal.oneAtATime]:
@@ -68,19 +77,27 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.malformed]: 'the request is malformed',
   [MemberRefusal.oldVersion]:
     'the cluster is ahead of the version of Warren that this node runs: start it with a newer one',
+  [MemberRefusal.unknownKind]: 'the cluster does not know this kind of group yet: every node must run the new version',
+  [MemberRefusal.otherState]: 'the group was changed or dropped meanwhile',
+  [MemberRefusal.notEmpty]: 'the group still has queues',
+  [MemberRefusal.tooManyGroups]: 'the cluster has as many groups as it can have',
+  [MemberRefusal.noFirstProcess]: 'the first process of the node is no member of the cluster, or is leaving it',
+  [MemberRefusal.tooManyProcesses]:
+    'so many processes have joined that the numbers left are kept for new nodes: the node goes on with the processes that it has',
   [Refusal.stalePolicies]: 'the policies of the virtual host are changing: try again',
   [Refusal.queueLimit]: 'the virtual host has as many queues as its limit max-queues allows: delete some, or raise it',
-  [Refusal.tooManyVhosts]: 'the cluster has as many virtual hosts as it can have: delete some first',
-  [Refusal.tooManyUsers]: 'the cluster has as many users as it can have: delete some first',
-  [Refusal.tooManyPolicies]: 'the virtual host has as many policies as it can have: delete some first',
-  [Refusal.tooManyParameters]: 'there are as many parameters as there can be: delete some first',
-  [Refusal.tooManyTopicPermissions]:
-    'the user has as many topic permissions in this virtual host as a user can have: delete some first',
+  [Refusal.tooManyVhosts]: `the cluster has ${tenantLimits.vhosts} virtual hosts, as many as it can have: delete some first`,
+  [Refusal.tooManyUsers]: `the cluster has ${tenantLimits.users} users, as many as it can have: delete some first`,
+  [Refusal.tooManyPolicies]: `the virtual host has ${tenantLimits.policies} policies, as many as it can have: delete some first`,
+  [Refusal.tooManyParameters]: `there are ${tenantLimits.parameters} parameters, as many as there can be: delete some first`,
+  [Refusal.tooManyTopicPermissions]: `the user has ${tenantLimits.topicPermissions} topic permissions in this virtual host, as many as a user can have: delete some first`,
   [Refusal.accessKeyTaken]: 'another user has an access key with this id',
+  [Refusal.noStreamGroup]:
+    'no group of streams has formed yet: try again once most nodes are up and have room on their disks',
   [Refusal.notFirst]: 'the cluster has, or had, users already',
 };
 
-/** `value`: the value of a result with the code `refused`. */
+/** Returns the sentence for a refusal. `value`: from a result with the code `refused`. */
 export function refusalText(value: number): string {
   return (sentences as Readonly<Record<number, string>>)[value] ?? 'refused';
 }

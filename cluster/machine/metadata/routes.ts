@@ -1,10 +1,10 @@
-// From a publish to its queues: follows bindings from exchange to exchange, and keeps the routes that need no headers.
+// Finds the queues of a publish: follows bindings from exchange to exchange, and caches the routes that do not depend on headers.
 //
-// State owned: a cache, and nothing of the replicated state. It is dropped whole when the topology changes or when it would get too large;
-// its size is measured in queues, because a route may name ten thousand of them.
+// State owned: the cache, which is not part of the replicated state. It is emptied when the topology changes, or when it would get too large. Its
+// size is counted in queues, because one route may have ten thousand of them.
 //
-// An exchange is visited once per publish, however often bindings lead to it, and a queue is in a route once. What no binding of an
-// exchange takes goes to its alternate exchange (also in the middle of the way), as in RabbitMQ.
+// A publish visits each exchange once, and a route has each queue once, however many bindings lead there. A message that matches no binding of an
+// exchange goes to its alternate exchange, as in RabbitMQ. That holds for every exchange on the way.
 //
 // PURE.
 
@@ -17,11 +17,11 @@ import type { Topology } from './topology.ts';
 
 const nowhere: Route = { shards: [] };
 
-/** What a route takes in the cache, measured in queues, besides its queues. */
+/** Size of a cached route without its queues, counted in queues. */
 const routeOverhead = 4;
 
 interface ExchangeRoutes {
-  /** The route of every message, if neither key nor headers matter. */
+  /** The route of all messages, if it depends on neither routing key nor headers. */
   always: Route | undefined;
   readonly byKey: Map<string, Route>;
 }
@@ -29,13 +29,13 @@ interface ExchangeRoutes {
 export class Routes {
   readonly #topology: Topology;
   readonly #queuesMax: number;
-  /** The version of the topology by which everything below was found out. */
+  /** The topology's version that the cached values below are valid for. */
   #version = 0;
   #routes = new Map<ExchangeNode, ExchangeRoutes>();
   #queuesKept = 0;
   #usesHeaders = new Map<ExchangeNode, boolean>();
 
-  /** `queuesMax`: queues in all routes kept, each route counting for four more. */
+  /** `queuesMax`: the most queues in all cached routes. Each route counts as four more. */
   constructor(topology: Topology, queuesMax: number) {
     this.#topology = topology;
     this.#queuesMax = queuesMax;
@@ -54,7 +54,7 @@ export class Routes {
   ): Route | undefined {
     const exchange = vhost?.exchanges.get(exchangeName);
     if (vhost === undefined || exchange === undefined) return undefined;
-    // Rare, and of no use to other messages.
+    // Routes of messages with several routing keys are not cached, because such messages are rare.
     if (moreKeys.length > 0) return routeTo(resolve(vhost, exchange, [routingKey, ...moreKeys], headers).queues);
     if (this.#version !== this.#topology.version) this.#forget();
     const routes = this.#routes.get(exchange);
@@ -95,7 +95,10 @@ export class Routes {
   }
 }
 
-/** The way of a message with these keys, any of which may open a binding. `dependsOn`: what a message had to be asked on the way; all messages that agree in it go the same way. */
+/**
+ * Returns the queues of a message with these routing keys. A binding matches if any of the keys does. `dependsOn`: the part of the message that
+ * decided the route; messages that are equal in it have the same route.
+ */
 function resolve(
   vhost: Vhost,
   start: ExchangeNode,
@@ -106,7 +109,7 @@ function resolve(
   const seen = new Set([start]);
   let dependsOn: 'nothing' | 'key' | 'headers' = 'nothing';
   const bindings: Binding[] = [];
-  // A Set also gives what is added while it is walked.
+  // The loop also visits exchanges that are added to the Set meanwhile.
   for (const exchange of seen) {
     if (needsHeaders(exchange)) dependsOn = 'headers';
     else if (exchange.type !== 'fanout' && dependsOn === 'nothing') dependsOn = 'key';
@@ -136,8 +139,8 @@ function resolve(
 }
 
 /**
- * Leaves the binding that these keys belong to. Each binding has a rank for each text, and the highest wins: so the order of the bindings does not matter, and when
- * one comes or goes, only its own share of the keys moves.
+ * Keeps only one binding, chosen by a hash of the routing keys (rendezvous hashing). Each binding has a rank for each key, and the highest rank wins.
+ * So the order of the bindings does not matter, and when one is added or removed, only its own share of the keys moves.
  */
 function keepOne(bindings: Binding[], routingKeys: readonly string[]): void {
   const keyHash = textHash(routingKeys.join('\0'));
@@ -167,8 +170,8 @@ function hashedText(exchange: ExchangeNode, routingKeys: readonly string[], head
 }
 
 /**
- * Leaves the binding that this text belongs to. Each destination gets a share by its weight, which is the binding's key; when a weight changes only as much moves as has to
- * (weighted rendezvous hashing).
+ * Keeps only one binding, chosen by a hash of the text (weighted rendezvous hashing). Each destination gets a share by its weight, which is the
+ * binding's routing key. When a weight changes, as few texts as possible move.
  */
 function keepByWeight(bindings: Binding[], text: string): void {
   const hash = textHash(text);
@@ -186,10 +189,10 @@ function keepByWeight(bindings: Binding[], text: string): void {
   if (best !== undefined) bindings.push(best);
 }
 
-/** A publish has room for so many. */
+/** The most queues that one publish in a batch can name. */
 const queuesPerPublishMax = 0xffff;
 
-/** Queues by shard; shards ascend, and so do the uids within each. A shard with more than one publish can name comes again. */
+/** Groups queues by shard. Shards ascend, and so do the uids in each. A shard with more queues than one publish can name appears several times. */
 export function routeTo(queues: ReadonlySet<Pick<QueueNode, 'record'>>): Route {
   if (queues.size === 0) return nowhere;
   const records = Array.from(queues, (queue) => queue.record);
@@ -203,7 +206,7 @@ export function routeTo(queues: ReadonlySet<Pick<QueueNode, 'record'>>): Route {
   return { shards };
 }
 
-/** May a message come to a headers exchange from here, over whatever bindings and alternates? */
+/** True if a message can get from this exchange to one that routes by headers, through any bindings and alternate exchanges. */
 function reachesHeaders(vhost: Vhost, start: ExchangeNode): boolean {
   const seen = new Set([start]);
   for (const exchange of seen) {

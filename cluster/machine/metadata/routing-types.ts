@@ -1,4 +1,4 @@
-// The types of exchanges by which messages are routed. PURE.
+// The exchange types that define how messages are routed. PURE.
 
 import { argumentOf } from './arguments.ts';
 import type { Arguments, ExchangeType, RoutingType } from './topology-types.ts';

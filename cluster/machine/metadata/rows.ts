@@ -1,21 +1,21 @@
-// The outbox of the metadata for one shard: what the shard has to do, in order, until it says that it has.
+// The metadata's outbox for one shard: the changes that the shard must apply, in order. A row stays until the shard reports that it has applied it.
 //
 // Invariants: versions never decrease from row to row; no row has a version at or below `appliedTo`; `sum` adds up the hashes of the rows that
-// are kept. A row is hashed once: its hash stays with it, so that thousands of rows can go at once.
+// are kept. The hash of each row is stored, so that thousands of rows can be removed at once.
 //
 // PURE.
 
 import type { ShardChange } from '../metadata-types.ts';
 import { textHash } from './hash.ts';
 
-/** Pruned rows are cut off once there are this many, and at least as many as those that stay: amortised, each row is moved once. */
+/** Pruned rows are cut off once there are this many, and at least as many as the remaining ones. So each row is copied once on average. */
 const cutRows = 256;
 
 export class ShardRows {
   #rows: ShardChange[] = [];
   /** Hash of each row, at the same place. */
   #hashes: number[] = [];
-  /** Rows before this one are pruned. */
+  /** Place of the first row that is not pruned. */
   #start = 0;
   #appliedTo = 0;
   #sum = 0;

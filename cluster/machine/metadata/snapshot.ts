@@ -1,21 +1,28 @@
-// The metadata as bytes: a magic number and a version, then blocks of a few records each, the last of which says that it is the last.
+// The format of metadata snapshots: a magic number and a version, then blocks of a few records each, then an end block.
 //
 //   magic u32 | version u32 | blocks: kind u32 | text bytes u32 | hash u32 | JSON text
 //
-// A block's hash continues the one before it, and covers kind and length: a block that is damaged, missing, doubled or out of place is
-// seen, and so is an end that is cut off.
+// The hash of a block continues the hash of the block before, and covers kind and length. So a reader detects damaged, missing, repeated and
+// misplaced blocks, and a file without its end.
 //
-// State owned: what was captured when the snapshot began, and how much of it was written. Captured are lists of references to what never
-// changes once it is made, so entries may be applied meanwhile.
+// State owned: the state captured when the snapshot began, and how much of it was written. The capture has only references to immutable objects, so
+// entries may be applied meanwhile.
 //
-// The same state gives the same bytes on every replica, whether it lived through all entries or started from a snapshot, and however large
-// the pieces are that it is asked for in. Predeclared exchanges are not in it.
+// The same state gives the same bytes on every replica, whether the replica applied all entries or started from a snapshot, and whatever the size of
+// the pieces. Predeclared exchanges are left out.
 //
 // PURE.
 
 import type { ByteReader, Steps } from '../bytes.ts';
 import type { SnapshotPieces } from '../machine.ts';
-import type { Arguments, ExchangeRecord, NodeRecord, QueueRecord, ShardChange } from '../metadata-types.ts';
+import type {
+  Arguments,
+  ExchangeRecord,
+  GroupRecord,
+  NodeRecord,
+  QueueRecord,
+  ShardChange,
+} from '../metadata-types.ts';
 import { type AppliedEntry, type AppliedRow, appliedRow } from './applied.ts';
 import type { Binding, BindingRow, ExchangeNode, QueueNode, Vhost } from './graph.ts';
 import { bytesHash } from './hash.ts';
@@ -28,9 +35,9 @@ export const snapshotVersion = 3;
 const magic = 0x4154_454d;
 const fileHeaderBytes = 8;
 const blockHeaderBytes = 12;
-/** Few enough that a block takes a fraction of a millisecond, enough that its header costs nothing. Part of the format's determinism. */
+/** A block takes a fraction of a millisecond, and its header hardly adds to it. Equal states give equal bytes only while this number stays the same. */
 const recordsPerBlock = 64;
-/** A piece is never made longer than this, whatever is asked for: so much takes about a millisecond. */
+/** No block is added to a piece of this size, whatever size the caller wants. A piece takes about a millisecond. */
 const pieceBytesMax = 64 * 1024;
 
 const BlockKind = {
@@ -44,20 +51,22 @@ const BlockKind = {
   vhost: 8,
   applied: 9,
   records: 10,
+  groups: 11,
 } as const;
 type BlockKind = (typeof BlockKind)[keyof typeof BlockKind];
 
-/** What is not a long list. */
+/** The state without its long lists. */
 export interface MetadataHead {
   readonly appliedIndex: number;
-  /** The version that the state is of, and the one that leaders write. */
+  /** The machine version of the state. */
   readonly version: number;
+  /** The machine version of the entries that leaders write. */
   readonly machineVersion: number;
   readonly shards: number;
   readonly lastUid: number;
-  /** Before machine version 6 their names; later they have blocks, each before its exchanges. */
+  /** Names of the virtual hosts before machine version 6. Empty since then: each virtual host has a block, followed by its exchanges. */
   readonly vhosts: readonly string[];
-  /** From machine version 6 on. */
+  /** Present from machine version 6 on. */
   readonly tenants?: TenantsHead;
   readonly nodes: readonly NodeRecord[];
   readonly members: MembersState;
@@ -65,41 +74,50 @@ export interface MetadataHead {
   readonly groups: readonly { readonly group: number; readonly appliedTo: number }[];
   /** The pipe table in base64. */
   readonly pipes: string;
-  /** The state's hash: what was read must come to the same. */
+  /** Hash of the state. The restored state must have the same. */
   readonly stateHash: number;
 }
 
-/** What replaced a queue's declared arguments. */
+/** The arguments that replaced a queue's declared ones. */
 export type ConfiguredRow = readonly [uid: number, arguments: Arguments];
 
 export interface VhostState {
   readonly vhost: Vhost;
-  /** As they were when the snapshot began. */
+  /** The virtual host's record when the snapshot began. */
   readonly record: VhostRecord;
   readonly isLeaving: boolean;
-  /** In order, the predeclared ones as well. */
+  /** Exchanges in order of creation, including the predeclared ones. */
   readonly exchanges: readonly ExchangeNode[];
+}
+
+/** Groups that can be placed. `last`: the last group number that was given. */
+export interface GroupsBlock {
+  readonly last: number;
+  readonly records: readonly GroupRecord[];
 }
 
 export interface MetadataState {
   readonly head: MetadataHead;
+  /** Null before machine version 9. */
+  readonly placed: GroupsBlock | null;
   readonly vhosts: readonly VhostState[];
   readonly queues: readonly QueueNode[];
   readonly configured: readonly ConfiguredRow[];
-  /** For each exchange that has bindings. */
+  /** Bindings of each exchange that has any. */
   readonly bindings: readonly (readonly Binding[])[];
   readonly rows: readonly { readonly group: number; readonly rows: readonly ShardChange[] }[];
-  /** Empty before machine version 6. */
+  /** Policies applied to queues and exchanges; empty before machine version 6. */
   readonly applied: readonly AppliedEntry[];
   readonly records: readonly TableRecords[];
 }
 
 export type SnapshotBlock =
   | { readonly kind: 'head'; readonly head: MetadataHead }
+  | ({ readonly kind: 'groups' } & GroupsBlock)
   | { readonly kind: 'vhost'; readonly record: VhostRecord; readonly isLeaving: boolean }
   /** Exchanges of the last virtual host before this block. */
   | { readonly kind: 'exchanges'; readonly exchanges: readonly ExchangeRecord[] }
-  /** `vhosts`: for each queue the place of its virtual host. */
+  /** `vhosts`: for each queue, the position of its virtual host in the snapshot. */
   | { readonly kind: 'queues'; readonly queues: readonly QueueRecord[]; readonly vhosts: readonly number[] }
   | { readonly kind: 'configured'; readonly configured: readonly ConfiguredRow[] }
   | { readonly kind: 'bindings'; readonly bindings: readonly BindingRow[] }
@@ -107,9 +125,9 @@ export type SnapshotBlock =
   | { readonly kind: 'applied'; readonly applied: readonly AppliedRow[] }
   | ({ readonly kind: 'records' } & TableRecords);
 
-// Writing.
+// ---- writing ----
 
-/** What a block says, to be put into words when its turn comes. */
+/** A block whose value is not yet written as JSON. */
 interface Block {
   readonly kind: BlockKind;
   readonly value: unknown;
@@ -162,10 +180,13 @@ class Pieces implements SnapshotPieces {
 }
 
 function* blocksOf(state: MetadataState): Generator<Block> {
-  const { head, vhosts, queues, configured, bindings, rows, applied, records } = state;
+  const { head, placed, vhosts, queues, configured, bindings, rows, applied, records } = state;
   const vhostPlaces = new Map(vhosts.map(({ vhost }, i) => [vhost, i]));
   const places = new Map(vhosts.flatMap(({ exchanges }) => exchanges).map((exchange, i) => [exchange, i]));
   yield { kind: BlockKind.head, value: head };
+  if (placed !== null)
+    for (const few of chunksOf(placed.records))
+      yield { kind: BlockKind.groups, value: { last: placed.last, records: few } };
   for (const { record, isLeaving, exchanges } of vhosts) {
     if (head.tenants !== undefined) yield { kind: BlockKind.vhost, value: { record, isLeaving } };
     const declared = exchanges.map((exchange) => exchange.record).filter(({ predeclared }) => !predeclared);
@@ -203,9 +224,9 @@ function fileHeader(): Buffer {
 const blockHash = (before: number, kind: number, bytes: Buffer): number =>
   bytesHash(Math.imul(before ^ kind, 0x01000193) ^ bytes.length, bytes);
 
-// Reading.
+// ---- reading ----
 
-/** Gives the blocks of a snapshot one by one, each when it was checked. Throws on bytes that are damaged, cut off, or of another kind or version. */
+/** Reads and checks the blocks of a snapshot, and passes each to `take`. Throws if the bytes are damaged, incomplete, or of another format or version. */
 export function* readSnapshot(reader: ByteReader, take: (block: SnapshotBlock) => void): Steps {
   if (reader.u32() !== magic) throw new Error('not a metadata snapshot');
   const version = reader.u32();
@@ -233,6 +254,8 @@ function readBlock(kind: number, text: Buffer, vhosts: readonly string[]): Snaps
   switch (kind) {
     case BlockKind.head:
       return { kind: 'head', head: value as MetadataHead };
+    case BlockKind.groups:
+      return { kind: 'groups', ...(value as GroupsBlock) };
     case BlockKind.exchanges:
       return { kind: 'exchanges', exchanges: value as ExchangeRecord[] };
     case BlockKind.queues:

@@ -1,6 +1,7 @@
-// Commands about virtual hosts, users, policies and parameters: each field of its type and within its bound, or null. PURE.
+// Parses commands about virtual hosts, users, policies and parameters, and checks the type and bound of each field. PURE.
 
 import { type Fields, isCount, isFullName, isName, isNode, isObject } from './checks.ts';
+import { userLimits, vhostLimits } from './tenant-limits.ts';
 import type {
   AccessCommand,
   AccessKey,
@@ -22,23 +23,23 @@ const jsonBytesMax = 65_536;
 const jsonDepthMax = 32;
 const tagsMax = 64;
 const accessKeysMax = 16;
-/** Queues and exchanges of one step of a sweep. */
+/** The most queues and exchanges in one `applyPolicies`. */
 export const sweptMax = 256;
 
-/** Returns the reason why the machine would refuse a command for its form alone, or null. */
+/** Returns why the machine would refuse a command as malformed, or null. */
 export const tenantCommandProblem = (command: TenantCommand): string | null =>
   parseTenantCommand({ ...command }) === null
     ? `a name is empty, a text longer than ${textBytesMax} bytes, a value longer than ${jsonBytesMax} bytes, or a list longer than ${tagsMax} items`
     : null;
 
-/** Null also for the commands of other subjects. */
+/** Parses a command about virtual hosts, users, policies or parameters. Null: the command is malformed, or about another subject. */
 export function parseTenantCommand(value: Fields): TenantCommand | null {
   switch (value.kind) {
     case 'setVhost':
       return parseSetVhost(value);
     case 'setVhostLimit': {
       const { kind, vhost, name, value: limit } = value;
-      return isFullName(vhost) && isOneOf(name, ['max-connections', 'max-queues']) && isLimit(limit)
+      return isFullName(vhost) && isOneOf(name, vhostLimits) && isLimit(limit)
         ? { kind, vhost, name, value: limit }
         : null;
     }
@@ -49,7 +50,7 @@ export function parseTenantCommand(value: Fields): TenantCommand | null {
       return parseSetUser(value);
     case 'setUserLimit': {
       const { kind, user, name, value: limit } = value;
-      return isFullName(user) && isOneOf(name, ['max-connections', 'max-channels']) && isLimit(limit)
+      return isFullName(user) && isOneOf(name, userLimits) && isLimit(limit)
         ? { kind, user, name, value: limit }
         : null;
     }
@@ -227,7 +228,7 @@ const isText = (value: unknown): value is string =>
 const isTags = (value: unknown): value is readonly string[] =>
   Array.isArray(value) && value.length <= tagsMax && value.every(isFullName);
 
-/** Null: not a list, too long, or with something wrong in it. */
+/** Parses a list. Null: not a list, too long, or with an invalid item. */
 function parseList<T>(value: unknown, lengthMax: number, parse: (item: unknown) => T | null): T[] | null {
   if (!Array.isArray(value) || value.length > lengthMax) return null;
   const items: T[] = [];
@@ -239,14 +240,14 @@ function parseList<T>(value: unknown, lengthMax: number, parse: (item: unknown) 
   return items;
 }
 
-/** What `JSON.parse` made, and no larger or deeper than may be kept. */
+/** True if a value from `JSON.parse` is within the bounds of size and depth. */
 const isJson = (value: unknown): value is JsonValue =>
   value !== undefined && isShallow(value, jsonDepthMax) && Buffer.byteLength(JSON.stringify(value)) <= jsonBytesMax;
 
 const isJsonObject = (value: unknown): value is JsonObject => isObject(value) && isJson(value);
 
 function isShallow(value: unknown, depth: number): boolean {
-  // 1e999 is JSON, and infinite.
+  // `JSON.parse` reads 1e999 as Infinity.
   if (typeof value === 'number') return Number.isFinite(value);
   if (typeof value !== 'object' || value === null) return true;
   return depth > 0 && Object.values(value).every((inner) => isShallow(inner, depth - 1));

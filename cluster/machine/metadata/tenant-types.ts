@@ -1,11 +1,13 @@
-// Virtual hosts, users and their rights, policies and parameters: records, commands, and how others read them. Types only.
+// Types for virtual hosts, users, permissions, policies and parameters: their records, commands and read-only views.
 //
-// All of it is there once machine version 6 is in force (`isInForce('tenants', metadata.machineVersion)`); before that every command here is
-// refused, and the views hold the virtual host '/' and nothing else. For people: `notYetInForce('tenants', 'a virtual host')`.
+// All of this works once machine version 6 is in force (`isInForce('tenants', metadata.machineVersion)`). Before that every command here is refused,
+// and the views have only the virtual host '/'. The error message for users is `notYetInForce('tenants', 'a virtual host')`.
 //
-// A command comes to a `ResultCode`: `ok`; `notFound` for a virtual host, user or record that is not there; `refused` with a number that
-// `refusalText` puts into words. Fields that a `set…` command leaves out stay as they are; a new record begins with the defaults named here.
-// Records and everything in them never change: a changed one is another object.
+// The result of a command is a `ResultCode`: `ok`; `notFound` if a virtual host, user or record does not exist; `refused` with a number, for which
+// `refusalText` has a sentence. Fields that a `set…` command leaves out stay unchanged; in a new record they get the defaults named here.
+// Records are immutable: a change creates a new object.
+
+import type { rateLimits, userLimits, vhostLimits } from './tenant-limits.ts';
 
 /** Plain JSON, as HTTP bodies and definitions have it. At most 32 levels and 64 KiB of text. */
 export type JsonValue = null | boolean | number | string | readonly JsonValue[] | JsonObject;
@@ -13,28 +15,30 @@ export type JsonObject = { readonly [name: string]: JsonValue };
 
 // ---- virtual hosts
 
-/** Whole numbers; a negative one is no limit. `max-queues` is kept by the machine, `max-connections` by the nodes. */
-export type VhostLimit = 'max-connections' | 'max-queues';
+/** Whole numbers; negative: no limit. The machine enforces `max-queues`, the nodes enforce the others. */
+export type VhostLimit = (typeof vhostLimits)[number];
+/** How much may be published in a second. */
+export type RateLimit = (typeof rateLimits)[number];
 export type VhostLimits = { readonly [name in VhostLimit]?: number };
 
 export interface VhostRecord {
-  /** Unique for ever: a later virtual host of the same name has another one, so sessions compare it. 1: the '/' of the beginning. */
+  /** The virtual host's uid, which is never reused: a later one of the same name has another uid, so sessions compare uids. 1: the original '/'. */
   readonly uid: number;
   readonly name: string;
-  /** ''. */
+  /** Default: ''. */
   readonly description: string;
-  /** None. */
+  /** Default: none. */
   readonly tags: readonly string[];
-  /** The `x-queue-type` that the declaring node adds to queues declared without one. Null. */
+  /** The `x-queue-type` that the declaring node adds to queues declared without one. Default: null. */
   readonly defaultQueueType: string | null;
-  /** What people and tools keep beside the fields above. {}. */
+  /** Further data that users and tools store. Default: {}. */
   readonly metadata: JsonObject;
-  /** {}. */
+  /** Default: {}. */
   readonly limits: VhostLimits;
 }
 
 export type VhostCommand =
-  /** Makes a virtual host with its predeclared exchanges, or changes one. Value of the result: its uid. */
+  /** Creates a virtual host with its predeclared exchanges, or changes one. Value of the result: its uid. */
   | {
       readonly kind: 'setVhost';
       readonly name: string;
@@ -43,36 +47,37 @@ export type VhostCommand =
       readonly defaultQueueType?: string | null;
       readonly metadata?: JsonObject;
     }
-  /** Null: the limit goes. */
+  /** `value` null: removes the limit. */
   | { readonly kind: 'setVhostLimit'; readonly vhost: string; readonly name: VhostLimit; readonly value: number | null }
-  /** All in it is gone at once for everybody, and leaves the state in bounded steps; permissions, policies and parameters go with it. */
+  /** Hides a virtual host and its contents at once, and removes them in bounded steps. Also deletes its permissions, policies and parameters. */
   | { readonly kind: 'deleteVhost'; readonly uid: number };
 
 // ---- users and rights
 
 export interface Password {
-  /** As its algorithm writes it; the machine reads neither. */
+  /** The hash, in the format of `algorithm`. The machine interprets neither. */
   readonly hash: string;
   readonly algorithm: string;
-  /** What SCRAM needs, as the nodes write it. */
+  /** Keys for SCRAM, in a format of the nodes. Machine version 8 removes them. */
   readonly scram: string | null;
 }
 
-/** For protocols that need the secret itself. The nodes seal it, the machine does not read it. */
+/** For protocols that need the secret itself, such as Amazon SQS. The nodes encrypt it, the machine does not interpret it. */
 export interface AccessKey {
-  /** Unique among all users. */
+  /** The id of the access key, unique among all users. */
   readonly id: string;
   readonly sealed: string;
 }
 
-export type UserLimit = 'max-connections' | 'max-channels';
+/** Whole numbers; negative: no limit. The nodes enforce them. */
+export type UserLimit = (typeof userLimits)[number];
 export type UserLimits = { readonly [name in UserLimit]?: number };
 
 export interface UserRecord {
-  /** Unique for ever: a later user of the same name has another one. */
+  /** The user's uid, which is never reused: a later user of the same name has another uid. */
   readonly uid: number;
   readonly name: string;
-  /** Null: no login with a password. */
+  /** The user's password. Null: the user cannot log in with a password. */
   readonly password: Password | null;
   /** `administrator`, `monitoring`, `policymaker`, `management`, or others. */
   readonly tags: readonly string[];
@@ -80,7 +85,7 @@ export interface UserRecord {
   readonly accessKeys: readonly AccessKey[];
 }
 
-/** Patterns as given, matched by `createPattern`. An empty one allows nothing but the empty name. */
+/** Patterns as users wrote them, for `createPattern`. An empty pattern matches only the empty name. */
 export interface PermissionRecord {
   readonly user: string;
   readonly vhost: string;
@@ -89,7 +94,7 @@ export interface PermissionRecord {
   readonly read: string;
 }
 
-/** Patterns of routing keys. An exchange without such a record, for this user, allows all keys. */
+/** Patterns of routing keys. Without such a record for an exchange, its user may use all routing keys there. */
 export interface TopicPermissionRecord {
   readonly user: string;
   readonly vhost: string;
@@ -99,20 +104,20 @@ export interface TopicPermissionRecord {
 }
 
 export type AccessCommand =
-  /** Makes a user or changes one. Value of the result: its uid. */
+  /** Creates a user, or changes one. Value of the result: its uid. */
   | {
       readonly kind: 'setUser';
       readonly name: string;
       readonly password?: Password | null;
       readonly tags?: readonly string[];
       readonly accessKeys?: readonly AccessKey[];
-      /** Granted in the same step: there is never a user without them. Refused as a whole if a virtual host is not there. */
+      /** Permissions granted in the same step, so that the user never exists without them. If a virtual host does not exist, nothing changes. */
       readonly permissions?: readonly Omit<PermissionRecord, 'user'>[];
-      /** Only if the cluster never had a user: then `refused` with `Refusal.notFirst`, and nothing changes. */
+      /** True: if the cluster has, or ever had, a user, the command is refused with `Refusal.notFirst`. */
       readonly isFirst?: boolean;
     }
   | { readonly kind: 'setUserLimit'; readonly user: string; readonly name: UserLimit; readonly value: number | null }
-  /** Permissions and topic permissions go with it. */
+  /** Deletes a user, with the permissions and topic permissions. */
   | { readonly kind: 'deleteUser'; readonly uid: number }
   | ({ readonly kind: 'setPermission' } & PermissionRecord)
   | { readonly kind: 'clearPermission'; readonly user: string; readonly vhost: string }
@@ -127,11 +132,11 @@ export type AccessCommand =
 
 export interface AccessView {
   /**
-   * Changes with every user, permission, topic permission and virtual host, so rights that were worked out hold until it does. Of this node
-   * alone: never compared with another node's.
+   * Changes with every user, permission, topic permission and virtual host. Cached rights are valid until then. Each node counts for itself: never
+   * compare the versions of two nodes.
    */
   readonly version: number;
-  /** Did the cluster ever have a user? */
+  /** True if the cluster has, or ever had, a user. */
   readonly hadUsers: boolean;
   user(name: string): UserRecord | undefined;
   users(): Iterable<UserRecord>;
@@ -148,7 +153,7 @@ export interface AccessView {
 
 export type PolicyTarget = 'all' | 'queues' | 'classic_queues' | 'quorum_queues' | 'streams' | 'exchanges';
 
-/** A policy, or an operator policy: each kind has names of its own. */
+/** A policy or an operator policy. One of each kind may have the same name. */
 export interface PolicyRecord {
   readonly vhost: string;
   readonly name: string;
@@ -159,11 +164,11 @@ export interface PolicyRecord {
   /** The matching policy with the highest priority applies; among equal ones, the first by name. */
   readonly priority: number;
   readonly definition: JsonObject;
-  /** `PoliciesView.versionOf` when it was set. */
+  /** `PoliciesView.versionOf` when the policy was set. */
   readonly version: number;
 }
 
-/** The policies that a node found for a queue or exchange, by the version of the policies in which it looked. */
+/** The policies that a node matched to a queue or exchange. `version`: of the virtual host's policies that it used. */
 export interface PolicyMatch {
   readonly version: number;
   readonly policy: string | null;
@@ -173,27 +178,27 @@ export interface PolicyMatch {
 export type PolicyCommand =
   | ({ readonly kind: 'setPolicy' } & Omit<PolicyRecord, 'version'>)
   | { readonly kind: 'clearPolicy'; readonly vhost: string; readonly name: string; readonly isOperator: boolean }
-  /** A step of the sweep after a change of policies. From the metadata's leader (`leading/policy-sweep.ts`). */
+  /** A step of the sweep that follows a change of policies. Sent by the metadata's leader (`leading/policy-sweep.ts`). */
   | {
       readonly kind: 'applyPolicies';
       /** The virtual host's uid. */
       readonly vhost: number;
       readonly version: number;
-      /** Everything in the virtual host has what applies to it once this is done. */
+      /** True for the step that completes the sweep. */
       readonly isLast: boolean;
-      /** Only what changes, by uid; 256 queues and exchanges at most. */
+      /** Queues whose policies change, by uid. At most 256 queues and exchanges together. */
       readonly queues: readonly (readonly [uid: number, policy: string | null, operatorPolicy: string | null])[];
-      /** The same for exchanges, by name. */
+      /** Exchanges whose policies change, by name. */
       readonly exchanges: readonly (readonly [name: string, policy: string | null, operatorPolicy: string | null])[];
     };
 
-/** What applies to a queue or exchange now. */
+/** The policies that apply to a queue or exchange. */
 export interface AppliedPolicies {
   readonly policy: string | null;
   readonly operatorPolicy: string | null;
-  /** `PoliciesView.versionOf` when they were found; 0 for none. */
+  /** `PoliciesView.versionOf` when these policies were matched; 0: none apply. */
   readonly version: number;
-  /** Both definitions, merged; {} if there is none. */
+  /** The definitions of both policies, merged; {} if there is none. */
   readonly definition: JsonObject;
 }
 
@@ -201,9 +206,9 @@ export interface PoliciesView {
   /** Changes with each policy of a virtual host. Replicated, unlike `AccessView.version`. */
   versionOf(vhost: string): number;
   policy(vhost: string, name: string, isOperator: boolean): PolicyRecord | undefined;
-  /** Left out: in all virtual hosts. */
+  /** `vhost` absent: the policies of all virtual hosts. */
   policies(isOperator: boolean, vhost?: string): Iterable<PolicyRecord>;
-  /** Virtual hosts whose policies have changed, and not everything in them was matched since. */
+  /** Virtual hosts whose policies have changed, and whose sweep is not complete. */
   unswept(): Iterable<string>;
   appliedToQueue(uid: number): AppliedPolicies;
   appliedToExchange(vhost: string, name: string): AppliedPolicies;
@@ -212,7 +217,7 @@ export interface PoliciesView {
 // ---- parameters
 
 export interface ParameterRecord {
-  /** Null: a global parameter, which has no component ('') either. */
+  /** The parameter's virtual host; null: a global parameter, whose component is ''. */
   readonly vhost: string | null;
   readonly component: string;
   readonly name: string;
@@ -231,10 +236,10 @@ export interface ParametersView {
 
 export type TenantCommand = VhostCommand | AccessCommand | PolicyCommand | ParameterCommand;
 
-/** The part of `MetadataView` that is about tenants. Read the inner views anew each time: a restored replica has others. */
+/** The part of `MetadataView` that is about tenants. Do not keep the inner views: a restored replica has new ones. */
 export interface TenantsView {
   vhost(name: string): VhostRecord | undefined;
-  /** In the order of their making. */
+  /** Yields the virtual hosts in order of creation. */
   vhostRecords(): Iterable<VhostRecord>;
   readonly access: AccessView;
   readonly policies: PoliciesView;

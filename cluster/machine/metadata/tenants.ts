@@ -1,7 +1,7 @@
-// All that came with machine version 6 in one place: virtual hosts, access, policies and parameters; what their commands come to, how they
-// go with a virtual host, and how a snapshot holds them.
+// Virtual hosts, users, policies and parameters, which all came with machine version 6: executes their commands, deletes them with their virtual
+// host, and saves and restores them.
 //
-// State owned: the subjects named above; each has its own file, and its invariants there.
+// State owned: one object for each of these subjects. Their files have their invariants.
 //
 // PURE.
 
@@ -15,11 +15,9 @@ import { Parameters } from './parameters.ts';
 import { Policies } from './policies.ts';
 import type { OwnedRecords, RecordTable } from './records.ts';
 import { Refusal } from './refusals.ts';
+import { tenantLimits } from './tenant-limits.ts';
 import type { TenantCommand, VhostCommand } from './tenant-types.ts';
 import type { Topology } from './topology.ts';
-
-/** Each has a few exchanges of its own. */
-const vhostsMax = 10_000;
 
 /** Counters in the head of a snapshot. */
 export interface TenantsHead {
@@ -27,7 +25,7 @@ export interface TenantsHead {
   readonly lastUser: number;
 }
 
-/** Records in a snapshot; `table`: the place in `Tenants.tables`. */
+/** Records of one table in a snapshot. `table`: its position in `Tenants.#tables`. */
 export interface TableRecords extends OwnedRecords<unknown> {
   readonly table: number;
 }
@@ -43,7 +41,7 @@ export class Tenants {
   readonly access: Access;
   readonly policies: Policies;
   readonly parameters: Parameters;
-  /** Their order is part of the snapshot's format. */
+  /** The order of the tables is part of the snapshot's format. */
   readonly #tables: readonly RecordTable<unknown>[];
 
   constructor(topology: Topology) {
@@ -63,7 +61,7 @@ export class Tenants {
     ] as readonly RecordTable<unknown>[];
   }
 
-  /** `index`: the entry's. `configured` hears of each queue that goes by other arguments now. */
+  /** Executes a command of the entry at `index`. Calls `configured` for each queue whose arguments may have changed. */
   execute(command: TenantCommand, index: number, configured: (queue: QueueNode) => void): Outcome {
     const { access, policies, parameters } = this;
     switch (command.kind) {
@@ -98,12 +96,12 @@ export class Tenants {
       case 'clearParameter':
         return outcomeOf(parameters.clear(command));
       default:
-        // Without its fields: some are secret.
+        // The message leaves out the command's fields, because some are secret.
         throw new Error(`metadata command has no branch: ${(command satisfies never as TenantCommand).kind}`);
     }
   }
 
-  /** Why a new queue must not be made; null: it may. */
+  /** Returns why a new queue must be refused, or null. */
   obstacleTo(command: DeclareQueue, vhost: Vhost): Refusal | null {
     const queuesMax = vhost.record.limits['max-queues'] ?? -1;
     if (queuesMax >= 0 && vhost.queues.size >= queuesMax && this.#topology.queuesIn(vhost) >= queuesMax)
@@ -125,7 +123,8 @@ export class Tenants {
   #changeVhost(command: VhostCommand): Outcome {
     const { vhosts } = this.#topology;
     if (command.kind === 'setVhost') {
-      if (vhosts.get(command.name) === undefined && vhosts.count >= vhostsMax) return outcomeOf(Refusal.tooManyVhosts);
+      if (vhosts.get(command.name) === undefined && vhosts.count >= tenantLimits.vhosts)
+        return outcomeOf(Refusal.tooManyVhosts);
       const { uid } = this.#topology.setVhost(command).record;
       return { code: this.access.changed(), value: uid };
     }
@@ -144,7 +143,7 @@ export class Tenants {
     return outcomeOf(ResultCode.ok);
   }
 
-  // State.
+  // ---- state ----
 
   hash(): number {
     const { vhosts, applied } = this.#topology;
@@ -157,7 +156,7 @@ export class Tenants {
     return { lastVhost: this.#topology.vhosts.lastUid, lastUser: this.access.lastUid };
   }
 
-  /** Takes references only. */
+  /** Copies only references to the records. */
   capture(): TableRecords[] {
     return this.#tables.flatMap((records, table) => records.capture().map((owned) => ({ table, ...owned })));
   }
@@ -181,7 +180,7 @@ export class Tenants {
   }
 }
 
-/** Refusals have other numbers than codes. */
+/** Accepts both types, because the numbers of refusals begin above those of codes. */
 const outcomeOf = (result: ResultCode | Refusal): Outcome =>
   result >= Refusal.stalePolicies
     ? { code: ResultCode.refused, value: result }

@@ -1,4 +1,4 @@
-// Commands that declare, bind and delete: each field of its type and within its bound, or null. PURE.
+// Parses commands that declare, bind and delete, and checks the type and bound of each field. PURE.
 
 import type { PipeId } from '../machine.ts';
 import { type Fields, isCount, isFullName, isName, isNode, isObject, parseArguments } from './checks.ts';
@@ -6,7 +6,7 @@ import { isRoutingType, routingTypeOf } from './routing-types.ts';
 import { parsePolicyMatch } from './tenant-parse.ts';
 import type { ConnectionId, ExchangeType, TopologyCommand } from './topology-types.ts';
 
-/** Null also for the commands of other subjects. */
+/** Parses a command about queues, exchanges or bindings. Null: the command is malformed, or about another subject. */
 export function parseTopologyCommand(value: Fields, hasTenants: boolean): TopologyCommand | null {
   switch (value.kind) {
     case 'declareQueue':

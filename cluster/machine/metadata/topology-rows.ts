@@ -1,4 +1,4 @@
-// Queues and bindings as a snapshot holds them: rows that leave out what is as usual at their end, because they are many. PURE.
+// Compact rows for queues and bindings in snapshots. A row leaves out default values at its end, because there are many rows. PURE.
 
 import { noArguments } from './arguments.ts';
 import type { Binding, BindingRow, ExchangeNode } from './graph.ts';

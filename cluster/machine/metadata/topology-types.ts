@@ -1,11 +1,11 @@
-// What is declared: queues, exchanges, bindings; their commands, and the rows that the shards get. Types only.
+// Types for queues, exchanges and bindings, for their commands, and for the rows that tell shards about changes.
 
 import type { PipeId } from '../machine.ts';
 import type { PolicyMatch } from './tenant-types.ts';
 
 /**
- * An AMQP table value that JSON can carry: 64-bit integers beyond 2^53 as { int64: "…" }, byte strings as { bytes: base64 }. A whole number that its
- * client sent as a double is { double: … }, for the node that it came to only: commands have the plain number.
+ * A value of an AMQP table, as JSON. Integers beyond 2^53 are { int64: "…" }, byte strings are { bytes: base64 }. A whole number that a client sent
+ * as a double is { double: … }, but only on the node that received it: commands have the plain number.
  */
 export type ArgumentValue =
   | null
@@ -21,12 +21,11 @@ export type ArgumentValue =
   | { readonly table: Arguments };
 export type Arguments = { readonly [name: string]: ArgumentValue };
 
-/** How an exchange routes. */
 export type RoutingType = 'direct' | 'fanout' | 'topic' | 'headers' | 'x-modulus-hash' | 'x-consistent-hash';
 /** An exchange of type `x-delayed-message` routes like one of the type that its argument `x-delayed-type` names. */
 export type ExchangeType = RoutingType | 'x-delayed-message';
 
-/** A connection, cluster-wide: what exclusive queues belong to. */
+/** Identifies a connection in the whole cluster. Exclusive queues belong to a connection. */
 export interface ConnectionId {
   readonly node: number;
   readonly incarnation: number;
@@ -34,8 +33,8 @@ export interface ConnectionId {
 }
 
 /**
- * `vhostUid`: the virtual host that the node meant; a later one of the same name is not found. Added by the cluster, not by its users. Left
- * out: whichever has the name.
+ * `vhostUid`: uid of the intended virtual host, so that the command never applies to a later one of the same name. Absent: any virtual host of that
+ * name. `cluster/` adds this field, its callers do not.
  */
 export type TopologyCommand =
   | {
@@ -47,18 +46,18 @@ export type TopologyCommand =
       readonly autoDelete: boolean;
       readonly exclusive: ConnectionId | null;
       readonly arguments: Arguments;
-      /** The declaring node's incarnation, of which an exclusive queue's owner is a connection. Exclusive and non-durable queues live and end with it. */
+      /** The declaring node's incarnation. Its end deletes exclusive and non-durable queues. The owner of an exclusive queue is a connection of it. */
       readonly home: PipeId;
       /** Shards that the declaring node leads: preferred as long as the queues stay evenly spread. */
       readonly near?: readonly number[];
-      /** What the node found for it, for a virtual host that has policies. Added by the cluster, not by its users. */
+      /** The policies that the node matched to the queue. Absent: the virtual host has no policies. `cluster/` adds this field, its callers do not. */
       readonly policies?: PolicyMatch;
     }
   /** Removes exactly this queue (not a later one of the same name) and its bindings. */
   | { readonly kind: 'deleteQueue'; readonly uid: number }
-  /** What holds for a queue besides its declaration: the arguments that its group is to go by from now on. */
+  /** Replaces the arguments that a queue's group applies. The declared ones stay in its record. */
   | { readonly kind: 'configureQueue'; readonly uid: number; readonly arguments: Arguments }
-  /** All exclusive queues of a connection. */
+  /** Deletes all exclusive queues of a connection. */
   | { readonly kind: 'deleteExclusive'; readonly owner: ConnectionId }
   | {
       readonly kind: 'declareExchange';
@@ -70,7 +69,7 @@ export type TopologyCommand =
       readonly autoDelete: boolean;
       readonly internal: boolean;
       readonly arguments: Arguments;
-      /** As for a queue. */
+      /** The policies that the node matched to the exchange, as in `declareQueue`. */
       readonly policies?: PolicyMatch;
     }
   | {
@@ -89,39 +88,39 @@ export type TopologyCommand =
       readonly routingKey: string;
       readonly arguments: Arguments;
     }
-  /** A shard, or volatile group, has applied all changes up to this version: its rows can go. */
+  /** A shard or volatile group has applied all rows up to this version, so the metadata deletes them. */
   | { readonly kind: 'shardApplied'; readonly shard: number; readonly version: number };
 
-/** What a shard, or volatile group, must do because of the metadata. `version` is the metadata index of the entry that made the row. */
+/** A row: a change that a shard or volatile group must apply. `version`: index of the metadata entry that made the row. */
 export type ShardChange =
   | {
       readonly kind: 'create';
       readonly version: number;
       readonly uid: number;
-      /** For its dead letters, whose virtual host may be gone by then: `MetadataView.routeLetter` reads it. */
+      /** The virtual host for `MetadataView.routeLetter`. When a dead letter is routed, the virtual host may be deleted. */
       readonly vhost: string;
       readonly name: string;
       readonly autoDelete: boolean;
       readonly arguments: Arguments;
     }
-  /** The resolved arguments that the queue goes by from now on; they replace all earlier ones. */
+  /** Replaces all arguments that the group applies to the queue. They include its policies. */
   | { readonly kind: 'configure'; readonly version: number; readonly uid: number; readonly arguments: Arguments }
   | { readonly kind: 'delete'; readonly version: number; readonly uid: number }
   | { readonly kind: 'fence'; readonly version: number; readonly node: number; readonly incarnation: number };
 
 export interface QueueRecord {
-  /** Unique for ever, fits 32 bits. */
+  /** The queue's uid, which is never reused. It fits 32 bits. */
   readonly uid: number;
   readonly vhost: string;
   readonly name: string;
-  /** The number of the group that holds it: a shard, or the volatile group of its home. */
+  /** Number of the group that holds the queue: a shard, or the volatile group of its home. */
   readonly shard: number;
-  /** The incarnation that an exclusive or non-durable queue lives and ends with; null for the others, which are in a shard. */
+  /** The incarnation whose end deletes this exclusive or non-durable queue. Null: the queue is in a shard. */
   readonly home: PipeId | null;
   readonly durable: boolean;
   readonly autoDelete: boolean;
   readonly exclusive: ConnectionId | null;
-  /** As declared. */
+  /** The arguments as declared. */
   readonly arguments: Arguments;
 }
 
@@ -137,7 +136,7 @@ export interface ExchangeRecord {
   readonly predeclared: boolean;
 }
 
-/** A binding as others read it. */
+/** A binding in commands and in `MetadataView`. */
 export interface BindingRecord {
   readonly vhost: string;
   readonly source: string;
@@ -151,5 +150,5 @@ export interface Route {
   readonly shards: readonly { readonly shard: number; readonly queues: readonly number[] }[];
 }
 
-/** Header values of a message for a headers exchange, decoded only when one is involved. */
+/** Decodes the headers of a message. Called only if an exchange routes by headers. */
 export type HeaderLookup = () => Arguments;

@@ -1,20 +1,20 @@
-// Queues, exchanges and bindings of all vhosts: what can be declared, what goes with what.
+// Queues, exchanges and bindings of all virtual hosts: declares and deletes them, and deletes what depends on a deleted one.
 //
-// State owned: the vhosts with their queues, exchanges and bindings; the uid counter; how many queues each shard holds; which volatile
-// group, and which connection, goes with which queues; the running sum over all of it that the state hash is made of.
+// State owned: the virtual hosts with their queues, exchanges and bindings; the uid counter; the number of queues in each shard; the queues of each
+// volatile group and of each connection; the running sum of all hashes, for the state hash.
 //
 // Invariants:
-// - A binding is known to its source and to its destination, and is in the source's matcher. Whatever ends one of the two ends it.
-// - An exchange is there while it has bindings; an auto-delete one goes with the last binding of which it is the source, but not before
-//   it had one.
-// - A uid is given once. Queues are kept in the order of their uids, exchanges and bindings in the order of their making: a replica that
-//   was restored from a snapshot has the same order as one that lived through it all.
-// - Records, and what a binding or queue says of itself, never change: a snapshot that is being written reads them while entries are applied.
-// - A queue is in a shard, or, if exclusive or not durable, in the volatile group of its home; those do not count for the spread.
-// - When a home ends, its queues are gone at once for whoever asks, for routes and for commands. They are still part of the state until they
-//   are removed, a bounded number with each entry, in an order that the state alone gives. An exchange may so outlive its last binding a little.
+// - A binding is registered at its source, at its destination, and in the source's matcher. Deleting either end deletes the binding.
+// - An auto-delete exchange is deleted with the last binding of which it is the source. A new one stays until it has had a binding.
+// - A uid is never reused. Queues are in order of their uids, exchanges and bindings in order of their creation. So a replica restored from a
+// snapshot
+//   has the same order as one that applied all entries.
+// - Records, and the readonly fields of queues and bindings, never change: a snapshot reads them while entries are applied.
+// - A queue is in a shard. If it is exclusive or not durable, it is in the volatile group of its home instead, and does not count for the spread.
+// - When a home ends, its queues disappear at once from views, routes and commands. They stay in the state until later entries remove them, a bounded
+//   number each, in an order that depends only on the state. So an auto-delete exchange may briefly outlive its last binding.
 //
-// Work per command grows with what the command touches (a queue's bindings, the queues of a connection or home), never with what there is.
+// The work of a command grows with the objects that it changes (a queue's bindings, the queues of a connection), never with the whole topology.
 //
 // PURE.
 
@@ -62,20 +62,20 @@ import {
   queueHash,
   type Vhost,
 } from './graph.ts';
-import type { Refusal } from './refusals.ts';
+import { Refusal } from './refusals.ts';
 import { routingTypeOf } from './routing-types.ts';
 import type { VhostCommand, VhostRecord } from './tenant-types.ts';
 import { firstVhost, VhostTable } from './vhosts.ts';
 
 type SetVhost = Extract<VhostCommand, { readonly kind: 'setVhost' }>;
 
-/** How many queues more than the emptiest shard a near one may have and still get the next. Part of the machine's version. */
+/** A near shard gets the next queue if it has at most this many queues more than the emptiest shard. Part of the machine's version. */
 export const nearQueuesAhead = 4;
 
 /** uids fit 32 bits, and the last value stays free. */
 export const uidMax = 0xffff_fffe;
 
-const predeclaredExchanges: readonly (readonly [name: string, type: ExchangeType])[] = [
+export const predeclaredExchanges: readonly (readonly [name: string, type: ExchangeType])[] = [
   ['', 'direct'],
   ['amq.direct', 'direct'],
   ['amq.fanout', 'fanout'],
@@ -84,7 +84,7 @@ const predeclaredExchanges: readonly (readonly [name: string, type: ExchangeType
   ['amq.match', 'headers'],
 ];
 
-/** What a binding leads to: one of the two. */
+/** The destination of a binding: either `queue` or `exchange` is set. */
 interface Destination {
   readonly queue: QueueNode | undefined;
   readonly exchange: ExchangeNode | undefined;
@@ -94,21 +94,26 @@ export interface DeclareQueueOutcome {
   readonly code: ResultCode;
   /** Uid of the queue. If the declaration was refused: a `Refusal`, or 0. */
   readonly uid: number;
-  /** The queue if this call made it. */
+  /** The new queue; null if the call created none. */
   readonly created: QueueNode | null;
 }
 
 export class Topology {
   readonly vhosts = new VhostTable();
-  /** Which policies apply to what. */
+  /** The policies of queues and exchanges. */
   readonly applied = new AppliedTable();
   readonly #queues = new Map<number, QueueNode>();
-  readonly #queuesPerShard: number[];
-  /** By the number of the volatile group; only those that have queues. */
+  /** By shard, ascending. */
+  readonly #queuesPerShard: Map<number, number>;
+  /** The shards that take new queues, ascending. */
+  #openShards: readonly number[];
+  /** The groups that take new streams, ascending. Null: streams are ordinary queues, by the rules of the machine's version. */
+  #openStreams: readonly number[] | null = null;
+  /** Homes that have queues, by the number of their volatile group. */
   readonly #homes = new Map<number, Home>();
   /** Volatile groups in `#homes` that have ended, ascending. */
   #ended: number[] = [];
-  /** By uid: what replaced a queue's declared arguments. */
+  /** Arguments that replaced the declared ones, by the queue's uid. */
   readonly #configured = new Map<number, Arguments>();
   #lastUid = 0;
   #bindings = 0;
@@ -116,15 +121,16 @@ export class Topology {
   #sum = 0;
 
   constructor(shards: number) {
-    this.#queuesPerShard = new Array<number>(shards).fill(0);
+    this.#openShards = Array.from({ length: shards }, (_, i) => i + 1);
+    this.#queuesPerShard = new Map(this.#openShards.map((shard) => [shard, 0]));
     this.#predeclare(this.vhosts.put(firstVhost, false));
   }
 
-  /** Changes whenever routing may have changed. Of this replica only: no part of the state. */
+  /** Changes whenever routing may have changed. Not part of the replicated state. */
   get version(): number {
     return this.#version;
   }
-  /** Adds up all queues, exchanges and bindings, whatever their order. */
+  /** Sum of the hashes of all queues, exchanges and bindings. It does not depend on their order. */
   get sum(): number {
     return this.#sum;
   }
@@ -138,8 +144,20 @@ export class Topology {
   get bindingCount(): number {
     return this.#bindings;
   }
-  get queuesPerShard(): readonly number[] {
+  get queuesPerShard(): ReadonlyMap<number, number> {
     return this.#queuesPerShard;
+  }
+
+  /**
+   * `all`: the groups of queues and of streams; `open`: those that take new queues; `openStreams`: those that take new streams, or null. All ascending. A group
+   * with queues must not be missing.
+   */
+  setShards(all: Iterable<number>, open: Iterable<number>, openStreams: Iterable<number> | null): void {
+    const counts = Array.from(all, (shard): [number, number] => [shard, this.#queuesPerShard.get(shard) ?? 0]);
+    this.#queuesPerShard.clear();
+    for (const [shard, count] of counts) this.#queuesPerShard.set(shard, count);
+    this.#openShards = [...open];
+    this.#openStreams = openStreams === null ? null : [...openStreams];
   }
 
   vhost(name: string): Vhost | undefined {
@@ -148,11 +166,11 @@ export class Topology {
   queueByUid(uid: number): QueueNode | undefined {
     return live(this.#queues.get(uid));
   }
-  /** Also while it is being removed with its home or virtual host. */
+  /** Finds a queue even if its home has ended or its virtual host is deleted, until the queue is removed. */
   queueEvenIfGone(uid: number): QueueNode | undefined {
     return this.#queues.get(uid);
   }
-  /** By uid: what replaced a queue's declared arguments. */
+  /** Arguments that replaced the declared ones, by the queue's uid. */
   get configured(): ReadonlyMap<number, Arguments> {
     return this.#configured;
   }
@@ -160,7 +178,7 @@ export class Topology {
     return this.#queues.values();
   }
 
-  /** Makes a virtual host, or changes the settings of one. */
+  /** Creates a virtual host, or changes the settings of one. */
   setVhost(command: SetVhost): Vhost {
     const known = this.vhosts.get(command.name);
     const vhost = known ?? this.vhosts.create(command);
@@ -169,27 +187,27 @@ export class Topology {
     return vhost;
   }
 
-  /** All that is in it is gone. `workOff` removes it. */
+  /** Hides a virtual host and its contents. `workOff` removes them. */
   deleteVhost(vhost: Vhost): void {
     this.vhosts.leave(vhost);
     this.#version++;
   }
 
-  /** Takes over a virtual host from a snapshot, with its predeclared exchanges. Uids must ascend. */
+  /** Restores a virtual host from a snapshot, with its predeclared exchanges. Uids must ascend. */
   restoreVhost(record: VhostRecord, isLeaving: boolean): Vhost {
     const vhost = this.vhosts.put(record, isLeaving);
     this.#predeclare(vhost);
     return vhost;
   }
 
-  /** Takes over an exchange of the last virtual host. */
+  /** Restores an exchange of the virtual host that was restored last. */
   restoreExchange(record: ExchangeRecord): void {
     const vhost = this.vhosts.last;
     if (vhost === undefined) throw new Error('snapshot holds an exchange without a virtual host');
     this.putExchange(vhost, record);
   }
 
-  /** For a snapshot that says itself which virtual hosts there are. */
+  /** Removes all virtual hosts, even '/', before others are restored from a snapshot. */
   forgetVhosts(): void {
     for (const vhost of [...this.vhosts.all()]) this.#removeVhost(vhost);
     this.vhosts.restoreLastUid(0);
@@ -215,7 +233,7 @@ export class Topology {
     this.vhosts.remove(vhost);
   }
 
-  /** Queues that clients see, also the exclusive ones. */
+  /** Counts the queues that clients see, including exclusive ones. */
   queuesIn({ queues }: Vhost): number {
     if (this.#ended.length === 0) return queues.size;
     let count = 0;
@@ -223,7 +241,7 @@ export class Topology {
     return count;
   }
 
-  /** `obstacle`: why no new queue may be made; null: it may. */
+  /** `obstacle`: returns why a new queue must be refused, or null. */
   declareQueue(command: DeclareQueue, obstacle: (vhost: Vhost) => Refusal | null = () => null): DeclareQueueOutcome {
     const vhost = this.vhosts.get(command.vhost);
     if (vhost === undefined) return { code: ResultCode.notFound, uid: 0, created: null };
@@ -231,7 +249,7 @@ export class Topology {
     const existing = live(known)?.record;
     if (known !== undefined && existing === undefined) this.#removeQueue(known);
     if (existing !== undefined) {
-      // Also when only one of the two is exclusive at all: RabbitMQ calls that locked, not inequivalent.
+      // As in RabbitMQ, the queue is locked, not inequivalent, even if only the existing or only the declared one is exclusive.
       if (!sameOwner(existing.exclusive, command.exclusive)) return { code: ResultCode.locked, uid: 0, created: null };
       if (queueDifference(existing, command) !== null) return { code: ResultCode.inequivalent, uid: 0, created: null };
       return { code: ResultCode.ok, uid: existing.uid, created: null };
@@ -239,13 +257,16 @@ export class Topology {
     if (this.#lastUid >= uidMax) return { code: ResultCode.refused, uid: 0, created: null };
     const refusal = obstacle(vhost);
     if (refusal !== null) return { code: ResultCode.refused, uid: refusal, created: null };
-    const uid = ++this.#lastUid;
     const home = isVolatile(command) ? command.home : null;
+    const isStream = home === null && isStreamRecord(command);
+    const open = isStream && this.#openStreams !== null ? this.#openStreams : this.#openShards;
+    if (open.length === 0) return { code: ResultCode.refused, uid: Refusal.noStreamGroup, created: null };
+    const uid = ++this.#lastUid;
     const created = this.#putQueue(vhost, {
       uid,
       vhost: vhost.record.name,
       name: command.name,
-      shard: home === null ? this.#place(uid, command.near ?? []) : volatileGroupOf(home),
+      shard: home === null ? this.#place(open, uid, command.near ?? []) : volatileGroupOf(home),
       home,
       durable: command.durable,
       autoDelete: command.autoDelete,
@@ -255,13 +276,19 @@ export class Topology {
     return { code: ResultCode.ok, uid, created };
   }
 
-  /** The arguments that a queue's group goes by: the declared ones, or those that replaced them. */
+  /** Returns the arguments that a queue's group applies: the declared ones, or those that replaced them. */
   effectiveArguments(uid: number): Arguments | undefined {
     const queue = this.queueByUid(uid);
     return queue && (this.#configured.get(uid) ?? queue.record.arguments);
   }
 
-  /** Replaces the arguments that a queue's group goes by. Undefined: there is no such queue. Null: it goes by the same ones already. */
+  /** The arguments that policies add to: the declared ones, or for a stream those that replaced them. Streams came with machine version 10. */
+  baseArguments({ record }: QueueNode): Arguments {
+    const replaced = this.#openStreams === null ? undefined : this.#configured.get(record.uid);
+    return replaced !== undefined && isStreamRecord(record) ? replaced : record.arguments;
+  }
+
+  /** Replaces the arguments that a queue's group applies. Undefined: there is no such queue. Null: it has the same ones already. */
   configureQueue(uid: number, table: Arguments): QueueRecord | null | undefined {
     const queue = this.queueByUid(uid);
     if (queue === undefined) return undefined;
@@ -271,7 +298,7 @@ export class Topology {
     return queue.record;
   }
 
-  /** Routes do not depend on it: the version stays. */
+  /** Does not change the version, because routes do not depend on arguments of queues. */
   putConfigured(uid: number, table: Arguments): void {
     this.#configured.set(uid, table);
     this.#sum = (this.#sum + configuredHash(uid, table)) >>> 0;
@@ -300,7 +327,7 @@ export class Topology {
     return owned.map((queue) => queue.record);
   }
 
-  /** All queues of a volatile group are gone. `workOff` removes them. */
+  /** Hides all queues of a volatile group. `workOff` removes them. */
   endHome(group: number): void {
     const home = this.#homes.get(group);
     if (home === undefined) return;
@@ -310,14 +337,14 @@ export class Topology {
     this.#version++;
   }
 
-  /** Is there anything of ended homes or deleted virtual hosts to be removed? */
+  /** True while ended homes or deleted virtual hosts have contents that must be removed. */
   get hasDebt(): boolean {
     return this.#ended.length > 0 || this.vhosts.leaving !== undefined;
   }
 
   /**
-   * Removes about so many queues of ended homes, each binding counting as one more: by the numbers of the groups, then by uid. Once there are
-   * none it removes what deleted virtual hosts held: queues, then exchanges. `gone` hears of each queue that its group still has.
+   * Removes about `itemsMax` queues and bindings of ended homes, in order of their groups and uids. Once there are none, it removes about
+   * `vhostItemsMax` items of deleted virtual hosts: queues, then exchanges. Calls `gone` for each queue that its group must delete too.
    */
   workOff(itemsMax: number, vhostItemsMax: number, gone: (queue: QueueRecord) => void): void {
     let items = 0;
@@ -351,7 +378,7 @@ export class Topology {
         this.#endBindings([binding]);
         items++;
       }
-      // Bindings to it are of exchanges that come later, or came before and have none left.
+      // All bindings to this exchange come from later exchanges: the earlier ones have no bindings left.
       if (exchange.record.predeclared || vhost.exchanges.get(exchange.record.name) !== exchange) continue;
       if (items >= itemsMax) return items;
       this.#removeExchange(exchange);
@@ -413,7 +440,7 @@ export class Topology {
   unbind(command: BindCommand): ResultCode {
     const source = this.#source(command);
     const destination = this.#destination(command);
-    // What is not there is not bound either.
+    // Unbinding a missing exchange or queue succeeds, because there is no such binding.
     if (source === ResultCode.notFound || destination === ResultCode.notFound) return ResultCode.ok;
     if (typeof source === 'number') return source;
     if (typeof destination === 'number') return destination;
@@ -428,18 +455,17 @@ export class Topology {
     return known !== undefined && isLive(known);
   }
 
-  /** Takes over a queue from a snapshot. Uids must ascend. Homes that have ended are to be ended afterwards. */
+  /** Restores a queue from a snapshot. Uids must ascend. Call `endHome` for ended homes afterwards. */
   restoreQueue(record: QueueRecord, vhost: Vhost | undefined): void {
     const { uid, shard, home } = record;
-    const inPlace =
-      home === null ? shard >= 1 && shard <= this.#queuesPerShard.length : shard === volatileGroupOf(home);
+    const inPlace = home === null ? this.#queuesPerShard.has(shard) : shard === volatileGroupOf(home);
     if (uid <= this.#lastUid || vhost === undefined || !inPlace || isVolatile(record) !== (home !== null))
       throw new Error(`snapshot holds a queue out of place: uid ${uid}`);
     this.#lastUid = uid;
     this.#putQueue(vhost, record);
   }
 
-  /** Takes over a binding from a snapshot. `sources`: what `exchangesInOrder` gives. */
+  /** Restores a binding from a snapshot. `sources`: from `exchangesInOrder`. */
   restoreBinding(row: BindingRow, sources: readonly ExchangeNode[]): void {
     const [from, to, routingKey, table = noArguments] = row;
     const source = sources[from];
@@ -452,18 +478,18 @@ export class Topology {
     this.#putBinding(source, queue, exchange, routingKey, table, identity);
   }
 
-  /** All exchanges, also of virtual hosts that leave, each one's in the order of their making. */
+  /** Returns all exchanges by virtual host, in order of creation. Includes those of deleted virtual hosts that are not empty yet. */
   exchangesInOrder(): ExchangeNode[] {
     return Array.from(this.vhosts.all()).flatMap((vhost) => [...vhost.exchanges.values()]);
   }
 
-  /** Uids up to here were given, also those whose queues are gone. */
+  /** Restores the last assigned uid. Its queue may be deleted. */
   restoreLastUid(uid: number): void {
     if (uid < this.#lastUid) throw new Error('snapshot holds a queue above its last uid');
     this.#lastUid = uid;
   }
 
-  /** Makes `version` one that was never seen before: for what replaces this topology, or was replaced by it. */
+  /** Raises the version to at least `version`, so that a replaced topology's version is never used again. */
   skipVersionsTo(version: number): void {
     this.#version = Math.max(this.#version, version);
   }
@@ -487,7 +513,7 @@ export class Topology {
     this.#change(hash);
   }
 
-  /** What a policy says counts only for an exchange without an argument. */
+  /** Sets the alternate exchange. The argument of the exchange overrides `byPolicy`. */
   setAlternate(exchange: ExchangeNode, byPolicy: unknown): void {
     const own = argumentOf(exchange.record.arguments, 'alternate-exchange');
     const name = typeof own === 'string' ? own : byPolicy;
@@ -497,7 +523,7 @@ export class Topology {
     this.#version++;
   }
 
-  /** From `source` to either a queue or an exchange. */
+  /** Adds a binding from `source` to either a queue or an exchange. */
   #putBinding(
     source: ExchangeNode,
     queue: QueueNode | undefined,
@@ -523,7 +549,7 @@ export class Topology {
     const queue: QueueNode = { record, vhost, hash, home, incoming: undefined, applied: undefined };
     vhost.queues.set(record.name, queue);
     this.#queues.set(record.uid, queue);
-    if (home === null) this.#queuesPerShard[record.shard - 1]!++;
+    if (home === null) this.#countQueue(record.shard, 1);
     else {
       home.queues.add(queue);
       if (record.exclusive !== null) entryOf(home.owned, record.exclusive.connection, newQueueSet).add(queue);
@@ -536,7 +562,7 @@ export class Topology {
     const { record, hash, incoming } = queue;
     queue.vhost.queues.delete(record.name);
     this.#queues.delete(record.uid);
-    if (queue.home === null) this.#queuesPerShard[record.shard - 1]!--;
+    if (queue.home === null) this.#countQueue(record.shard, -1);
     else this.#leaveHome(queue, queue.home);
     if (this.#configured.size > 0) this.#forgetConfigured(record.uid);
     this.applied.forget(queue);
@@ -544,9 +570,13 @@ export class Topology {
     if (incoming !== undefined) this.#endBindings(bindingsOf(incoming));
   }
 
+  #countQueue(shard: number, change: number): void {
+    this.#queuesPerShard.set(shard, this.#queuesPerShard.get(shard)! + change);
+  }
+
   #homeOf(group: number, id: PipeId): Home {
     const home = entryOf(this.#homes, group, () => ({ id, isEnded: false, queues: newQueueSet(), owned: new Map() }));
-    // The one before it that had this number ended a million incarnations ago.
+    // Numbers of volatile groups repeat after a million incarnations. By then the earlier home has ended.
     if (home.id.node !== id.node || home.id.incarnation !== id.incarnation)
       throw new Error(`volatile group ${group} is of two incarnations`);
     return home;
@@ -566,24 +596,25 @@ export class Topology {
   }
 
   /**
-   * The shard with the fewest queues; the first one of those from a place that moves on with every queue. A near shard is taken while it has
-   * hardly more than that: most queues are used where they are declared, and one hop less is felt.
+   * Chooses the shard with the fewest queues; among equals, the choice rotates with the uid. Prefers a near shard that has hardly more queues: most
+   * queues are used on the node that declared them, and this saves them a network hop.
    */
-  #place(uid: number, near: readonly number[]): number {
-    const best = this.#emptiest(uid, () => true)!;
-    const nearest = near.length === 0 ? null : this.#emptiest(uid, (shard) => near.includes(shard));
-    if (nearest === null || this.#queuesPerShard[nearest - 1]! > this.#queuesPerShard[best - 1]! + nearQueuesAhead)
-      return best;
-    return nearest;
+  #place(open: readonly number[], uid: number, near: readonly number[]): number {
+    const best = this.#emptiest(open, uid, () => true)!;
+    const nearest = near.length === 0 ? null : this.#emptiest(open, uid, (shard) => near.includes(shard));
+    const count = (shard: number) => this.#queuesPerShard.get(shard)!;
+    return nearest === null || count(nearest) > count(best) + nearQueuesAhead ? best : nearest;
   }
 
-  #emptiest(uid: number, among: (shard: number) => boolean): number | null {
-    const shards = this.#queuesPerShard.length;
+  #emptiest(shards: readonly number[], uid: number, among: (shard: number) => boolean): number | null {
     let best: number | null = null;
-    for (let i = 0; i < shards; i++) {
-      const shard = ((uid + i) % shards) + 1;
-      if (among(shard) && (best === null || this.#queuesPerShard[shard - 1]! < this.#queuesPerShard[best - 1]!))
-        best = shard;
+    let least = Number.POSITIVE_INFINITY;
+    for (let i = 0; i < shards.length; i++) {
+      const shard = shards[(uid + i) % shards.length]!;
+      const count = this.#queuesPerShard.get(shard)!;
+      if (count >= least || !among(shard)) continue;
+      best = shard;
+      least = count;
     }
     return best;
   }
@@ -606,19 +637,19 @@ export class Topology {
 
   /** Removes an exchange and all bindings from it and to it. */
   #removeExchange(exchange: ExchangeNode): void {
-    // Out of the vhost first: so its own last binding does not make it go a second time.
+    // Remove the exchange from its virtual host first. Otherwise the end of its last binding would remove an auto-delete exchange a second time.
     exchange.vhost.exchanges.delete(exchange.record.name);
     this.applied.forget(exchange);
     this.#change(-exchange.hash);
     this.#endBindings([...exchange.outgoing.values(), ...bindingsOf(exchange.incoming)]);
   }
 
-  /** Ends bindings, and with them, one after the other, the auto-delete exchanges that have none left. */
+  /** Deletes bindings, the auto-delete exchanges that have none left, the bindings to these exchanges, and so on. */
   #endBindings(bindings: Binding[]): void {
     while (bindings.length > 0) {
       const binding = bindings.pop()!;
       const { source } = binding;
-      // An exchange bound to itself, or two that go at once, are met from both ends.
+      // A binding may be in the list twice, once from each end: if an exchange is bound to itself, or both exchanges are deleted.
       if (source.outgoing.get(binding.identity) !== binding) continue;
       source.outgoing.delete(binding.identity);
       source.matcher!.remove(binding);
@@ -641,6 +672,9 @@ export class Topology {
     this.#version++;
   }
 }
+
+const isStreamRecord = (queue: Pick<QueueRecord, 'arguments'>): boolean =>
+  argumentOf(queue.arguments, 'x-queue-type') === 'stream';
 
 const newQueueSet = (): Set<QueueNode> => new Set();
 

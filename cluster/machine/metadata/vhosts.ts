@@ -1,10 +1,10 @@
 // The virtual hosts: their names, uids and settings.
 //
-//   setVhost → there → deleteVhost → leaving: nobody finds it by its name, and the topology takes its queues apart → gone
+//   setVhost → present → deleteVhost → leaving: hidden, while the topology removes its contents → gone
 //
-// State owned: all virtual hosts, those that leave as well, in the order of their uids; the last uid given.
+// State owned: all virtual hosts in order of their uids, including leaving ones; the last assigned uid.
 //
-// Invariants: a uid is given once; of those that do not leave, each name is there once.
+// Invariants: a uid is never reused; no two virtual hosts have the same name, not counting leaving ones.
 //
 // PURE.
 
@@ -31,7 +31,7 @@ export class VhostTable {
   /** Uids ascend. */
   readonly #all = new Map<number, Vhost>();
   readonly #byName = new Map<string, Vhost>();
-  /** Uids of those that leave, ascending. */
+  /** Uids of deleted virtual hosts whose content is still being removed, ascending. */
   #leaving: number[] = [];
   #lastUid = 0;
   #sum = 0;
@@ -46,7 +46,7 @@ export class VhostTable {
   get(name: string): Vhost | undefined {
     return this.#byName.get(name);
   }
-  /** Undefined also for one that leaves. */
+  /** Finds a virtual host by its uid. Undefined: it does not exist, or is leaving. */
   withUid(uid: number): Vhost | undefined {
     const vhost = this.#all.get(uid);
     return vhost?.isLeaving === true ? undefined : vhost;
@@ -55,15 +55,15 @@ export class VhostTable {
   values(): Iterable<Vhost> {
     return this.#byName.values();
   }
-  /** Deleted ones as well, as long as they hold something; by their uids. */
+  /** All virtual hosts in order of their uids, including deleted ones that are not empty yet. */
   all(): Iterable<Vhost> {
     return this.#all.values();
   }
-  /** The one made last, if it is still there. */
+  /** The virtual host with the last assigned uid, if it still exists. */
   get last(): Vhost | undefined {
     return this.#all.get(this.#lastUid);
   }
-  /** The next one to be taken apart. */
+  /** The next deleted virtual host whose contents must be removed. */
   get leaving(): Vhost | undefined {
     return this.#leaving.length === 0 ? undefined : this.#all.get(this.#leaving[0]!);
   }
@@ -101,7 +101,7 @@ export class VhostTable {
     this.#replace(vhost, { ...vhost.record, limits: value === null ? others : { ...others, [name]: value } });
   }
 
-  /** Its name is free. */
+  /** Marks a virtual host as deleted. A new one may have its name at once. */
   leave(vhost: Vhost): void {
     this.#sum = (this.#sum - hashOf(vhost)) >>> 0;
     vhost.isLeaving = true;
@@ -111,7 +111,7 @@ export class VhostTable {
     this.#leaving.sort((left, right) => left - right);
   }
 
-  /** It is empty. */
+  /** Removes an empty virtual host. */
   remove(vhost: Vhost): void {
     const { uid, name } = vhost.record;
     if (this.#byName.get(name) === vhost) this.#byName.delete(name);
@@ -120,7 +120,7 @@ export class VhostTable {
     this.#sum = (this.#sum - hashOf(vhost)) >>> 0;
   }
 
-  /** For a snapshot that says itself which there are. */
+  /** Restores the last assigned uid from a snapshot. */
   restoreLastUid(uid: number): void {
     this.#lastUid = uid;
   }

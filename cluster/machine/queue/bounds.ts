@@ -28,6 +28,14 @@ export interface StoreBounds {
   readonly keepsLetters: boolean;
   /** Queues know delays, deduplication, ordered groups and leases for a time: the extras of publishes count, and snapshots have these parts. */
   readonly hasWorkFeatures: boolean;
+  /** A receive takes what it can of one ordered group before it takes another one, so that the next receive finds work. Absent: in order of arrival. */
+  readonly fillsFromOneGroup?: boolean;
+  /** Exchanges keep delayed messages until they are due (`messages/postponed.ts`). Absent: queues do. */
+  readonly postpones?: boolean;
+  /** Transactions can move messages: those without a queue to go to stay in theirs. Absent: `CommitFlag.moves` has no effect. */
+  readonly movesMessages?: boolean;
+  /** Quick consumers are leased more than they may have (`Consumer.reserveMax`). Absent: that part of a credit has no effect. */
+  readonly fillsReserves?: boolean;
 }
 
 export const storeBounds: StoreBounds = {
@@ -49,3 +57,10 @@ export const thirdStoreBounds: StoreBounds = { ...secondStoreBounds, workPerMill
 export const fourthStoreBounds: StoreBounds = { ...thirdStoreBounds, heedsDeliveryTerms: true, tellsReturning: true };
 export const fifthStoreBounds: StoreBounds = { ...fourthStoreBounds, keepsRanks: true, keepsLetters: true };
 export const seventhStoreBounds: StoreBounds = { ...fifthStoreBounds, hasWorkFeatures: true };
+export const eighthStoreBounds: StoreBounds = {
+  ...seventhStoreBounds,
+  fillsFromOneGroup: true,
+  postpones: true,
+  movesMessages: true,
+  fillsReserves: true,
+};

@@ -19,7 +19,7 @@ interface References {
 
 export class Debt {
   readonly #pool: ChunkPool;
-  /** None of these is empty. */
+  /** Structures whose messages are to be released; none is empty. */
   readonly #sources: (Fifo | Leases | Returned | Schedule | PurgedRows)[] = [];
   /** Number of messages. */
   length = 0;

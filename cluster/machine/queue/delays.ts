@@ -1,4 +1,5 @@
-// Messages of one queue that wait for their time: publishers delayed them (`x-delay`), or the queue delays their retry. Since machine version 7. PURE.
+// Messages of one queue that wait for their time: publishers delayed them (`x-delay`), or the queue delays their retry. Since machine version 7.
+// PURE.
 //
 //   fresh    new messages of the usual priority: 16 bytes each. The first `length` of them are due. These are ready, and stay here until they leave
 //   others   retries, and new messages of another priority: 24 bytes each. When due they return to the queue, in bounded steps
@@ -15,13 +16,13 @@ import type { Debt } from './debt.ts';
 import type { WaitingMessage } from './fifo.ts';
 import { Schedule, type ScheduledRow } from './schedule.ts';
 
-/** Messages that became due with one entry, at this stamp; or with several entries, of which this is the last. */
+/** Messages that became due with one entry, or with several entries, of which `entry` is the last. */
 interface Run {
   readonly entry: number;
   readonly stamp: number;
   count: number;
 }
-/** With more, each two neighbours become one. Messages then wait a little longer than their place demands, and never less. */
+/** With more runs, each two neighbours become one. Messages then wait a little longer than their place demands, and never less. */
 const runsMax = 256;
 
 /** Bounds a delay, which other nodes send, so that its sum with a stamp is exact. */
@@ -53,7 +54,7 @@ export class Delays {
     this.totalBytes += bytes;
   }
 
-  /** Adds any other message. */
+  /** Adds a retry, or a new message of another priority than the usual one. */
   pushOther(time: number, index: number, ordinal: number, bytes: number, history: number, standing: number): void {
     this.#others.push(time, index, ordinal, bytes, history, standing);
     this.totalBytes += bytes;
@@ -74,7 +75,7 @@ export class Delays {
     this.length += count;
   }
 
-  /** Removes the first one of the other messages if it is due. */
+  /** Removes the first retry or message of another priority if it is due. */
   takeOther(now: number): ScheduledRow | null {
     return this.#others.time <= now ? this.#take(this.#others) : null;
   }
@@ -94,13 +95,15 @@ export class Delays {
   get bytes(): number {
     return this.#fresh.value;
   }
-  /** Its due time; then the entry and the stamp at which it became ready, or a little later ones. */
+  /** The due time of the first due message. */
   get time(): number {
     return this.#fresh.time;
   }
+  /** The entry with which the first due message became ready, or a slightly later one. */
   get entry(): number {
     return this.#runs[0]!.entry;
   }
+  /** The stamp of the entry with which the first due message became ready, or of a slightly later one. */
   get readySince(): number {
     return this.#runs[0]!.stamp;
   }

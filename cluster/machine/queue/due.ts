@@ -2,11 +2,11 @@
 
 /** A queue, or a part of one. */
 export interface DueItem {
-  /** Of the queue. */
+  /** The queue's uid. */
   readonly uid: number;
-  /** Infinity: never. Only `DueQueues` changes it, and the place. */
+  /** The stamp at which the queue must be checked; Infinity: never. Only `DueQueues` changes this and `duePlace`. */
   due: number;
-  /** -1 if it is never due. */
+  /** The item's place in `DueQueues`; -1 if it is never due. */
   duePlace: number;
 }
 

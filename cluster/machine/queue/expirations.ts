@@ -33,8 +33,9 @@ interface Chunk extends Rows {
 
 export class Expirations {
   readonly #chunks: Chunk[] = [];
-  /** Where the last row was found: the chunk's place and the word. It may have changed since, or be gone. */
+  /** The place of the chunk where the last row was found. The row may have changed since, or be gone. */
   #at = 0;
+  /** The first word of the row that was found last, in its chunk. */
   #word = 0;
   /** Number of messages. */
   length = 0;

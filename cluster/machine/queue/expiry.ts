@@ -38,7 +38,7 @@ export interface ExpiryHost {
   touch(queue: Queue): void;
   /** The queue may have messages to assign. */
   markDirty(queue: Queue): void;
-  dropFirst(queue: Queue, reason: LetterReason, front?: Front): void;
+  readonly drops: { dropFirst(queue: Queue, reason: LetterReason, front?: Front): void };
   continueRedrive(queue: Queue, redrive: Redrive): void;
   sealForRemoval(queue: Queue): void;
   fold(value: number): void;
@@ -88,7 +88,7 @@ export class Expiry {
     while (queue.ready > 0 && this.firstDue(queue) <= this.now) {
       if (this.#budget === 0) return false;
       this.#budget--;
-      this.#store.dropFirst(queue, 'expired', this.#firstExpired(queue));
+      this.#store.drops.dropFirst(queue, 'expired', this.#firstExpired(queue));
     }
     return true;
   }
@@ -101,7 +101,7 @@ export class Expiry {
     return queue.ungrouped === 0 ? due : Math.min(due, this.#dueOf(queue, queue.ungroupedFront));
   }
 
-  /** When the oldest grouped message expires, of those whose arrival counts. Also goes to it. */
+  /** When the oldest grouped message expires by the queue's time to live. Moves the cursor of `groups` to that message. */
   #dueByAge({ stamps, terms }: Queue, groups: MessageGroups<Consumer>): number {
     return stamps !== null && groups.seekAging() ? stamps.due(groups.index, terms.messageTtl) : never;
   }
@@ -210,7 +210,7 @@ export class Expiry {
     if (queue.redrive !== null) store.continueRedrive(queue, queue.redrive);
     this.#queues.set(queue, hasMore ? 0 : this.#next(queue));
     // Expired messages may have prevented the assignment of those after them.
-    if (queue.ready > 0 && queue.nextWaiting() !== null) store.markDirty(queue);
+    if (queue.ready > 0 && (queue.nextWaiting() ?? queue.nextReserving()) !== null) store.markDirty(queue);
   }
 
   /** Delayed messages whose time has come are ready from now on. False if there are more than this entry may return to the queue. */

@@ -1,7 +1,7 @@
 // What the extras of a publish mean for one of its queues, and the parts of a queue's state that only these features need. Since machine version 7.
 // PURE.
 //
-// A queue without them has none of these parts, and its messages take the short way (`QueueStore.enqueue`).
+// A queue without them has none of these parts, and its messages take the short way (`Arrivals.enqueue`).
 
 import type { ByteReader, Steps } from '../bytes.ts';
 import type { Extras } from '../extras.ts';
@@ -19,7 +19,7 @@ export interface Arrival {
   readonly index: number;
   readonly ordinal: number;
   readonly bytes: number;
-  /** As for `QueueStore.enqueue`. */
+  /** When the message expires, as `Arrivals.enqueue` gets it. */
   readonly expiration: number;
   readonly priority: number;
   readonly extras: Extras;
@@ -32,7 +32,7 @@ export const repeatsMax = 4 * 1024 * 1024;
 export function enqueueWithExtras(store: QueueStore, queue: Queue, arrival: Arrival): 'taken' | 'refused' | 'repeat' {
   const { index, ordinal, bytes, expiration, priority, extras } = arrival;
   const group = queue.terms.hasGroups ? extras.group : 0;
-  const enqueue = () => store.enqueue(queue, index, ordinal, bytes, expiration, priority, extras.delay, group);
+  const enqueue = () => store.arrivals.enqueue(queue, index, ordinal, bytes, expiration, priority, extras.delay, group);
   if (extras.repeatKey === null) return enqueue() ? 'taken' : 'refused';
   const key = extras.repeatKey;
   store.touch(queue);
@@ -51,7 +51,7 @@ export function enqueueWithExtras(store: QueueStore, queue: Queue, arrival: Arri
 
 const Part = { repeats: 1, delays: 2, groups: 4, timed: 8, redrive: 16 } as const;
 
-/** True if these parts are small enough to be written at once. */
+/** True if the queue's structures for features are small enough to be written at once. */
 export const areFeaturesSmall = ({ repeats, delays, groups }: Queue): boolean =>
   (repeats === null || repeats.length <= writtenAtOnceMax) &&
   (delays === null || delays.isSmall) &&

@@ -22,7 +22,7 @@ const wordsPerMessage = 3;
 interface Chunk extends Rows {
   readonly size: Size;
   base: number;
-  /** The first word as long as nothing was removed here: 0, unless this was the first chunk of an absorbed fifo. */
+  /** Number of words that were removed before this chunk was taken over from another fifo; 0 for other chunks. */
   start: number;
   /** Number of words written. */
   end: number;
@@ -31,7 +31,7 @@ interface Chunk extends Rows {
 
 /** A message that waits in a queue. */
 export interface WaitingMessage {
-  /** Index of its entry. */
+  /** Index of the message's entry. */
   readonly index: number;
   readonly ordinal: number;
   /** A consumer had the message and returned it. */

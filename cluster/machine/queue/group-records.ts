@@ -15,11 +15,13 @@ const recordsPerChunk = 2 ** chunkBits;
 export const Field = {
   /** The first message that is not out. Those before it are all out. */
   next: 2,
-  /** The last message; then the last one that is out. */
+  /** The last message. */
   tail: 3,
+  /** The last message that is out. */
   lastOut: 4,
-  /** Number of messages that are out; then the number of the hold that they belong to, 0 if nobody may have more. */
+  /** Number of messages that are out. */
   out: 5,
+  /** Number of the hold that the messages which are out belong to; 0: no consumer may get more. */
   hold: 6,
 } as const;
 export type Field = (typeof Field)[keyof typeof Field];
@@ -97,7 +99,7 @@ export class GroupRecords {
     if ((group & (recordsPerChunk - 1)) === 0)
       chunks.push(new Uint32Array((group === 0 ? recordsMin : recordsPerChunk) * wordsPerRecord));
     else if (wordOf(group) === last!.length) {
-      // Only the first chunk grows.
+      // Only the first chunk of records grows; later ones begin at their full size.
       const larger = new Uint32Array(2 * last!.length);
       larger.set(last!);
       chunks[0] = larger;

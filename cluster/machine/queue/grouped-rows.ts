@@ -4,25 +4,26 @@
 //   links: the previous and the next row of the same group, and the number of the group
 //   marks: bits that say what a row is at present; its first row with a mark is found by looking at chunks, then at words of 32 rows
 //
-// A row is known by its place: its chunk's number * `rowsPerChunk`, plus its row there. A chunk is dropped with its last message. Sparse neighbours are
-// merged, so that the rows take at most four times the room that they need. Places change only then.
+// A row is known by its place: its chunk's number * `rowsPerChunk`, plus its row there. A chunk is dropped with its last message. Sparse neighbours
+// are merged, so that the rows take at most four times the room that they need. Places change only then.
 //
-// Invariants: rows ascend by (index, ordinal), within chunks and across them; no chunk is empty, except a single small one. If an image holds a chunk's
-// words (`shared`), only rows behind the end at that time are written; other changes go to a copy. An image has its own copy of the marks.
+// Invariants: rows ascend by (index, ordinal), within chunks and across them; no chunk is empty, except a single small one. If an image holds a
+// chunk's words (`shared`), only rows behind the end at that time are written; other changes go to a copy. An image has its own copy of the marks.
 
 import type { ByteWriter } from '../bytes.ts';
 import { ChunkImage, type Rows, type Sections, type WriteRows, writtenAtOnceMax } from '../images.ts';
 
 const wordsPerRow = 7;
 const linksPerRow = 3;
-/** Rows of the first chunk; then of the largest ones, which are large so that millions of messages are in few arrays. */
+/** Rows of the first chunk. */
 const rowsMin = 16;
+/** The largest chunks have 2 to this power of rows, so that millions of messages are in few arrays. */
 const chunkBits = 12;
 const rowsPerChunk = 2 ** chunkBits;
 const rowMask = rowsPerChunk - 1;
 const wordMax = 0x1_0000_0000;
 
-/** Beside the history of a message that returned (`standing.ts` does not use this bit). */
+/** The bit beside a message's history that tells that it returned (`standing.ts` does not use this bit). */
 const returnedBit = 0x8000_0000;
 
 /** No row. */
@@ -31,20 +32,20 @@ export const nowhere = -1;
 export const Mark = {
   /** The message waits in the queue. */
   ready: 0,
-  /** A consumer has it. */
+  /** A consumer has the message. */
   out: 1,
-  /** It waits for its time (`delays.ts`). */
+  /** The message waits until it is due (`delays.ts`). */
   delayed: 2,
-  /** Ready, the next one of its group, and any consumer may have it. */
+  /** The message is ready and the next one of its group, and any consumer may have it. */
   free: 3,
-  /** The same, for a consumer that has others of the group and waits for more. */
+  /** The message is ready and the next one of its group, but only for the consumer that has others of the group and waits for more. */
   awaited: 4,
-  /** Ready, and the queue's time to live counts from its arrival. */
+  /** The message is ready, and the queue's time to live counts from its arrival. */
   aging: 5,
 } as const;
 export type Mark = (typeof Mark)[keyof typeof Mark];
 const markCount = 6;
-/** A message has exactly one of these. */
+/** A message has exactly one of these marks. */
 const states: readonly Mark[] = [Mark.ready, Mark.out, Mark.delayed];
 
 interface Chunk extends Rows {
@@ -52,10 +53,11 @@ interface Chunk extends Rows {
   readonly number: number;
   /** Ascends in the order of the chunks. */
   readonly serial: number;
-  /** Places plus 1, with 0 for none; then the group's number. */
+  /** Three numbers for each row: the places of the previous and the next row of its group, plus 1 (0: there is none), and the group's number. */
   readonly links: Uint32Array;
-  /** The bits of the first mark, then of the second one, and so on; then how many rows have each. */
+  /** The bits of the first mark, followed by those of the second one, and so on. */
   readonly marks: Uint32Array;
+  /** How many rows have each mark. */
   readonly counts: number[];
   readonly capacity: number;
   /** Number of rows written. */
@@ -71,9 +73,11 @@ interface MarkedRows extends Rows {
 }
 
 export class GroupedRows {
-  /** Chunks by their number; freed numbers are used again. Then in the order of their messages. */
+  /** Chunks by their number; null: the number is free. */
   readonly #chunks: (Chunk | null)[] = [];
+  /** Free numbers of chunks, which are used again. */
   readonly #unused: number[] = [];
+  /** Chunks in the order of their messages. */
   readonly #order: Chunk[] = [];
   #serial = 0;
   /** For each mark, a serial: no chunk before it has a row with that mark. */
@@ -96,8 +100,8 @@ export class GroupedRows {
   }
 
   /**
-   * Adds a message, which must be the latest. It has no marks yet: one of `states` must follow. Returns its place. `key`: the hash of its group's name;
-   * `group`: the number; `historyWord`: 0, or from a snapshot.
+   * Adds a message, which must be the latest. It has no marks yet: one of `states` must follow. Returns its place. `key`: the hash of its group's
+   * name; `group`: the number; `historyWord`: 0, or from a snapshot.
    */
   add(
     index: number,
@@ -182,7 +186,7 @@ export class GroupedRows {
   bytes(place: number): number {
     return this.#word(place, 2);
   }
-  /** The hash of its group's name. */
+  /** The hash of the name of the message's group. */
   key(place: number): number {
     return this.#word(place, 3) + this.#word(place, 4) * wordMax;
   }
@@ -197,10 +201,11 @@ export class GroupedRows {
     return this.#word(place, 6);
   }
 
-  /** Its neighbours in the group, or `nowhere`. */
+  /** The row of the previous message of the same group, or `nowhere`. */
   previous(place: number): number {
     return this.#chunkAt(place).links[(place & rowMask) * linksPerRow]! - 1;
   }
+  /** The row of the next message of the same group, or `nowhere`. */
   next(place: number): number {
     return this.#chunkAt(place).links[(place & rowMask) * linksPerRow + 1]! - 1;
   }
@@ -214,7 +219,7 @@ export class GroupedRows {
     this.#link(next, 0, before);
   }
 
-  /** The message returned. Sets what it has been through (`standing.ts`). */
+  /** Notes that the message was returned, and what it has been through (`standing.ts`). */
   setReturned(place: number, history: number, standing: number): void {
     const chunk = this.#chunkAt(place);
     if (chunk.shared) {
@@ -335,7 +340,7 @@ export class GroupedRows {
     this.#chunkAt(place).links[(place & rowMask) * linksPerRow + link] = to + 1;
   }
 
-  /** True if this row exists and is this message. */
+  /** True if the row exists and holds the given message. */
   #isAt(place: number, index: number, ordinal: number): boolean {
     const chunk = this.#chunks[place >>> chunkBits];
     const row = place & rowMask;
@@ -455,7 +460,7 @@ export class GroupedRows {
   }
 }
 
-/** For a few words: `set` would need a view of its source. */
+/** Copies a few words: `set` would need a view of its source. */
 function copyWords(target: Uint32Array, to: number, source: Uint32Array, from: number, count: number): void {
   for (let i = 0; i < count; i++) target[to + i] = source[from + i]!;
 }
@@ -475,14 +480,15 @@ function nextMarked(marks: Uint32Array, mark: Mark, capacity: number, row: numbe
 
 const indexAt = (words: Uint32Array, w: number): number => words[w]! + (words[w + 1]! >>> 16) * wordMax;
 
-/** True if the row at word `w` comes after this message. */
+/** True if the row at word `w` comes after the given message. */
 function isBehind(words: Uint32Array, w: number, index: number, ordinal: number): boolean {
   const other = indexAt(words, w);
   return other !== index ? other > index : (words[w + 1]! & 0xffff) > ordinal;
 }
 
-/** Stand for the history of a message that is out, or delayed: its lease or its delay has the real one. */
+/** Takes the place of the history of an unsettled message, which is stored with its lease. */
 export const isOutWord = 0xffff_ffff;
+/** Takes the place of the history of a delayed message, which is stored with its delay. */
 export const isDelayedWord = 0xffff_fffe;
 
 /** A message in a snapshot: reference, key of the group, history, standing. */

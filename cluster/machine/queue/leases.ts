@@ -31,8 +31,9 @@ const noWords = new Uint32Array(0);
 
 interface Chunk extends Rows {
   base: number;
-  /** The first slot that may be unsettled, and the next free slot. */
+  /** The first slot that may be unsettled. */
   start: number;
+  /** The next free slot. */
   end: number;
   unsettled: number;
   shared: boolean;
@@ -47,11 +48,15 @@ export class Leases {
   unsettled = 0;
   /** Ordinal of the next lease. */
   next = 1;
-  /** The cursor: a chunk's place, its words, a slot in it, the lease's ordinal, and the ordinal where it stops. */
+  /** The cursor: a chunk's place. */
   #at = 0;
+  /** The words of the cursor's chunk. */
   #words: Uint32Array = noWords;
+  /** The cursor's slot in its chunk. */
   #slot = 0;
+  /** The ordinal of the lease at the cursor. */
   #ordinalHere = 0;
+  /** The cursor stops at this ordinal. */
   #end = 0;
 
   /** Number of leases that fit into the present chunks. */
@@ -104,6 +109,13 @@ export class Leases {
     if (this.#ordinalHere + 1 >= this.#end) return false;
     this.#slot++;
     return this.#skipSettled();
+  }
+
+  /** True if all `count` leases from `first` on are unsettled. Moves the cursor. */
+  holds(first: number, count: number): boolean {
+    let found = 0;
+    for (let more = this.seek(first, first + count); more; more = this.advance()) found++;
+    return found === count;
   }
 
   // The lease under the cursor.
@@ -257,7 +269,7 @@ export class Leases {
     return chunk;
   }
 
-  /** Replaces some chunks by this one, and puts the cursor on it. */
+  /** Replaces `count` chunks by `chunk`, and puts the cursor on it. */
   #replace(at: number, count: number, chunk: Chunk): void {
     if (count === 1) this.#chunks[at] = chunk;
     else this.#chunks.splice(at, count, chunk);
@@ -365,7 +377,7 @@ const writeLeases: WriteRows = (writer, { words, base }, from, to) => {
   }
 };
 
-/** The same before machine version 5: without standings, which are all 0. */
+/** A consumer's lease in a snapshot before machine version 5: without the standing, which is always 0. */
 const writeOlderLeases: WriteRows = (writer, { words, base }, from, to) => {
   for (let w = from; w < to; w += wordsPerLease) {
     if (words[w + 3]! >= settledBit) continue;
@@ -385,7 +397,7 @@ export const writeReturning: WriteRows = (writer, { words }, from, to) => {
   }
 };
 
-/** The same before machine version 5. */
+/** A lease that returns to its queue, in a snapshot before machine version 5: without the standing. */
 export const writeOlderReturning: WriteRows = (writer, { words }, from, to) => {
   for (let w = from; w < to; w += wordsPerLease) {
     if (words[w + 3]! >= settledBit) continue;

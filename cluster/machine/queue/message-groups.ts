@@ -1,14 +1,14 @@
 // The ordered groups of one queue: which messages may be handed out, and to which consumer. PURE.
 //
-// A group with a message out belongs to the consumer that has it. That consumer may get further messages of the group, the others may not. When none is
-// out, the group is free. If a message returns while later ones of its group are out, the group hands out nothing until these have left or returned.
-// A message that waits for its time holds up those behind it.
+// A group with a message out belongs to the consumer that has it. That consumer may get further messages of the group, the others may not. When none
+// is out, the group is free. If a message returns while later ones of its group are out, the group hands out nothing until these have left or
+// returned. A message that waits for its time holds up those behind it.
 //
 // State owned: the messages (`grouped-rows.ts`), the groups (`group-records.ts`), and a hold for each consumer that has messages of a group.
 //
 // Each step takes the same time, however many messages and groups there are, except: a row is skipped for each message that was out together with its
-// successors and returned before them; `purge` takes a step for each message that is out. A message takes some 41 bytes, a group 43 to 54, and 16 more if its
-// consumer may have the next message. The rows of messages may take up to four times as much while the queue shrinks.
+// successors and returned before them; `purge` takes a step for each message that is out. A message takes some 41 bytes, a group 43 to 54, and 16
+// more if its consumer may have the next message. The rows of messages may take up to four times as much while the queue shrinks.
 //
 // Invariants:
 //   - All messages of a group before its `next` one are out.
@@ -25,13 +25,13 @@ import { GroupedRows, isDelayedWord, isOutWord, Mark, nowhere } from './grouped-
 import { Schedule } from './schedule.ts';
 import { hasOwnLife } from './standing.ts';
 
-/** Has messages of a group: a consumer, or a single receive without one. */
+/** An owner of messages of a group: a consumer, or a single receive without one. */
 export interface Holder {
-  /** It can be given a message now. */
+  /** True if the holder can get a message now. */
   readonly waiting: boolean;
 }
 
-/** What the queue knows of a returned message. */
+/** The state of a returned message. */
 export interface ReturnedMessage {
   readonly bytes: number;
   readonly history: number;
@@ -40,7 +40,7 @@ export interface ReturnedMessage {
 
 /** The groups that belong to one holder. */
 interface Hold<H> {
-  /** Null once it gets no further messages of these groups. */
+  /** Null once the holder gets no further messages of these groups. */
   holder: H | null;
   readonly number: number;
   /** Number of groups. */
@@ -58,14 +58,14 @@ const keptRecordsMax = 64;
 export class MessageGroups<H extends Holder> {
   readonly #rows = new GroupedRows((group, from, to) => this.#follow(group, from, to));
   #records = new GroupRecords();
-  /** By number, beginning with 1; null: unused. */
+  /** Holds by their number, from 1 on; null: unused. */
   readonly #holds: (Hold<H> | null)[] = [null];
   readonly #unusedHolds: number[] = [];
   readonly #byHolder = new Map<H, Hold<H>>();
   /** Ready messages by the time at which they expire; null if none does. */
   #expiring: Schedule | null = null;
   readonly #queue: { readonly expirations: Expirations | null };
-  /** The message that `index` and the other fields tell about, and that `lend` and `shift` take. */
+  /** The place of the present message: `index` and the other fields describe it, `lend` and `shift` take it. */
   #at = nowhere;
   /** Bytes of the ready messages. */
   totalBytes = 0;
@@ -75,10 +75,11 @@ export class MessageGroups<H extends Holder> {
     this.#queue = queue;
   }
 
-  /** Number of ready messages; then of all, with those that are out or delayed. */
+  /** Number of ready messages. */
   get length(): number {
     return this.#rows.count(Mark.ready);
   }
+  /** Number of all messages, also of those that are out or delayed. */
   get size(): number {
     return this.#rows.rows;
   }
@@ -113,8 +114,8 @@ export class MessageGroups<H extends Holder> {
   }
 
   /**
-   * The holder that a new message of this group can go to at once, if no waiting consumer may have an earlier message; null: it must wait. `next`: the
-   * consumer whose turn it is.
+   * The holder that a new message of this group can go to at once, if no waiting consumer may have an earlier message; null: it must wait. `next`:
+   * the consumer whose turn it is.
    */
   recipientOf(key: number, next: H): H | null {
     const group = this.#records.find(key);
@@ -128,7 +129,7 @@ export class MessageGroups<H extends Holder> {
     return this.#rows.count(Mark.free) > 0;
   }
 
-  /** The waiting consumer that may have the oldest message of the groups that belong to somebody; null if there is none. */
+  /** The waiting consumer that may get the oldest ready message of the groups that have an owner; null if there is none. */
   get awaiting(): H | null {
     const place = this.#rows.first(Mark.awaited);
     return place === nowhere ? null : this.#holdOf(this.#rows.group(place))!.holder;
@@ -141,7 +142,7 @@ export class MessageGroups<H extends Holder> {
     this.#at = this.#rows.first(Mark.ready);
   }
 
-  /** Goes to the first message that the holder may have; null stands for a new one. False if there is none. */
+  /** Goes to the first message that the holder may have; null: a holder without groups. False if there is none. */
   seekFor(holder: H | null): boolean {
     this.#at = this.#rows.first(Mark.free);
     const hold = holder === null ? undefined : this.#byHolder.get(holder);
@@ -150,6 +151,14 @@ export class MessageGroups<H extends Holder> {
       if (this.#at === nowhere || this.#rows.isBefore(own, this.#at)) this.#at = own;
     }
     return this.#at !== nowhere;
+  }
+
+  /** Goes to the first message that the holder may have of its own groups. False if there is none. */
+  seekOwn(holder: H): boolean {
+    const hold = this.#byHolder.get(holder);
+    if (hold === undefined || hold.offers.length === 0) return false;
+    this.#at = this.#next(hold.offers.value);
+    return true;
   }
 
   /** Goes to the first ready message whose arrival counts for the queue's time to live. False if there is none. */
@@ -163,7 +172,7 @@ export class MessageGroups<H extends Holder> {
     return this.#expiring === null ? Number.POSITIVE_INFINITY : this.#expiring.time;
   }
 
-  /** Goes to that message. There must be one. */
+  /** Goes to the ready message that expires next at a time of its own. There must be one. */
   seekExpiring(): void {
     const { index, ordinal } = this.#expiring!.first;
     this.#at = this.#rows.find(index, ordinal);
@@ -203,7 +212,7 @@ export class MessageGroups<H extends Holder> {
 
   // -- messages that are out --
 
-  /** A message that was out has left the queue for good. Ignored if it has no group. */
+  /** Removes a leased message, which has left the queue for good. Ignored if the message has no group. */
   settle(index: number, ordinal: number): void {
     const place = this.#rows.find(index, ordinal);
     if (place !== nowhere) this.#remove(place);
@@ -246,8 +255,8 @@ export class MessageGroups<H extends Holder> {
   }
 
   /**
-   * Finds a ready message that was returned, wherever it is in its group. If `isTaken`, it goes out again, and nobody gets more of the group meanwhile.
-   * Null if there is none.
+   * Finds a ready message that was returned, wherever it is in its group. If `isTaken`, it goes out again, and nobody gets more of the group
+   * meanwhile. Null if there is none.
    */
   findReturned(index: number, ordinal: number, isTaken: boolean): ReturnedMessage | null {
     const rows = this.#rows;
@@ -333,7 +342,7 @@ export class MessageGroups<H extends Holder> {
     }
   }
 
-  /** A holder has this message: its group belongs to it. Ignored if the message has no group. */
+  /** `holder` has this message, so it gets the message's group. Does nothing for a message without a group. */
   rejoin(holder: H, index: number, ordinal: number): void {
     const place = this.#rows.find(index, ordinal);
     if (place === nowhere) return;
@@ -406,7 +415,7 @@ export class MessageGroups<H extends Holder> {
     const [rows, records] = [this.#rows, this.#records];
     const group = rows.group(place);
     const isOut = rows.has(Mark.out, place);
-    // Mostly the group can hand out the same as before.
+    // Mostly the group can hand out the same message as before.
     if (isOut && place !== records.get(group, Field.lastOut) - 1) {
       records.set(group, Field.out, records.get(group, Field.out) - 1);
       return rows.remove(place);
@@ -452,14 +461,14 @@ export class MessageGroups<H extends Holder> {
       : expirations.due(this.#rows.index(place), this.#rows.ordinal(place));
   }
 
-  /** The first message of the group from this one on that is not out, or `nowhere`. */
+  /** The first message of a group that is not out, from the one at `place` on; `nowhere` if there is none. */
   #firstNotOut(place: number): number {
     let next = place;
     while (next !== nowhere && this.#rows.has(Mark.out, next)) next = this.#rows.next(next);
     return next;
   }
 
-  /** The message goes out: to a holder, or to one that gets no more. */
+  /** Marks a message as out: with a holder, or, if `holder` is null, with an owner that gets no more of the group. */
   #goOut(group: number, place: number, holder: H | null): void {
     const records = this.#records;
     this.#rows.set(Mark.out, place);
@@ -515,7 +524,7 @@ export class MessageGroups<H extends Holder> {
     this.#records.set(group, Field.hold, hold.number);
   }
 
-  /** The group belongs to nobody any more. */
+  /** Ends the ownership of a group. */
   #free(group: number): void {
     const hold = this.#holdOf(group);
     if (hold === null) return;

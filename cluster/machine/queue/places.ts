@@ -3,8 +3,9 @@
 // A slot has a row's hash beside its place, so that other rows are not looked at: with a million of them each look would miss the processor's cache.
 // The table consists of small ones, chosen by the first bits of the hash. A full one is split, so that no step is long. A place takes 11 to 22 bytes.
 
-/** Slots of the first table; then the size at which a table is split. At most three quarters of them are used. */
+/** Slots of the first table. At most three quarters of any table are used. */
 const firstSlots = 16;
+/** A table of this size is split instead of doubled. */
 const slotsPerTable = 2048;
 /** First bits of the hash that can choose a table. The others choose the slot. */
 const depthMax = 21;
@@ -26,11 +27,13 @@ const emptyTable = (depth: number, slots: number): Table => ({
 });
 
 export class Places {
-  /** By the first bits of the hash; neighbours may be the same table. */
+  /** Tables by the first bits of the hash; neighbours may be the same table. */
   #tables: Table[] = [emptyTable(0, firstSlots)];
-  /** The cursor: the hash that is looked for, its table's slots, and the word of the next slot. */
+  /** The hash that the cursor looks for. */
   #hash = 0;
+  /** The slots of the table that the cursor searches. */
   #slots = this.#tables[0]!.slots;
+  /** The word of the cursor's next slot. */
   #at = 0;
 
   /** Returns the first place with this hash, or -1. The user compares its row, and calls `next` if that is another one. */
@@ -50,7 +53,7 @@ export class Places {
     return slots[at + 1]! - 1;
   }
 
-  /** Adds a place. `hash`: 32 bits, of which all count. */
+  /** Adds a place. `hash`: all 32 bits are used. */
   add(hash: number, place: number): void {
     let table = this.#tableOf(hash);
     while (4 * wordsPerSlot * (table.used + 1) > 3 * table.slots.length) {
@@ -105,11 +108,12 @@ export class Places {
   }
 }
 
-/** `count`: a power of 2. */
+/** Returns the number of the table for a hash. `count`: the number of tables, a power of 2. */
 const tableNumber = (hash: number, count: number): number => Math.floor((hash / 0x1_0000_0000) * count);
 
-/** The word of the slot where the search for a hash begins; then that of the slot after this one. */
+/** The word of the slot where the search for a hash begins. */
 const homeOf = (hash: number, slots: Uint32Array): number => (wordsPerSlot * hash) & (slots.length - 1);
+/** The word of the slot after the one at `at`. */
 const after = (at: number, slots: Uint32Array): number => (at + wordsPerSlot) & (slots.length - 1);
 
 function put(table: Table, hash: number, placeWord: number): void {

@@ -10,12 +10,12 @@ import type { LeasedRow } from './timed-leases.ts';
  */
 const pickedMax = 4096;
 
-/** Drops the ready messages, and those that wait for their time. Unsettled ones stay. Returns the number of dropped ones. */
+/** Drops the ready and the delayed messages. Unsettled ones stay. Returns the number of dropped messages. */
 export function purge(queue: Queue, debt: Debt): number {
   const { fifo, ranks, returned, delays, groups } = queue;
   const count = queue.ready + (delays?.waiting ?? 0);
   queue.bytes -= queue.readyBytes;
-  // In the order of delivery.
+  // Messages are dropped in the order of delivery.
   ranks?.dropAbove(queue.terms.rankUsual, debt);
   if (returned !== null) debt.addReturned(returned);
   queue.returned = null;

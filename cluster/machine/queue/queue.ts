@@ -1,9 +1,9 @@
-// One queue and its consumers: ready messages, leases, and the next consumer to serve. Only state; `store.ts` has the rules. PURE.
+// One queue and its consumers: ready messages, leases, and the next consumer to serve. Only state; `store.ts` and its parts have the rules. PURE.
 //
 // Invariants:
 //   - A consumer is in its queue's waiting list exactly while it is active, has credit and is not suspended.
 //   - Between two commands, no queue has both a ready message and a waiting consumer, except while assignment is held back: see `leaving`, and the
-//     work that `store.ts` leaves for later entries.
+//     work that is left for later entries.
 //   - `unsettled` is the sum of its consumers' unsettled leases and of those in `timed` and `leaving`; `bytes` covers ready and unsettled messages.
 //   - A sealed queue is empty and has no consumers; it waits for its deletion from the metadata.
 
@@ -14,6 +14,7 @@ import { Delays } from './delays.ts';
 import type { Expirations } from './expirations.ts';
 import { type ChunkPool, Fifo, type WaitingMessage } from './fifo.ts';
 import { Leases } from './leases.ts';
+import { Line } from './line.ts';
 import { MessageGroups, type ReturnedMessage } from './message-groups.ts';
 import { foremost, Ranks } from './ranks.ts';
 import type { Redrive } from './redrive.ts';
@@ -52,8 +53,9 @@ export interface ConsumerOptions {
   readonly tag: string;
   readonly unsettledMax: number;
   readonly grantedTo: number;
-  /** For a receiver (`receivers.ts`): how long its messages are leased, and its own number. */
+  /** How long a receiver's messages are leased (`receivers.ts`). */
   readonly leaseMilliseconds?: number;
+  /** The receiver's number. */
   readonly receiver?: number;
 }
 
@@ -68,14 +70,24 @@ export class Consumer {
   unsettledMax: number;
   grantedTo: number;
   leases = new Leases();
-  /** 0: not a receiver. */
+  /** How long a receiver's messages are leased; 0: the consumer is no receiver. */
   readonly leaseMilliseconds: number;
   readonly receiver: number;
-  /** Its place in `queue.attached`; -1 once it was removed from its owner and queue. */
+  /** The consumer's place in `queue.attached`; -1 once it was removed from its owner and queue. */
   place = -1;
-  /** True while it is in the waiting list; then its neighbours there. */
+  /**
+   * Messages that the consumer may be leased beyond `unsettledMax`, while no consumer may have them at once. Its node delivers them without waiting.
+   */
+  reserveMax = 0;
+  /** How many of the consumer's leases `queue.reserved` counts. */
+  reserved = 0;
+  /** True while the consumer is in the waiting list. */
   waiting = false;
+  /** True while the consumer is in the line of those whose reserve has room. */
+  reserving = false;
+  /** The previous consumer in the waiting list, or in the line of those whose reserve has room. */
   previous: Consumer | null = null;
+  /** The next consumer in the waiting list, or in the line of those whose reserve has room. */
   next: Consumer | null = null;
 
   constructor(owner: Owner, queue: Queue, options: ConsumerOptions) {
@@ -96,7 +108,7 @@ export class Consumer {
     return this.place < 0;
   }
 
-  /** True if it belongs in the waiting list. */
+  /** True if the consumer belongs in the waiting list. */
   get mayWait(): boolean {
     return this.mode === ConsumerMode.active && this.hasCredit && !this.owner.suspended;
   }
@@ -105,18 +117,26 @@ export class Consumer {
     const { leases, unsettledMax } = this;
     return leases.next <= this.grantedTo && (unsettledMax === 0 || leases.unsettled < unsettledMax);
   }
+
+  /** True if the consumer belongs in the line of those whose reserve has room. */
+  get mayReserve(): boolean {
+    const { leases, unsettledMax, reserveMax } = this;
+    if (reserveMax === 0 || unsettledMax === 0 || this.mode !== ConsumerMode.active || this.owner.suspended)
+      return false;
+    const { unsettled, next } = leases;
+    return unsettled >= unsettledMax && unsettled < unsettledMax + reserveMax && next <= this.grantedTo;
+  }
 }
 
 /** Ready messages without a group. Each of these tells about its first message, and can remove it. */
 export type UngroupedFront = Fifo | Ranks | Returned | Delays;
-/** The same of groups, where it need not be the first. */
+/** A structure with ready messages. The present message of `MessageGroups` need not be its first one. */
 export type Front = UngroupedFront | MessageGroups<Consumer>;
 
 /** Waiting consumers of one priority; the head is served first. */
 interface Level {
   readonly priority: number;
-  head: Consumer | null;
-  tail: Consumer | null;
+  readonly line: Line<Consumer>;
 }
 
 /** The properties that the metadata gives to a new queue. */
@@ -138,32 +158,34 @@ export class Queue {
   readonly vhost: string;
   readonly name: string;
   readonly autoDelete: boolean;
-  /** Its resolved arguments as JSON; then their meaning in this version of the machine. */
+  /** The queue's resolved arguments as JSON. */
   arguments: string;
+  /** What the queue's arguments mean in this version of the machine. */
   terms: QueueTerms;
-  /** Where its dead letters go; null: they are dropped. */
+  /** Where the queue's dead letters go; null: its dead messages are dropped. */
   policy: Policy | null;
-  /** When its messages arrived; null if they do not expire. */
+  /** When the queue's messages arrived; null if they do not expire. */
   stamps: Stamps | null = null;
-  /** Expiration times that publishers gave to its messages; null if there are none. */
+  /** Expiration times that publishers gave to the queue's messages; null if there are none. */
   expirations: Expirations | null = null;
-  /** Messages that wait for their time, and those of them that are due; null if there are none. */
+  /** Delayed messages, also those that are due by now; null if there are none. */
   delays: Delays | null = null;
-  /** The deduplication ids of its latest messages; null if none counts. */
+  /** The deduplication ids of the queue's latest messages; null if none counts. */
   repeats: Repeats | null = null;
-  /** The redrive of its messages, running or the last one; null if there was none. */
+  /** The redrive of the queue's messages, running or the last one; null if there was none. */
   redrive: Redrive | null = null;
-  /** The stamp at which a consumer or a `get` last used it. Updated only if the queue expires. */
+  /** The stamp at which a consumer or a `get` last used the queue. Updated only if the queue expires. */
   lastUsed = 0;
-  /** The stamp at which the queue must be checked; Infinity: never. Then its place among the queues with a due time. */
+  /** The stamp at which the queue must be checked; Infinity: never. */
   due = Number.POSITIVE_INFINITY;
+  /** The queue's place among the queues with a due time. */
   duePlace = -1;
   readonly fifo: Fifo;
   /** Messages of other priorities than the usual one, which `fifo` and `returned` hold; null if there are none. */
   ranks: Ranks | null = null;
-  /** Created when a message of the usual priority first returns. */
+  /** Returned messages of the usual priority. Created when the first one returns. */
   returned: Returned | null = null;
-  /** Messages of ordered groups, also those that are out or wait for their time; null if there were none. Other structures hold the rest. */
+  /** Messages of ordered groups, also unsettled and delayed ones; null if there were none. Other structures hold the rest. */
   groups: MessageGroups<Consumer> | null = null;
   /**
    * Leases of removed consumers that were too many to return at once. They return in steps. Until then the queue assigns no messages, because the
@@ -176,24 +198,31 @@ export class Queue {
   readonly attached: Consumer[] = [];
   /** Number of active consumers. */
   consumers = 0;
+  /** Number of active consumers with another priority than 0. */
+  prioritised = 0;
   exclusive: Consumer | null = null;
-  /** For a queue with a single active consumer: the active one, set when it gets its first message. */
+  /** The active consumer of a queue with a single one, set when it gets its first message. */
   single: Consumer | null = null;
   unsettled = 0;
+  /** Unsettled messages in the reserves of consumers: no client has them yet, so people see them as ready. */
+  reserved = 0;
   bytes = 0;
   sealed = false;
   /** `Totals` has this queue's numbers. */
   isInTotals = false;
-  /** In the list of queues to serve after this command. */
+  /** True while the queue is in the list of those to serve after this command. */
   dirty = false;
   /** The message enqueued last, so that a message that names the queue twice is added once. */
   lastIndex = 0;
   lastOrdinal = 0;
-  /** The last snapshot (`QueueStore.epoch`) that has captured this queue; then the captured queue, until it is written. */
+  /** The last snapshot (`QueueStore.epoch`) that has captured this queue. */
   epoch: number;
+  /** The captured queue, until the snapshot has written it. */
   image: QueueImage | null = null;
   /** Waiting consumers by priority, highest first. Empty levels are removed. */
   readonly #levels: Level[] = [];
+  /** Consumers whose reserve has room, in the order of service. */
+  readonly #reserving = new Line<Consumer>();
   readonly #pool: ChunkPool;
 
   constructor({ uid, vhost, name, autoDelete }: QueueIdentity, argumentsJson: string, pool: ChunkPool, epoch: number) {
@@ -229,9 +258,24 @@ export class Queue {
     );
   }
 
-  /** True if it has messages of groups. (Whether `groups` is null depends on the queue's history.) */
+  /** True if the queue has messages of groups. (Whether `groups` is null depends on the queue's history.) */
   get isGrouped(): boolean {
     return this.groups !== null && this.groups.size > 0;
+  }
+
+  /** True if ready messages may wait for another message to leave the queue, not only for a consumer. */
+  get isBlocked(): boolean {
+    return this.isGrouped || this.fillsReserve;
+  }
+
+  /** True if a ready message belongs in a consumer's reserve. */
+  get fillsReserve(): boolean {
+    return this.hasReserves && this.ready > 0 && this.nextReserving() !== null;
+  }
+
+  /** True if a consumer's reserve has room. */
+  get hasReserves(): boolean {
+    return this.#reserving.head !== null;
   }
 
   /** Unsettled messages that return in steps. */
@@ -265,7 +309,7 @@ export class Queue {
     return this.#earlier(groups);
   }
 
-  /** The same for messages without a group. There may be none. */
+  /** The structure with the first ready message that has no group. It may be empty. */
   get ungroupedFront(): UngroupedFront {
     const { fifo, ranks, returned } = this;
     const delays = this.delays === null || this.delays.length === 0 ? null : this.delays;
@@ -276,9 +320,13 @@ export class Queue {
     return delays !== null && (fifo.length === 0 || delays.entry <= fifo.index) ? delays : fifo;
   }
 
-  /** The structure with the first message that this consumer may have; null if there is none. Without a consumer: what any new one may have. */
-  frontFor(consumer: Consumer | null): Front | null {
+  /**
+   * The structure with the first message that this consumer may have; null if there is none. Without a consumer: what any new one may have.
+   * `fillsFromOneGroup`: a receiver first gets the rest of the groups that its receive has.
+   */
+  frontFor(consumer: Consumer | null, fillsFromOneGroup = false): Front | null {
     const { groups } = this;
+    if (fillsFromOneGroup && consumer !== null && consumer.receiver > 0 && groups?.seekOwn(consumer)) return groups;
     if (groups?.seekFor(consumer)) return this.#earlier(groups);
     return this.ungrouped > 0 ? this.ungroupedFront : null;
   }
@@ -350,7 +398,7 @@ export class Queue {
     return this.ranks;
   }
 
-  /** Bytes of the ready messages, and of those that wait for their time. */
+  /** Bytes of the ready and the delayed messages. */
   get readyBytes(): number {
     const { fifo, ranks, returned, delays, groups } = this;
     const usual =
@@ -359,18 +407,20 @@ export class Queue {
   }
 
   /**
-   * True if the queue must refuse a message of this size. Kept dead letters that still wait for their targets count too: a queue that cannot send
-   * them fills up.
+   * True if the queue must refuse a message of this size, or as many messages with this size together. Kept dead letters that still wait for their
+   * targets count too: a queue that cannot send them fills up.
    */
-  refuses(bytes: number): boolean {
+  refuses(bytes: number, messages = 1): boolean {
     if (!this.terms.isLimited || this.terms.overflow === 'drop-head') return false;
-    const { policy } = this;
-    return policy === null ? this.#isOver(1, bytes) : this.#isOver(policy.kept + 1, policy.keptBytes + bytes);
+    const { policy, reserved } = this;
+    return policy === null
+      ? this.#isOver(reserved + messages, bytes)
+      : this.#isOver(policy.kept + reserved + messages, policy.keptBytes + bytes);
   }
 
   /**
-   * True if the queue has too many messages, delayed ones included, and drops the first ones. A queue that refuses publishes drops none, even if returned messages
-   * exceed its limit.
+   * True if the queue has too many messages, delayed ones included, and drops the first ones. A queue that refuses publishes drops none, even if
+   * returned messages exceed its limit.
    */
   get isTooLong(): boolean {
     return this.terms.isLimited && this.terms.overflow === 'drop-head' && this.#isOver(0, 0);
@@ -428,12 +478,24 @@ export class Queue {
 
   /** The next consumer to serve, or null. */
   nextWaiting(): Consumer | null {
-    const first = this.#levels.length === 0 ? null : this.#levels[0]!.head;
+    const first = this.#levels.length === 0 ? null : this.#levels[0]!.line.head;
     const { single } = this;
     if (single === null || first === single) return first;
     // A consumer of a higher priority takes over once the active one has no unsettled messages.
     if (first !== null && first.priority > single.priority) return single.leases.unsettled === 0 ? first : null;
     return single.waiting ? single : null;
+  }
+
+  /**
+   * The consumer whose reserve gets the next message, unless a consumer may have it at once. Reserves stay empty while messages or consumers of
+   * several priorities wait, and in queues with ordered groups: what comes first there is decided when a consumer has room.
+   */
+  nextReserving(): Consumer | null {
+    const { head } = this.#reserving;
+    if (head === null || this.ranks !== null || this.leaving !== null || this.prioritised > 0 || this.isGrouped)
+      return null;
+    const { single } = this;
+    return single === null ? head : single.reserving ? single : null;
   }
 
   /** The consumer for a message that has just arrived; null if none waits for it, or if other messages come first. `group`: as for `push`. */
@@ -463,50 +525,56 @@ export class Queue {
     while (at < this.#levels.length && this.#levels[at]!.priority > consumer.priority) at++;
     let level = this.#levels[at];
     if (level === undefined || level.priority !== consumer.priority) {
-      level = { priority: consumer.priority, head: null, tail: null };
+      level = { priority: consumer.priority, line: new Line() };
       this.#levels.splice(at, 0, level);
     }
     consumer.waiting = true;
-    consumer.previous = level.tail;
-    consumer.next = null;
-    if (level.tail === null) level.head = consumer;
-    else level.tail.next = consumer;
-    level.tail = consumer;
+    level.line.push(consumer);
     this.groups?.noteWaiting(consumer);
   }
 
   /** Removes a consumer from the waiting list. */
   park(consumer: Consumer): void {
     const at = this.#levels.findIndex((level) => level.priority === consumer.priority);
-    const level = this.#levels[at]!;
-    if (consumer.previous === null) level.head = consumer.next;
-    else consumer.previous.next = consumer.next;
-    if (consumer.next === null) level.tail = consumer.previous;
-    else consumer.next.previous = consumer.previous;
+    const { line } = this.#levels[at]!;
+    line.remove(consumer);
     consumer.waiting = false;
-    consumer.previous = null;
-    consumer.next = null;
-    if (level.head === null) this.#levels.splice(at, 1);
+    if (line.head === null) this.#levels.splice(at, 1);
     this.groups?.noteWaiting(consumer);
   }
 
   /** The consumer was served and still has credit: it moves behind the others of its priority, unless it was served before its turn. */
   rotate(consumer: Consumer): void {
-    const level = this.#levels[0]!;
-    const tail = level.tail!;
-    if (consumer !== level.head || consumer === tail) return;
-    level.head = consumer.next;
-    consumer.next!.previous = null;
-    consumer.previous = tail;
-    consumer.next = null;
-    tail.next = consumer;
-    level.tail = consumer;
+    const { line } = this.#levels[0]!;
+    if (consumer === line.head) line.rotate();
+  }
+
+  /** Counts what is in the consumer's reserve. Call this after its leases or limits have changed. */
+  countReserve(consumer: Consumer): void {
+    const { leases, unsettledMax, reserveMax, reserved } = consumer;
+    const over = unsettledMax === 0 ? 0 : Math.max(0, leases.unsettled - unsettledMax);
+    consumer.reserved = Math.min(over, reserveMax);
+    this.reserved += consumer.reserved - reserved;
+  }
+
+  /** Puts a consumer with room in its reserve behind the others, or removes it. */
+  reserve(consumer: Consumer): void {
+    consumer.reserving = true;
+    this.#reserving.push(consumer);
+  }
+  endReserving(consumer: Consumer): void {
+    consumer.reserving = false;
+    this.#reserving.remove(consumer);
   }
 
   /** Waiting consumers in the order of service, each once. */
   *waitingOrder(): Generator<Consumer> {
-    for (const level of this.#levels)
-      for (let consumer = level.head; consumer !== null; consumer = consumer.next) yield consumer;
+    for (const { line } of this.#levels) yield* line;
+  }
+
+  /** Consumers whose reserve has room, in the order of service. */
+  reservingOrder(): Iterable<Consumer> {
+    return this.#reserving;
   }
 
   #policy(): Policy | null {

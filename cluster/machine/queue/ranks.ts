@@ -94,7 +94,7 @@ export class Ranks {
     return null;
   }
 
-  /** The messages with a priority above this one, or below it, in order. Nothing is removed. */
+  /** The messages with a priority above `priority`, or below it, in order. Nothing is removed. */
   *places(priority: number, isAbove: boolean): Generator<WaitingMessage> {
     for (const rank of this.#ranks) {
       if (rank.priority > priority !== isAbove) continue;
@@ -103,7 +103,7 @@ export class Ranks {
     }
   }
 
-  /** Drops messages with a priority above this one; the others stay. */
+  /** Drops messages with a priority above `priority`; the others stay. */
   dropAbove(priority: number, debt: Debt): void {
     while (this.#ranks.length > 0 && this.highest > priority) {
       const { fifo, returned } = this.#ranks.shift()!;

@@ -1,5 +1,5 @@
-// Leases for a time. A receiver is a consumer whose messages are leased to no consumer, but until a time: so they stay leased when the receiver or its
-// node is gone, and whoever names the receive can settle or prolong it through any node. PURE.
+// Leases for a time. A receiver is a consumer whose messages are leased until a certain time, and not to the consumer itself. So they stay leased
+// when the receiver or its node has ended, and any node can settle or extend the lease for a client that names the receive. PURE.
 //
 //   a receiver waits for `unsettledMax` messages per receive, and is granted whole receives:
 //     ordinals  1 2 3 . .   6 . . . .   11 12       (5 per receive: three receives, which got 3, 1 and 2 messages)
@@ -34,10 +34,12 @@ export interface ReceiversHost {
   /** The queue is about to change. */
   touch(queue: Queue): void;
   fold(value: number): void;
-  /** False if the present entry may return no more messages. */
-  countReturn(): boolean;
-  /** Settles leases that belong to no consumer, which empties `leases`. The queue counts them as unsettled. */
-  settleLeases(queue: Queue, leases: Leases, operation: SettleOperation, failed: boolean): void;
+  readonly settlements: {
+    /** Counts messages that are about to return. False if the present entry may not return as many. */
+    countReturns(count: number): boolean;
+    /** Settles leases that belong to no consumer, which empties `leases`. The queue counts them as unsettled. */
+    settleLeases(queue: Queue, leases: Leases, operation: SettleOperation, failed: boolean): void;
+  };
 }
 
 /** Names a receive of a message. */
@@ -46,13 +48,14 @@ export interface ReceiveName {
   readonly ordinal: number;
   /** How often the message was received, this time included. */
   readonly receives: number;
-  /** An earlier receive of the message counts too. */
+  /** True if an earlier receive of the message is accepted, too. */
   readonly isAny: boolean;
 }
 
 export class Receivers {
-  /** The term of the last entry, in 32 bits, and the stamp of its first one. */
+  /** The term of the last entry, in 32 bits. */
   term = 0;
+  /** The stamp of the first entry of `term`. */
   termBegan = 0;
   /** The number of the last receiver. Each has its own, also when nodes use the number of a consumer again. */
   last = 0;
@@ -60,7 +63,7 @@ export class Receivers {
   readonly #queues = new DueQueues<TimedLeases>();
   /** Receivers that got messages with the present entry. */
   readonly #served = new Set<Consumer>();
-  /** Leases on their way out. Empty between calls. */
+  /** Leases that are being removed. Empty between calls. */
   readonly #ended = new Leases();
 
   constructor(host: ReceiversHost) {
@@ -107,7 +110,7 @@ export class Receivers {
     const row = this.#take(queue, name);
     if (typeof row === 'number') return row;
     this.#end(row);
-    this.#host.settleLeases(queue, this.#ended, operation, failed);
+    this.#host.settlements.settleLeases(queue, this.#ended, operation, failed);
     return ResultCode.ok;
   }
 
@@ -117,7 +120,7 @@ export class Receivers {
     const row = this.#take(queue, name);
     if (typeof row === 'number') return row;
     this.#host.fold(milliseconds);
-    // No receiver waits for it: its client has had the message.
+    // No receiver waits for the message: its client has had it.
     this.#add(queue, row, milliseconds, 0, 0);
     return ResultCode.ok;
   }
@@ -130,11 +133,12 @@ export class Receivers {
       this.#host.touch(queue);
       let hasRoom = true;
       while (timed.length > 0 && timed.firstEnd <= now && hasRoom) {
-        hasRoom = this.#host.countReturn();
+        hasRoom = this.#host.settlements.countReturns(1);
         if (hasRoom) this.#expireFirst(timed);
       }
       this.#updateDue(queue, timed);
-      if (this.#ended.unsettled > 0) this.#host.settleLeases(queue, this.#ended, SettleOperation.requeue, true);
+      if (this.#ended.unsettled > 0)
+        this.#host.settlements.settleLeases(queue, this.#ended, SettleOperation.requeue, true);
       if (!hasRoom) return;
     }
   }
@@ -199,7 +203,7 @@ export class Receivers {
     }
     const found = queue.findReturned(index, ordinal, isAny);
     if (found === null) {
-      // Other consumers may have it, and so may a returning one. Or it waits for its retry.
+      // Other consumers may have the message, and so may a returning one. Or the message waits for its retry.
       const others = queue.unsettled - (timed?.length ?? 0) + (queue.delays?.waiting ?? 0);
       return others > 0 ? ResultCode.lost : ResultCode.gone;
     }

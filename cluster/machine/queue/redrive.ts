@@ -1,10 +1,11 @@
-// A redrive: the messages of a dead-letter queue leave it again, for the queue that each died in or for another one, at a given pace. Since machine
+// A redrive moves the messages of a dead-letter queue back to the queues that they came from, or to another one, at a given pace. Since machine
 // version 7. PURE.
 //
-//   begun → some messages with each entry, as the time allows → done, cancelled, or failed
+//   begun → some messages with each entry, at the given pace → done, cancelled, or failed
 //
-// They leave like dead letters of the strategy at-least-once (`messages/kept-letters.ts`): each reaches its queue once, whichever leaders die meanwhile.
-// If a message has no queue to go to, it returns, and the redrive has failed. Only as many leave as were ready at the beginning: some may die again.
+// The messages leave like dead letters of the strategy at-least-once (`messages/kept-letters.ts`): each reaches its queue once, whichever leaders die
+// meanwhile. If a message has no queue to go to, it returns, and the redrive has failed. Only as many leave as were ready at the beginning: some may
+// die again.
 
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import type { RedriveRequest } from '../commands.ts';
@@ -20,15 +21,18 @@ interface Source {
   readonly name: string;
 }
 
-/** What a redrive looks like from outside. */
+/** The status of a redrive, for the queue's status. */
 export interface RedriveStatus {
   /** The target queue; null: the queue in which each message died. */
   readonly to: string | null;
   readonly perSecond: number;
   readonly state: RedriveState;
-  /** Messages that were ready at the beginning, and those that have left since. */
+  /** Number of messages that were ready at the beginning. */
   readonly total: number;
+  /** Number of messages that the redrive has taken out of the queue. */
   readonly moved: number;
+  /** Moved messages that have not arrived: their queue may be full. Absent: none. */
+  readonly departing?: number;
   /** Milliseconds since 1970. */
   readonly startedAt: number;
 }
@@ -36,7 +40,7 @@ export interface RedriveStatus {
 export const perSecondMax = 1_000_000;
 /** Messages on their way at once. */
 export const underwayMax = 4_096;
-/** How long to wait for earlier ones to arrive, in milliseconds. */
+/** Pause while earlier messages of the redrive have not arrived yet. */
 const pauseMilliseconds = 10;
 
 export class Redrive implements RedriveStatus {
@@ -46,7 +50,7 @@ export class Redrive implements RedriveStatus {
   readonly startedAt: number;
   state: RedriveState = 'running';
   moved = 0;
-  /** For its messages on their way. */
+  /** The policy of the redrive's messages that are on their way. */
   policy: Policy;
 
   constructor(queue: Source, to: string | null, perSecond: number, total: number, startedAt: number) {

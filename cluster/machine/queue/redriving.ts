@@ -18,7 +18,8 @@ export interface RedriveHost {
   touch(queue: Queue): void;
   markDirty(queue: Queue): void;
   fold(value: number): void;
-  redriveFirst(queue: Queue, policy: Policy): void;
+  mix(value: number, factor: number, addend: number): void;
+  readonly drops: { forgetExpiration(queue: Queue, index: number, ordinal: number): void };
 }
 
 /** Begins a redrive; false if one is running. */
@@ -52,10 +53,22 @@ export function continueRedrive(store: RedriveHost, queue: Queue, redrive: Redri
   const due = 1 + Math.floor(((store.now - redrive.startedAt) * redrive.perSecond) / 1000) - redrive.moved;
   const room = Math.min(movesPerEntryMax, underwayMax - redrive.policy.kept, redrive.total - redrive.moved);
   for (let left = Math.min(due, room); left > 0 && queue.ready > 0; left--) {
-    store.redriveFirst(queue, redrive.policy);
+    redriveFirst(store, queue, redrive.policy);
     redrive.moved++;
   }
   if (redrive.moved === redrive.total || queue.ready === 0) end(store, redrive, 'done');
+}
+
+/** The first ready message leaves the queue, to be delivered to another one. */
+function redriveFirst(store: RedriveHost, queue: Queue, policy: Policy): void {
+  const { front } = queue;
+  const { index, ordinal, bytes } = front;
+  queue.shift(front);
+  queue.bytes -= bytes;
+  store.drops.forgetExpiration(queue, index, ordinal);
+  store.messages.letters.keep(policy, index, ordinal, 'rejected', bytes);
+  store.mix(ordinal, 0xc2b2ae35, index);
+  if (queue.isBlocked) store.markDirty(queue);
 }
 
 /** A message had no queue to go to: it is ready again. False if its queue was deleted. */

@@ -3,8 +3,8 @@
 //   rows, in the order of arrival: the hash in 4 words, index low, index high << 16 | ordinal, in chunks of typed arrays
 //   the rows' places by the first word of the hash (`places.ts`)
 //
-// An id counts for the whole window and up to a second longer: arrivals are only kept by the second, as numbers of rows. Rows that count no more leave
-// step by step, and are skipped until then. Whether they have left has no effect, and a snapshot has only the others.
+// An id counts for the whole window and up to a second longer: arrivals are only kept by the second, as numbers of rows. Rows that count no more
+// leave step by step, and are skipped until then. Whether they have left has no effect, and a snapshot has only the others.
 //
 // Invariant: written words never change, so that a captured image stays valid.
 
@@ -13,18 +13,21 @@ import { ChunkImage, type Rows, type Sections, type WriteRows, writtenAtOnceMax 
 import { Places } from './places.ts';
 
 const wordsPerRow = 6;
-/** Rows of the first chunk, and of all others. */
+/** Rows of the first chunk. */
 const firstRows = 64;
+/** Rows of each later chunk. */
 const rowsPerChunk = 4096;
 /** Rows removed for each one that is added. */
 const removalsPerRow = 4;
 
 interface Chunk extends Rows {
-  /** Its number in `#chunks`; then the serial number of its first row. */
+  /** The chunk's number in `#chunks`. */
   readonly place: number;
+  /** The serial number of the chunk's first row. */
   readonly serial: number;
-  /** The first word in use, and the next free word. */
+  /** The first word in use. */
   start: number;
+  /** The next free word. */
   end: number;
   next: Chunk | null;
 }
@@ -35,8 +38,9 @@ export class Repeats {
   readonly #free: number[] = [];
   #head: Chunk | null = null;
   #tail: Chunk | null = null;
-  /** Serial numbers: of the first row that counts, and of the next one to come. */
+  /** Serial number of the first row that counts. */
   #first = 0;
+  /** Serial number of the next row to come. */
   #next = 0;
   /** Rows by the second of their arrival, counted up: `#counts[i]` rows arrived in `#seconds[i]`. */
   readonly #seconds: number[] = [];
@@ -95,7 +99,7 @@ export class Repeats {
     for (let left = removalsPerRow; left > 0 && this.#removeOld(); left--);
   }
 
-  /** From now on ids that are older than the window do not count. */
+  /** Drops the ids that are older than the window. */
   forget(now: number, window: number): void {
     let gone = 0;
     while (gone < this.#seconds.length && this.#seconds[gone]! * 1000 + window <= now)

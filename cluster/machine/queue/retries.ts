@@ -8,8 +8,9 @@ type RetryType = (typeof retryTypes)[number];
 
 export interface RetryTerms {
   readonly type: RetryType;
-  /** Milliseconds. */
+  /** Shortest delay in milliseconds. */
   readonly min: number;
+  /** Longest delay in milliseconds. */
   readonly max: number;
   /** Each further return multiplies the delay by this number; 0: each failure adds the minimum to it, as in RabbitMQ. */
   readonly multiplier: number;
@@ -32,7 +33,7 @@ export function retryDelay(terms: RetryTerms, failed: boolean, history: number, 
   if (type === (failed ? 'returned' : 'failed')) return 0;
   if (multiplier === 0) return Math.min(min * Math.max(1, history & deliveryCountMax), max);
   let delay = min;
-  // No power: engines may round it differently.
+  // The delay is multiplied step by step, because engines may round a power differently.
   if (multiplier > 1)
     for (let left = acquiredCountOf(history, standing); left > 1 && delay < max; left--) delay *= multiplier;
   return Math.min(delay, max);

@@ -20,8 +20,9 @@ const messagesPerChunk = 4096;
 const keptMessagesMax = 64;
 
 interface Chunk extends Rows {
-  /** The first word in use, and the next free word. */
+  /** The first word in use. */
   start: number;
+  /** The next free word. */
   end: number;
   shared: boolean;
 }
@@ -51,7 +52,7 @@ export class Returned {
     let chunk = chunks[at];
     let w: number;
     if (chunk === undefined || !precedes(chunk.words, chunk.start, low, high)) {
-      // It belongs between two chunks, or at either end. So returning in ascending or descending order moves nothing.
+      // The message belongs between two chunks, or at either end. So returning in ascending or descending order moves nothing.
       chunk = this.#roomBefore(at);
       if (chunks[at] === chunk && chunk.start > 0) {
         chunk.start -= wordsPerMessage;
@@ -222,7 +223,7 @@ export class Returned {
     return chunk;
   }
 
-  /** The first chunk whose last message comes after this one; the number of chunks if there is none, which is the usual case. */
+  /** The first chunk whose last message comes after the given index; the number of chunks if there is none, which is the usual case. */
   #chunkFor(low: number, high: number): number {
     const chunks = this.#chunks;
     let first = 0;
@@ -238,7 +239,8 @@ export class Returned {
   }
 
   /**
-   * The chunk for a message that belongs within this one. It has room and no image holds it, because it was copied, doubled or split if necessary.
+   * The chunk for a message that belongs within the chunk at `at`. It has room and no image holds it, because it was copied, doubled or split if
+   * necessary.
    */
   #withRoom(at: number, low: number, high: number): Chunk {
     const chunks = this.#chunks;
@@ -301,7 +303,7 @@ const writeReturned: WriteRows = (writer, { words }, from, to) => {
   }
 };
 
-/** Before machine version 5: without standings, which are all 0. */
+/** Returned messages in a snapshot before machine version 5: without standings, which are all 0. */
 const writeOlderReturned: WriteRows = (writer, { words }, from, to) => {
   for (let w = from; w < to; w += wordsPerMessage) {
     writeReference(writer, words, w);

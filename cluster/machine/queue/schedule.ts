@@ -8,8 +8,9 @@
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { ChunkImage, type Rows, type Sections, type WriteRows, writtenAtOnceMax } from '../images.ts';
 
-/** Words of a row: time less the chunk's base, index low, index high << 16 | ordinal, value; then perhaps history and standing. */
+/** Words of a row without history: time less the chunk's base, index low, index high << 16 | ordinal, value. */
 const plainWords = 4;
+/** Words of a row with history: those of a plain row, history and standing. */
 export const wordsWithHistory = 6;
 const rowsMin = 16;
 /** Large, so that millions of rows are in few arrays: the garbage collector visits each. */
@@ -20,8 +21,9 @@ const rowsPerHalf = 3072;
 const spanMax = 0x1_0000_0000;
 
 interface Chunk extends Rows {
-  /** The first word in use, and the next free word. */
+  /** The first word in use. */
   start: number;
+  /** The next free word. */
   end: number;
   shared: boolean;
 }
@@ -32,8 +34,9 @@ export interface ScheduledRow {
   readonly ordinal: number;
   /** A number of 32 bits that the schedule's user chooses, such as the bytes of a message's body. */
   readonly value: number;
-  /** `standing.ts`; both 0 in a schedule without histories. */
+  /** The message's history, as in `standing.ts`; 0 in a schedule without histories. */
   readonly history: number;
+  /** The message's standing, as in `standing.ts`; 0 in a schedule without histories. */
   readonly standing: number;
 }
 
@@ -43,8 +46,9 @@ export class Schedule {
   /** The words of a small chunk that became empty, for the next one. */
   #spare: Uint32Array | null = null;
   length = 0;
-  /** The cursor: the place of a row's chunk, and the row's first word. */
+  /** The cursor: the place of a row's chunk. */
   #place = 0;
+  /** The cursor: the row's first word in its chunk. */
   #at = 0;
 
   /** `furtherWords`: words of each row that only its user reads and writes; only with histories. */
@@ -252,7 +256,7 @@ export class Schedule {
     };
   }
 
-  /** The first chunk whose last row does not come before this one; the number of chunks if there is none, which is the usual case. */
+  /** The first chunk whose last row does not come before the given time and index; the number of chunks if there is none, which is the usual case. */
   #chunkFor(time: number, low: number, high: number): number {
     const chunks = this.#chunks;
     const isBefore = (at: number) => precedes(chunks[at]!, chunks[at]!.end - this.#rowWords, time, low, high);
@@ -268,7 +272,7 @@ export class Schedule {
     return first;
   }
 
-  /** The word of the first row that does not come before this one, or the chunk's end. */
+  /** The word of the first row that does not come before the given time and index, or the chunk's end. */
   #insertionPoint(chunk: Chunk, time: number, low: number, high: number): number {
     let first = 0;
     let last = (chunk.end - chunk.start) / this.#rowWords;
@@ -314,7 +318,7 @@ export class Schedule {
     if (!chunk.shared && this.#capacity(chunk) === rowsMin) this.#spare = chunk.words;
   }
 
-  /** The same for a row that belongs into the chunk at `at`, which is copied, enlarged or split if necessary. */
+  /** Returns the chunk for a row that belongs into the one at `at`, which is copied, enlarged or split if necessary. */
   #roomWithin(at: number, time: number, low: number, high: number): Chunk {
     const chunk = this.#chunks[at]!;
     const capacity = this.#capacity(chunk);
@@ -356,7 +360,7 @@ export class Schedule {
 const isRow = ({ words, base }: Chunk, at: number, time: number, low: number, high: number): boolean =>
   base + words[at]! === time && words[at + 1] === low && words[at + 2] === high;
 
-/** True if the row at word `at` comes before this one. */
+/** True if the row at word `at` comes before the given time and index. */
 function precedes({ words, base }: Chunk, at: number, time: number, low: number, high: number): boolean {
   const other = base + words[at]!;
   if (other !== time) return other < time;

@@ -5,10 +5,10 @@
 //
 //   what the machine gives (`before`) | suspicions | number of queues
 //   queues by uid: uid, arguments | flags, name, times, expirations | fifo, ranks | returned | leaving | from machine version 7 on: `features.ts`
-//     | consumers by (node, number), with leases | waiting order
+//     | consumers by (node, number), with leases | waiting order | from machine version 8 on: order of the reserves with room
 //     before machine version 5: no standings, ranks are fifos only, and what came back is all in `returned`
 //   pending removals, ascending | queues with work left | debt | letters, outbox, inbox, parts | time | held letters (from machine version 5 on)
-//     | from machine version 7 on: tickets, the term, the last receiver
+//     | from machine version 7 on: tickets, the term, the last receiver | from machine version 8 on: postponed messages
 //
 // A queue is captured (its small values are written, its large structures become images) when its turn comes, or before its first change, whichever
 // is earlier. Everything else is captured at the beginning.
@@ -43,7 +43,7 @@ export class StoreSnapshot implements SnapshotPieces {
   /** Distinct arguments, numbered in the order of writing. */
   readonly #texts = new Map<string, number>();
   #closed = false;
-  /** By the version of the captured state, even if the machine reaches a later one meanwhile. */
+  /** The bounds of the captured state's machine version, even if the machine reaches a later one meanwhile. */
   readonly #bounds: StoreBounds;
 
   /** Begins a snapshot, and ends another one in progress. */
@@ -54,7 +54,7 @@ export class StoreSnapshot implements SnapshotPieces {
     store.beginSnapshot(this);
     const first = new Sections(this.#arena);
     first.bytes.bytes(before);
-    store.suspicions.serialise(first.bytes);
+    store.consumers.suspicions.serialise(first.bytes);
     first.bytes.u32(this.#queues.length);
     first.close();
     this.#current = first;
@@ -125,12 +125,12 @@ export class StoreSnapshot implements SnapshotPieces {
     const sections = new Sections(this.#arena);
     const store = this.#store;
     const pending = [...store.pendingRemovals].sort((a, b) => a - b);
-    for (const queues of [pending, store.leavingUids(), store.unservedUids()]) {
+    for (const queues of [pending, store.settlements.leavingUids(), store.assignment.unservedUids()]) {
       sections.bytes.u32(queues.length);
       for (const uid of queues) sections.bytes.u32(uid);
     }
     store.debt.capture(sections);
-    const { keepsLetters, hasWorkFeatures } = store.bounds;
+    const { keepsLetters, hasWorkFeatures, postpones } = store.bounds;
     store.messages.capture(sections, keepsLetters);
     sections.bytes.u64(store.expiry.now);
     if (keepsLetters) store.messages.kept.held.capture(sections);
@@ -138,6 +138,7 @@ export class StoreSnapshot implements SnapshotPieces {
       store.messages.tickets.serialise(sections.bytes);
       store.receivers.serialise(sections.bytes);
     }
+    if (postpones) store.messages.postponed.capture(sections);
     sections.close();
     return sections;
   }
@@ -145,7 +146,7 @@ export class StoreSnapshot implements SnapshotPieces {
 
 /** Restores into an empty store. Its owners have no sinks yet. */
 export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
-  store.suspicions.restore(reader);
+  store.consumers.suspicions.restore(reader);
   const texts: string[] = [];
   for (let count = reader.u32(); count > 0; count--) {
     if (reader.isTired) yield;
@@ -167,8 +168,9 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   expiry.now = reader.u64();
   if (bounds.keepsLetters) yield* messages.restoreHeld(reader);
   if (!bounds.hasWorkFeatures) return;
-  messages.tickets.restore(reader, ({ node, incarnation }) => store.owner(node, incarnation, null));
+  messages.tickets.restore(reader, ({ node, incarnation }) => store.consumers.owner(node, incarnation, null));
   receivers.restore(reader);
+  if (bounds.postpones) yield* messages.restorePostponed(reader);
 }
 
 function restoreUids(reader: ByteReader): number[] {
@@ -215,11 +217,13 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   bytes.u32(queue.attached.length);
   if (queue.attached.length === 0) return;
   if (queue.attached.length === 1) {
-    // Most queues with consumers have one.
+    // Most queues that have consumers have only one.
     const consumer = queue.attached[0]!;
     captureConsumer(sections, consumer, bounds);
-    bytes.u32(consumer.waiting ? 1 : 0);
-    if (consumer.waiting) bytes.u32(0);
+    for (const isIn of bounds.fillsReserves ? [consumer.waiting, consumer.reserving] : [consumer.waiting]) {
+      bytes.u32(isIn ? 1 : 0);
+      if (isIn) bytes.u32(0);
+    }
     return;
   }
   const consumers = queue.attachedSorted();
@@ -228,9 +232,11 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
     places.set(consumer, places.size);
     captureConsumer(sections, consumer, bounds);
   }
-  const waiting = [...queue.waitingOrder()];
-  bytes.u32(waiting.length);
-  for (const consumer of waiting) bytes.u32(places.get(consumer)!);
+  for (const order of bounds.fillsReserves ? [queue.waitingOrder(), queue.reservingOrder()] : [queue.waitingOrder()]) {
+    const line = [...order];
+    bytes.u32(line.length);
+    for (const consumer of line) bytes.u32(places.get(consumer)!);
+  }
 }
 
 const hasRanks = ({ ranks }: Queue, keepsRanks: boolean): boolean => ranks !== null && (keepsRanks || ranks.hasFifos);
@@ -245,13 +251,14 @@ function captureReady(sections: Sections, queue: Queue, keepsRanks: boolean): vo
   else returned.capture(sections, keepsRanks);
 }
 
-/** Written as one list: the consumers of these leases no longer matter. */
+/** The leases are written as one list: their consumers no longer matter. */
 function captureLeaving(sections: Sections, leaving: readonly Leases[], keepsRanks: boolean): void {
   sections.bytes.u32(leaving.reduce((sum, leases) => sum + leases.unsettled, 0));
   for (const leases of leaving) leases.captureRows(sections, keepsRanks ? writeReturning : writeOlderReturning);
 }
 
-function captureConsumer(sections: Sections, consumer: Consumer, { keepsRanks, hasWorkFeatures }: StoreBounds): void {
+function captureConsumer(sections: Sections, consumer: Consumer, bounds: StoreBounds): void {
+  const { keepsRanks, hasWorkFeatures, fillsReserves } = bounds;
   const { bytes } = sections;
   bytes.u32(consumer.owner.node);
   bytes.u64(consumer.owner.incarnation);
@@ -268,6 +275,7 @@ function captureConsumer(sections: Sections, consumer: Consumer, { keepsRanks, h
     bytes.u32(consumer.leaseMilliseconds);
     bytes.u32(consumer.receiver);
   }
+  if (fillsReserves) bytes.u32(consumer.reserveMax);
   consumer.leases.capture(sections, keepsRanks);
 }
 
@@ -302,6 +310,8 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
     consumers.push(yield* restoreConsumer(reader, store, queue));
   }
   for (let count = reader.u32(); count > 0; count--) queue.wait(consumers[reader.u32()]!);
+  if (!store.bounds.fillsReserves) return;
+  for (let count = reader.u32(); count > 0; count--) queue.reserve(consumers[reader.u32()]!);
 }
 
 function* restoreReady(reader: ByteReader, store: QueueStore, queue: Queue, isRanked: boolean): Steps {
@@ -346,15 +356,20 @@ function* restoreConsumer(reader: ByteReader, store: QueueStore, queue: Queue): 
   const tag = reader.text();
   const isReceiver = store.bounds.hasWorkFeatures && (flags & ConsumeFlag.receives) !== 0;
   const [leaseMilliseconds, receiver] = isReceiver ? [reader.u32(), reader.u32()] : [0, 0];
-  const owner = store.owner(node, incarnation, null);
+  const owner = store.consumers.owner(node, incarnation, null);
   const options = { number, mode, priority, flags, tag, unsettledMax, grantedTo, leaseMilliseconds, receiver };
-  const consumer = store.place(owner, queue, options);
+  const consumer = store.consumers.place(owner, queue, options);
   if ((role & ConsumerRole.exclusive) !== 0) queue.exclusive = consumer;
   if ((role & ConsumerRole.single) !== 0) queue.single = consumer;
-  if (mode === ConsumerMode.active) queue.consumers++;
+  if (mode === ConsumerMode.active) {
+    queue.consumers++;
+    if (priority !== 0) queue.prioritised++;
+  }
+  if (store.bounds.fillsReserves) consumer.reserveMax = reader.u32();
   const leased = yield* consumer.leases.restore(reader, store.messages.live, store.bounds.keepsRanks);
   queue.bytes += leased;
   queue.unsettled += consumer.leases.unsettled;
+  queue.countReserve(consumer);
   yield* rejoinGroups(consumer);
   return consumer;
 }

@@ -12,7 +12,7 @@ const runsPerLife = 1024;
 export class Stamps {
   #firsts: number[] = [];
   #stamps: number[] = [];
-  /** Runs before this one are dropped. */
+  /** Place of the first run that is not dropped. */
   #start = 0;
   /** The stamp at which the last run began. */
   #opened = 0;

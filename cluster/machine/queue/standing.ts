@@ -17,7 +17,7 @@ export const hasOwnLife = (standing: number): boolean => (standing & ownLifeBit)
 /** The standing of a message that was never returned. */
 export const standingOf = (priority: number): number => (priority + 1) << priorityShift;
 
-/** -1 if unknown. */
+/** The priority that a standing tells; -1 if unknown. */
 export const priorityIn = (standing: number): number => ((standing & ~ownLifeBit) >>> priorityShift) - 1;
 
 /** How often consumers returned the message. If that was before counting began, this is the minimum that its history proves. */

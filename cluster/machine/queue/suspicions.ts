@@ -21,7 +21,7 @@ export class Suspicions {
     return true;
   }
 
-  /** Incarnations up to this one have ended. */
+  /** The node's incarnations up to `incarnation` have ended. */
   end(node: number, incarnation: number): void {
     if ((this.#incarnations.get(node) ?? Number.POSITIVE_INFINITY) <= incarnation) this.#incarnations.delete(node);
   }

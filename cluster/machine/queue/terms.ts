@@ -20,24 +20,27 @@ export interface QueueTerms {
   readonly messageTtl: number;
   /** Milliseconds after which an unused queue is deleted; -1: never. */
   readonly expires: number;
-  /** Maximum of ready messages, and of their bodies' bytes; -1: unlimited. Then: whether a full queue refuses messages or drops its first ones. */
+  /** Maximum of ready messages; -1: unlimited. */
   readonly lengthMax: number;
+  /** Maximum bytes of the bodies of ready messages; -1: unlimited. */
   readonly bytesMax: number;
+  /** Whether a full queue refuses messages or drops its first ones. */
   readonly overflow: Overflow;
-  /** There is a maximum. */
+  /** True if the queue has a maximum length or size. */
   readonly isLimited: boolean;
   /** A message with more failed deliveries leaves the queue; -1: unlimited. */
   readonly failuresMax: number;
-  /** Only one of its consumers gets messages at a time. */
+  /** True if only one consumer of the queue gets messages at a time. */
   readonly singleActive: boolean;
   /** The highest priority (`x-max-priority`); 0: none. Messages of a higher priority come first. */
   readonly priorityMax: number;
-  /** The highest priority from machine version 5 on, when quorum queues have priorities by default; then the priority of messages without one. */
+  /** The highest priority, from machine version 5 on: since then quorum queues have priorities by default. */
   readonly rankMax: number;
+  /** The priority of messages whose publisher gave none. */
   readonly rankUsual: number;
   /** Milliseconds for which a deduplication id counts. */
   readonly repeatWindow: number;
-  /** Null: returned messages are ready at once. Counts from machine version 7 on. */
+  /** How retries are delayed; null: returned messages are ready at once. Counts from machine version 7 on. */
   readonly retry: RetryTerms | null;
   /** Messages of a group are handed out in order, to one consumer at a time. From machine version 7 on; priorities then have no effect. */
   readonly hasGroups: boolean;
@@ -45,7 +48,7 @@ export interface QueueTerms {
 export type Overflow = 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
 
 /** Five minutes, as in Amazon SQS. */
-const repeatWindowUsual = 300_000;
+export const repeatWindowUsual = 300_000;
 
 const noTerms: QueueTerms = {
   deadLetterExchange: null,

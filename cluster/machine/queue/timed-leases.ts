@@ -31,7 +31,7 @@ export class TimedLeases implements DueItem {
   readonly uid: number;
   due = Number.POSITIVE_INFINITY;
   duePlace = -1;
-  /** Of the bodies of all leased messages. */
+  /** Bytes of the bodies of all leased messages. */
   bytes = 0;
   readonly #rows = new Schedule(true, furtherWords);
   readonly #ends = new Schedule(false);
@@ -49,7 +49,9 @@ export class TimedLeases implements DueItem {
     return this.#ends.time;
   }
 
-  /** `term`: in which the end was set. `receiver`, `taken`: the receiver and its ordinal of this lease; 0 if none needs to hear of it. */
+  /**
+   * `term`: the term in which the end was set. `receiver`, `taken`: the receiver, and its ordinal of this lease; 0 if no receiver must be notified.
+   */
   add(row: LeasedRow, end: number, term: number, receiver: number, taken: number): void {
     const { index, ordinal, bytes, history, standing } = row;
     this.#rows.push(noTime, index, ordinal, bytes, history, standing);

@@ -1,6 +1,6 @@
-// What the queues of one shard hold together, without a walk over all queues. PURE.
+// Sums over all queues of one shard, which are read without visiting each queue. PURE.
 //
-//   queue changes → its numbers leave the sums → somebody reads the sums → the numbers of the changed queues return
+//   a queue changes → its numbers leave the sums → the sums are read → the numbers of changed queues return first
 //
 // State owned: the sums, and a list of the queues that are not in them. No part of the replicated state.
 //
@@ -15,7 +15,7 @@ export interface QueueTotals {
   readonly unsettled: number;
   /** Messages that return to their queue in steps. */
   readonly returning: number;
-  /** Messages that wait for their time. */
+  /** Delayed messages that are not due yet. */
   readonly delayed: number;
   readonly consumers: number;
   readonly bytes: number;
@@ -84,8 +84,8 @@ export class Totals {
   }
 
   #add(queue: Queue, sign: 1 | -1): void {
-    this.#ready += sign * queue.ready;
-    this.#unsettled += sign * queue.unsettled;
+    this.#ready += sign * (queue.ready + queue.reserved);
+    this.#unsettled += sign * (queue.unsettled - queue.reserved);
     this.#returning += sign * queue.returning;
     this.#delayed += sign * (queue.delays?.waiting ?? 0);
     this.#consumers += sign * queue.consumers;

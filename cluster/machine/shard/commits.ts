@@ -1,15 +1,21 @@
-// Transactions that happen as a whole or not at all: the settlements of one shard's leases, and publishes to any queues. Since machine version 7. PURE.
+// Transactions that happen as a whole or not at all: the settlements of one shard's leases, and publishes to any queues. Since machine version 7.
+// PURE.
 //
 //   commit: ticket, settlements, number of commands that belong to it | its publishes: first the relayed ones, then those for queues here
 //
 // If a consumer is gone, or a queue here refuses a message, nothing happens. Otherwise everything does, in this one entry: messages for other groups
 // are *relayed*. They are kept here like dead letters of the strategy at-least-once, until all their queues have them (`messages/kept-letters.ts`).
+//
+// A transaction can also *move* messages out of a queue. Its publishes are then the same messages, so none may be lost with a queue that was deleted
+// in the same moment: if a queue here is gone, nothing happens, and a relayed message without a queue returns to where it was. Nothing happens either if
+// one of the messages has been returned meanwhile, because it would be in both queues. Since machine version 8.
 
 import { settlesPerBatchMax } from '../batch.ts';
 import { readU64 } from '../bytes.ts';
 import {
   CommandKind,
   type CommitCommand,
+  CommitFlag,
   PublishFlag,
   publishLayout,
   ResultCode,
@@ -17,18 +23,22 @@ import {
   settleFailed,
   settleRecordBytes,
 } from '../commands.ts';
+import { Policy } from '../messages/letters.ts';
 import { letterVhostOf } from '../metadata/graph.ts';
-import type { Consumer } from '../queue/queue.ts';
+import type { Consumer, Queue } from '../queue/queue.ts';
 import type { NodeCommand } from './node-commands.ts';
 
 /** What a `commit` means for the commands after it. */
 export interface Committed {
   readonly code: ResultCode;
   readonly vhost: string;
-  /** Ordinals of its last command, and of the last one to relay. */
+  /** The policy of moved messages on their way to other groups; null: the transaction moves none. */
+  readonly moved: Policy | null;
+  /** Ordinal of the transaction's last command. */
   readonly last: number;
+  /** Ordinal of the last command to relay. */
   readonly lastRelayed: number;
-  /** Its commands have no effect. */
+  /** The transaction's commands have no effect. */
   readonly isSkipped: boolean;
 }
 
@@ -37,32 +47,47 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
   const { ticket, relayed, following } = commit;
   const vhost = letterVhostOf(commit.vhost);
   const last = ordinal + following;
-  const refuse = (code: ResultCode): Committed => ({ code, vhost, last, lastRelayed: ordinal, isSkipped: true });
+  const nothing = { vhost, moved: null, last, lastRelayed: ordinal, isSkipped: true };
+  const refuse = (code: ResultCode): Committed => ({ code, ...nothing });
   if (!isWellFormed(command, commit)) return { ...refuse(ResultCode.refused), last: ordinal };
-  const consumers = store.owners.get(header.id)?.consumers;
+  const consumers = store.consumers.owners.get(header.id)?.consumers;
+  const isMove = (commit.flags & CommitFlag.moves) !== 0 && store.bounds.movesMessages === true;
   const settlements: { readonly consumer: Consumer; readonly at: number }[] = [];
   for (let at = commit.settlesAt; at < commit.end; at += settleRecordBytes) {
     const consumer = consumers?.get(payload.readUInt32LE(at + 4));
     if (consumer === undefined) return refuse(ResultCode.lost);
+    if (isMove && !consumer.leases.holds(readU64(payload, at + 8), payload.readUInt32LE(at + 16)))
+      return refuse(ResultCode.lost);
     settlements.push({ consumer, at });
   }
-  if (isRefused(command, commit)) return refuse(ResultCode.rejected);
+  const refusal = refusalOf(command, commit, isMove);
+  if (refusal !== null) return refuse(refusal);
+  // The settlements below may end the consumer.
+  const source = isMove ? (settlements[0]?.consumer.queue ?? null) : null;
   for (const { consumer, at } of settlements) {
     // An earlier settlement may have been the last one of a cancelled consumer.
     if (consumer.gone) continue;
     const isFailed = (payload[at + 1]! & settleFailed) !== 0;
     const operation = payload[at] as SettleOperation;
-    store.settle(consumer, operation, isFailed, readU64(payload, at + 8), payload.readUInt32LE(at + 16));
+    store.consumers.settle(consumer, operation, isFailed, readU64(payload, at + 8), payload.readUInt32LE(at + 16));
   }
   if (relayed > 0) {
     const { id: node, incarnation } = header;
-    store.owner(node, incarnation, sink);
+    store.consumers.owner(node, incarnation, sink);
     store.messages.tickets.add(index, { node, incarnation, number: ticket, left: relayed });
   }
-  return { code: ResultCode.ok, vhost, last, lastRelayed: ordinal + relayed, isSkipped: false };
+  const moved = source === null || relayed === 0 ? null : movedFrom(source);
+  return { code: ResultCode.ok, vhost, moved, last, lastRelayed: ordinal + relayed, isSkipped: false };
 }
 
-/** True if the commands that belong to it are whole publishes, and its settlements are few enough for one entry. */
+function movedFrom({ uid, vhost, name: queueName }: Queue): Policy {
+  const policy = new Policy({ uid, vhost, queueName, exchange: '', routingKey: null, kind: 'moved' });
+  // The policy is forgotten with the last message.
+  policy.current = false;
+  return policy;
+}
+
+/** True if the transaction's commands are whole publishes, and its settlements are few enough for one entry. */
 function isWellFormed({ header, payload, view, ordinal }: NodeCommand, commit: CommitCommand): boolean {
   const { relayed, following, settlesAt, end } = commit;
   if (relayed > following || ordinal + following >= header.commandCount) return false;
@@ -79,22 +104,35 @@ function isWellFormed({ header, payload, view, ordinal }: NodeCommand, commit: C
   return settled <= settlesPerBatchMax;
 }
 
-/** True if a queue of this shard refuses one of the transaction's messages. */
-function isRefused({ store, header, view, ordinal }: NodeCommand, { relayed, following }: CommitCommand): boolean {
+/**
+ * Why the transaction's messages for queues of this shard cannot all be taken, or null. Moved messages need a queue, and must not exceed a limit
+ * together: all of them count for each queue, since the node can move them one by one instead.
+ */
+function refusalOf(
+  { store, header, view, ordinal }: NodeCommand,
+  { relayed, following }: CommitCommand,
+  isMove: boolean,
+): ResultCode | null {
+  let [messages, bytes] = [0, 0];
   for (let i = ordinal + 1 + relayed; i <= ordinal + following; i++) {
     const at = view.getUint32(header.tableOffset + 4 * i, true);
-    const bytes = view.getUint32(at + publishLayout.bodyBytes, true);
+    const size = view.getUint32(at + publishLayout.bodyBytes, true);
+    [messages, bytes] = isMove ? [messages + 1, bytes + size] : [1, size];
     const count = view.getUint16(at + publishLayout.queueCount, true);
-    for (let q = 0; q < count; q++)
-      if (store.openQueue(view.getUint32(at + publishLayout.queues + 4 * q, true))?.refuses(bytes)) return true;
+    for (let q = 0; q < count; q++) {
+      const queue = store.openQueue(view.getUint32(at + publishLayout.queues + 4 * q, true));
+      if (queue === undefined && isMove) return ResultCode.noQueue;
+      if (queue?.refuses(bytes, messages)) return ResultCode.rejected;
+    }
   }
-  return false;
+  return null;
 }
 
 /** Keeps a message of a transaction until its queues in other groups have it. */
-export function relay({ store, index, view, ordinal, at }: NodeCommand, vhost: string): void {
+export function relay({ store, index, view, ordinal, at }: NodeCommand, { vhost, moved }: Committed): void {
   const bytes = view.getUint32(at + publishLayout.bodyBytes, true);
   store.messages.retain(index, ordinal);
-  store.messages.letters.relay(vhost, index, ordinal, bytes);
+  if (moved === null) store.messages.letters.relay('relayed', vhost, index, ordinal, bytes);
+  else store.messages.letters.keep(moved, index, ordinal, 'rejected', bytes);
   store.fold(bytes);
 }

@@ -5,14 +5,14 @@
 //
 // State owned: the applied version of the metadata, and the number of skipped commands.
 
-import { CommandKind, readChangesVersion, readJson, readRow, readSuspect, SuspectFlag } from '../commands.ts';
+import { CommandKind, readJson, readRow, readSuspect, SuspectFlag } from '../commands.ts';
 import { isEndedVolatileGroup, isVolatileGroup, nodeOfVolatileGroup } from '../groups.ts';
 import type { Destination } from '../messages/outbox.ts';
 import type { LetterRoutes } from '../messages/store.ts';
 import type { ShardChange } from '../metadata-types.ts';
 import type { PipeTable } from '../pipes.ts';
 import type { QueueStore } from '../queue/store.ts';
-import { keptArguments, parseChanges } from './changes.ts';
+import { eachChange, keptArguments } from './changes.ts';
 
 export class LeaderCommands {
   metadataVersion = 0;
@@ -31,7 +31,7 @@ export class LeaderCommands {
       case CommandKind.suspect: {
         const { flags, node, incarnation } = readSuspect(payload, at);
         if (!pipes.isFenced({ node, incarnation }))
-          store.suspect(node, incarnation, (flags & SuspectFlag.suspected) !== 0);
+          store.consumers.suspect(node, incarnation, (flags & SuspectFlag.suspected) !== 0);
         return true;
       }
       case CommandKind.done: {
@@ -52,14 +52,10 @@ export class LeaderCommands {
     }
   }
 
-  /** Rows up to the applied version are repeats, and are skipped. */
   #changes(store: QueueStore, pipes: PipeTable, payload: Buffer, at: number): boolean {
-    const version = readChangesVersion(payload, at);
-    const reached = this.metadataVersion;
-    if (version <= reached) return true;
-    const changes = parseChanges(readJson(payload, at));
-    if (changes === null || version > Number.MAX_SAFE_INTEGER) return false;
-    for (const change of changes) if (change.version > reached) applyChange(store, pipes, change);
+    const version = eachChange(payload, at, this.metadataVersion, (change) => applyChange(store, pipes, change));
+    if (version === null) return false;
+    if (version === this.metadataVersion) return true;
     this.metadataVersion = version;
     store.fold(version);
     return true;
@@ -69,7 +65,7 @@ export class LeaderCommands {
 function applyChange(store: QueueStore, pipes: PipeTable, change: ShardChange): void {
   if (change.kind === 'fence') {
     pipes.fence(change.node, change.incarnation);
-    // Also cleans up for an incarnation that never sent a batch.
+    // This also cleans up for an incarnation that never sent a batch.
     store.endIncarnations(change.node, change.incarnation);
     return;
   }

@@ -35,6 +35,7 @@ import { type Extras, readExtras } from '../extras.ts';
 import type { PipeSink } from '../machine.ts';
 import { viewPublish } from '../message-view.ts';
 import type { Refusal } from '../messages/outbox.ts';
+import { dueTime } from '../queue/delays.ts';
 import { type Arrival, enqueueWithExtras } from '../queue/features.ts';
 import { type Consumer, ConsumerMode, type Queue } from '../queue/queue.ts';
 import { parseRedrive } from '../queue/redrive.ts';
@@ -87,7 +88,7 @@ export function applyNodeCommand(command: NodeCommand): ResultCode {
 }
 
 function consumerOf({ store, header }: NodeCommand, number: number): Consumer | undefined {
-  return store.owners.get(header.id)?.consumers.get(number);
+  return store.consumers.owners.get(header.id)?.consumers.get(number);
 }
 
 function consume(command: NodeCommand): ResultCode {
@@ -101,7 +102,7 @@ function consume(command: NodeCommand): ResultCode {
   const isReceiver = (flags & ConsumeFlag.receives) !== 0 && store.bounds.hasWorkFeatures;
   const leaseMilliseconds = isReceiver ? readLeaseMilliseconds(payload, at) : 0;
   if (isReceiver && !mayReceive(queue, unsettledMax, leaseMilliseconds)) return ResultCode.refused;
-  store.attach(store.owner(header.id, header.incarnation, sink), queue, {
+  store.consumers.attach(store.consumers.owner(header.id, header.incarnation, sink), queue, {
     number,
     mode: ConsumerMode.active,
     priority,
@@ -118,7 +119,7 @@ function consume(command: NodeCommand): ResultCode {
 /** Messages that one receive can get. */
 const receivedMax = 0xffff;
 
-/** A single active consumer must be told from others, and a receive belongs to nobody. */
+/** False for queues with a single active consumer: a receive belongs to no consumer, so it cannot be the active one. */
 const mayReceive = ({ terms }: Queue, perReceive: number, leaseMilliseconds: number): boolean =>
   !terms.singleActive && perReceive > 0 && perReceive <= receivedMax && leaseMilliseconds > 0;
 
@@ -139,16 +140,17 @@ function cancel(command: NodeCommand): ResultCode {
   const { flags, consumer: number } = readCancel(command.payload, command.at);
   const consumer = consumerOf(command, number);
   if (consumer === undefined) return ResultCode.ok;
-  if ((flags & CancelFlag.returnLeases) !== 0) command.store.withdraw(consumer);
-  else command.store.drain(consumer);
+  if ((flags & CancelFlag.returnLeases) !== 0) command.store.consumers.withdraw(consumer);
+  else command.store.consumers.drain(consumer);
   return ResultCode.ok;
 }
 
 /** A credit may arrive after its consumer was removed: this is a plain ok. */
 function credit(command: NodeCommand): ResultCode {
-  const { consumer: number, unsettledMax, grantedTo } = readCredit(command.payload, command.at);
+  const { consumer: number, unsettledMax, grantedTo, reserveMax } = readCredit(command.payload, command.at);
   const consumer = consumerOf(command, number);
-  if (consumer !== undefined) command.store.grant(consumer, unsettledMax, Math.min(grantedTo, Number.MAX_SAFE_INTEGER));
+  if (consumer !== undefined)
+    command.store.consumers.grant(consumer, unsettledMax, Math.min(grantedTo, Number.MAX_SAFE_INTEGER), reserveMax);
   return ResultCode.ok;
 }
 
@@ -164,7 +166,7 @@ function get(command: NodeCommand): ResultCode {
   store.expiry.noteUse(queue);
   if (queue.leaving !== null) return store.bounds.tellsReturning ? ResultCode.returning : ResultCode.empty;
   if (!store.expiry.isFresh(queue) || queue.frontFor(consumer ?? null) === null) return ResultCode.empty;
-  consumer ??= store.attach(store.owner(header.id, header.incarnation, sink), queue, {
+  consumer ??= store.consumers.attach(store.consumers.owner(header.id, header.incarnation, sink), queue, {
     number,
     mode: ConsumerMode.polled,
     priority: 0,
@@ -173,8 +175,8 @@ function get(command: NodeCommand): ResultCode {
     unsettledMax: 0,
     grantedTo: 0,
   });
-  command.value = store.poll(consumer, (flags & GetFlag.noAck) !== 0);
-  command.extra = queue.ready;
+  command.value = store.consumers.poll(consumer, (flags & GetFlag.noAck) !== 0);
+  command.extra = queue.ready + queue.reserved;
   return ResultCode.leased;
 }
 
@@ -206,7 +208,7 @@ function remove(command: NodeCommand): ResultCode {
   const { flags, queue: uid } = readQueueCommand(command.payload, command.at);
   const queue = command.store.openQueue(uid);
   if (queue === undefined) return ResultCode.noQueue;
-  const waiting = queue.ready + (queue.delays?.waiting ?? 0);
+  const waiting = queue.ready + queue.reserved + (queue.delays?.waiting ?? 0);
   // Messages being returned count as ready.
   if ((flags & RemoveFlag.ifEmpty) !== 0 && (waiting > 0 || queue.leaving !== null)) return ResultCode.notEmpty;
   if ((flags & RemoveFlag.ifUnused) !== 0 && queue.consumers > 0) return ResultCode.inUse;
@@ -215,7 +217,7 @@ function remove(command: NodeCommand): ResultCode {
   return ResultCode.ok;
 }
 
-/** Not answered: an error is reported with the message that the part belongs to. */
+/** Stores a part of a large message. The command gets no answer: an error is reported with the message that the part belongs to. */
 function part({ store, header, index, payload, ordinal, at }: NodeCommand): ResultCode {
   const { flags, bytes } = readPart(payload, at);
   store.messages.parts.add(header.id, (flags & PartFlag.first) !== 0, index, ordinal, bytes.length);
@@ -243,6 +245,7 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
   if (flags === 0 || !store.bounds.hasWorkFeatures)
     return enqueueMessage(store, view, at, index, ordinal, bytesBefore, null);
   const extras = readExtras(payload, viewPublish(payload, at).bodyEnd, flags);
+  if (extras.keptIn > 0) return postpone(command, at, bytesBefore, extras);
   const offer: Offer = { extras, isTaken: false, repeatOf: null };
   const code = enqueueMessage(store, view, at, index, ordinal, bytesBefore, offer);
   if (code !== ResultCode.ok || !offer.extras.tellsPlace) return code;
@@ -250,6 +253,18 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
   command.value = repeatOf?.index ?? index;
   command.extra = repeatOf?.ordinal ?? ordinal;
   return repeatOf === null ? ResultCode.placed : ResultCode.repeated;
+}
+
+/** The exchange keeps the message for its delay. */
+function postpone(command: NodeCommand, at: number, bytesBefore: number, extras: Extras): ResultCode {
+  const { store, index, ordinal, view } = command;
+  if (!store.bounds.postpones) return ResultCode.refused;
+  const bytes = bytesBefore + view.getUint32(at + publishLayout.bodyBytes, true);
+  store.messages.postpone(dueTime(store.now, extras.delay), index, ordinal, bytes, extras.keptIn);
+  if (!extras.tellsPlace) return ResultCode.ok;
+  command.value = index;
+  command.extra = ordinal;
+  return ResultCode.placed;
 }
 
 /** The extras of a publish; whether a queue has taken it; and the earlier message that it repeats, if none has. */
@@ -286,7 +301,7 @@ export function enqueueMessage(
     isRouted = true;
     const isAccepted =
       offer === null
-        ? store.enqueue(queue, index, ordinal, bytes, expiration, priority)
+        ? store.arrivals.enqueue(queue, index, ordinal, bytes, expiration, priority)
         : accepts(store, queue, { index, ordinal, bytes, expiration, priority, extras: offer.extras }, offer);
     if (!isAccepted) isRefused = true;
   }

@@ -1,7 +1,7 @@
 // The state machine of one shard: all queues of one Raft group. PURE and deterministic: the same entries give the same state on every replica,
 // whichever snapshots were restored or sinks were set in between.
 //
-// It reads batches, admits them by their pipes, and applies their commands to the queue store:
+// The machine reads batches, admits them by their pipes, and applies their commands to the queue store:
 //
 //   entry -> what its stamp makes due -> checkBatch
 //     of a node:    -> PipeTable.admit -> settle section -> commands in order (`node-commands.ts`) -> results, batchApplied
@@ -20,9 +20,10 @@ import {
   publishLayout,
   ResultCode,
   readCommit,
-  type SettleOperation,
+  SettleOperation,
   settleFailed,
   settleRecordBytes,
+  settleRest,
 } from '../commands.ts';
 import type {
   AppliedEntry,
@@ -34,17 +35,19 @@ import type {
   Restoring,
   SnapshotPieces,
 } from '../machine.ts';
-import type { Letter, LetterPolicy, LetterReason } from '../messages/letters.ts';
+import type { Letter, LetterPolicy, LetterReason, Letters } from '../messages/letters.ts';
 import type { OutboxView } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
 import { PipeTable } from '../pipes.ts';
 import type { StoreBounds } from '../queue/bounds.ts';
 import type { WaitingMessage } from '../queue/fifo.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
+import type { Redrive, RedriveStatus } from '../queue/redrive.ts';
 import { StoreReferences } from '../queue/references.ts';
 import { restoreStore, StoreSnapshot } from '../queue/snapshot.ts';
 import { QueueStore } from '../queue/store.ts';
 import type { QueueTotals } from '../queue/totals.ts';
+import { validateQueues } from '../queue/validate.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
@@ -56,6 +59,12 @@ const snapshotMagic = 0x52534857;
 const snapshotVersion = 2;
 /** Bytes restored per step: a fraction of a millisecond. */
 const restoreStepBytes = 16 * 1024;
+
+/** `delayed` includes the messages that exchanges keep. */
+export interface ShardTotals extends QueueTotals {
+  /** Messages that have left a queue and are in no other one yet, also if their queue was deleted. */
+  readonly departing: number;
+}
 
 /** An open incarnation of a node, as this shard knows it. */
 export interface PipeStatus {
@@ -134,17 +143,17 @@ export class ShardMachine implements Machine {
     this.#tellFenced();
     for (const { sequence, ordinal, code, value, extra } of this.#pipes.results(pipe))
       sink.result(sequence, ordinal, code, value, extra);
-    const owner = this.#store.owners.get(pipe.node);
+    const owner = this.#store.consumers.owners.get(pipe.node);
     if (owner === undefined || owner.incarnation !== pipe.incarnation) return;
     for (const consumer of [...owner.consumers.values()].sort((a, b) => a.number - b.number)) {
       const { leases, number } = consumer;
       for (let more = leases.seek(nextLease(number)); more; more = leases.advance()) {
         const { leaseOrdinal, index, ordinal, history, standing } = leases;
-        this.#store.tellLease(sink, number, leaseOrdinal, index, ordinal, history, standing);
+        this.#store.assignment.tellLease(sink, number, leaseOrdinal, index, ordinal, history, standing);
       }
     }
     this.#store.receivers.resume(owner, nextLease, ({ number }, taken, { index, ordinal, history, standing }) =>
-      this.#store.tellLease(sink, number, taken, index, ordinal, history, standing),
+      this.#store.assignment.tellLease(sink, number, taken, index, ordinal, history, standing),
     );
   }
 
@@ -162,30 +171,33 @@ export class ShardMachine implements Machine {
    * so do the tickets of transactions.
    */
   hasConsumer(pipe: PipeId, consumer: number): boolean {
-    const owner = this.#store.owners.get(pipe.node);
+    const owner = this.#store.consumers.owners.get(pipe.node);
     if (owner === undefined || owner.incarnation !== pipe.incarnation) return false;
     return owner.consumers.has(consumer) || this.#store.messages.tickets.has(pipe.node, consumer);
   }
 
   /** All consumers of the pipe, in any order. */
   consumersOf(pipe: PipeId): number[] {
-    const owner = this.#store.owners.get(pipe.node);
+    const owner = this.#store.consumers.owners.get(pipe.node);
     if (owner === undefined || owner.incarnation !== pipe.incarnation) return [];
     return [...owner.consumers.keys(), ...this.#store.messages.tickets.of(pipe.node)];
   }
 
   queueStatus(uid: number): QueueStatus | undefined {
     const queue = this.#store.queues.get(uid);
-    return queue === undefined ? undefined : statusOf(queue);
+    return queue === undefined ? undefined : statusOf(queue, this.#store.messages.letters);
   }
 
   *queues(): Generator<QueueStatus> {
-    for (const queue of this.#store.queues.values()) yield statusOf(queue);
+    const { letters } = this.#store.messages;
+    for (const queue of this.#store.queues.values()) yield statusOf(queue, letters);
   }
 
   /** The sums of all queues' numbers. Costs as much as queues have changed since the last call. */
-  totals(): QueueTotals {
-    return this.#store.totals.read();
+  totals(): ShardTotals {
+    const { letters, postponed } = this.#store.messages;
+    const queues = this.#store.totals.read();
+    return { ...queues, delayed: queues.delayed + postponed.length, departing: letters.departing };
   }
 
   /** Index of the entry with which the first ready message arrived, or became due; 0 if there is none. */
@@ -250,7 +262,7 @@ export class ShardMachine implements Machine {
 
   /** True if the pipe's consumers get no messages until the leader clears the suspicion. */
   isSuspected(pipe: PipeId): boolean {
-    return this.#store.suspicions.has(pipe.node, pipe.incarnation);
+    return this.#store.consumers.suspicions.has(pipe.node, pipe.incarnation);
   }
 
   get hasPendingRemovals(): boolean {
@@ -267,7 +279,7 @@ export class ShardMachine implements Machine {
     const statuses: PipeStatus[] = [];
     for (const { origin, lastSequence, results } of this.#pipes.open()) {
       if (origin.kind !== OriginKind.node || origin.id !== node) continue;
-      const consumers = this.#store.owners.get(node)?.consumers ?? new Map<number, Consumer>();
+      const consumers = this.#store.consumers.owners.get(node)?.consumers ?? new Map<number, Consumer>();
       let leases = 0;
       for (const consumer of consumers.values()) leases += consumer.leases.unsettled;
       statuses.push({ incarnation: origin.incarnation, lastSequence, consumers: consumers.size, leases, results });
@@ -350,8 +362,8 @@ export class ShardMachine implements Machine {
 
   /** True if the node has consumers here. */
   concerns(node: number): boolean {
-    const { owners, messages } = this.#store;
-    return (owners.get(node)?.consumers.size ?? 0) > 0 || messages.tickets.of(node).next().done !== true;
+    const { consumers, messages } = this.#store;
+    return (consumers.owners.get(node)?.consumers.size ?? 0) > 0 || messages.tickets.of(node).next().done !== true;
   }
 
   get work(): number {
@@ -360,7 +372,7 @@ export class ShardMachine implements Machine {
 
   get due(): number {
     const { hasWork, expiry, receivers, messages } = this.#store;
-    return hasWork ? 0 : Math.min(expiry.due, receivers.due, messages.kept.held.due);
+    return hasWork ? 0 : Math.min(expiry.due, receivers.due, messages.due);
   }
 
   stateHash(): number {
@@ -369,7 +381,7 @@ export class ShardMachine implements Machine {
 
   /** Throws if an invariant of the state is broken. Linear in the state; for tests. */
   validate(): void {
-    this.#store.validate();
+    validateQueues(this.#store);
   }
 
   /** Raises the state's version: all later entries are applied by its rules, even if they name an older version. */
@@ -379,7 +391,7 @@ export class ShardMachine implements Machine {
   }
 
   #tellOwners(): void {
-    for (const owner of this.#store.owners.values()) owner.sink = this.#sinkOf(owner.node, owner.incarnation);
+    for (const owner of this.#store.consumers.owners.values()) owner.sink = this.#sinkOf(owner.node, owner.incarnation);
   }
 
   #sinkOf(node: number, incarnation: number): PipeSink | null {
@@ -402,32 +414,32 @@ export class ShardMachine implements Machine {
 
   /** Leader batches are applied in the order of the log. A settle section in one is ignored. */
   #applyLeaderBatch(header: BatchHeader, payload: Buffer): void {
-    this.#store.assign();
+    this.#store.assignment.assign();
     for (let ordinal = 0; ordinal < header.commandCount; ordinal++) {
       this.#leader.apply(this.#store, this.#pipes, payload, commandOffset(payload, ordinal));
       this.#tellFenced();
-      this.#store.assign();
+      this.#store.assignment.assign();
     }
   }
 
   #applyNodeBatch(header: BatchHeader, index: number, payload: Buffer): void {
     const store = this.#store;
     // Admitting the first batch of an incarnation may have ended an older one.
-    store.assign();
+    store.assignment.assign();
     this.#tellFenced();
     const sink = this.#sinkOf(header.id, header.incarnation);
     const view = dataViewOf(payload);
     if (header.settleCount > 0) {
       this.#applySettles(header, view);
-      store.assign();
+      store.assignment.assign();
     }
     let committed: Committed | null = null;
     for (let ordinal = 0; ordinal < header.commandCount; ordinal++) {
       const at = view.getUint32(header.tableOffset + 4 * ordinal, true);
       if (committed !== null) {
-        store.takesAll = ordinal <= committed.last;
+        store.arrivals.takesAll = ordinal <= committed.last;
         if (ordinal <= committed.lastRelayed) {
-          relay({ store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 }, committed.vhost);
+          relay({ store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 }, committed);
           continue;
         }
       }
@@ -439,19 +451,19 @@ export class ShardMachine implements Machine {
         const command = { store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 };
         committed = applyCommit(command, readCommit(payload, at));
         if (committed.code !== ResultCode.ok) this.#result(header, ordinal, committed.code, 0, 0, sink);
-        else store.assign();
+        else store.assignment.assign();
         if (committed.isSkipped) ordinal = committed.last;
       } else {
         this.#applyCommand(header, index, payload, view, ordinal, at, sink);
-        store.assign();
+        store.assignment.assign();
       }
     }
-    store.takesAll = false;
+    store.arrivals.takesAll = false;
     sink?.batchApplied(header.sequence);
   }
 
   #applySettles(header: BatchHeader, view: DataView): void {
-    const owner = this.#store.owners.get(header.id);
+    const owner = this.#store.consumers.owners.get(header.id);
     if (owner === undefined) return;
     let consumer: Consumer | undefined;
     const end = header.settleOffset + header.settleCount * settleRecordBytes;
@@ -460,9 +472,14 @@ export class ShardMachine implements Machine {
       if (consumer === undefined || consumer.number !== number || consumer.gone) consumer = owner.consumers.get(number);
       if (consumer === undefined) continue;
       const operation = view.getUint8(at) as SettleOperation;
-      const failed = (view.getUint8(at + 1) & settleFailed) !== 0;
+      const flags = view.getUint8(at + 1);
       const first = view.getUint32(at + 8, true) + view.getUint32(at + 12, true) * 0x1_0000_0000;
-      this.#store.settle(consumer, operation, failed, first, view.getUint32(at + 16, true));
+      if ((flags & settleRest) !== 0 && operation === SettleOperation.release && this.#store.bounds.fillsReserves) {
+        this.#store.consumers.returnRest(consumer, first);
+        continue;
+      }
+      const failed = (flags & settleFailed) !== 0;
+      this.#store.consumers.settle(consumer, operation, failed, first, view.getUint32(at + 16, true));
     }
   }
 
@@ -506,20 +523,29 @@ const isPlainPublish = (view: DataView, at: number): boolean =>
 const pipesOf = (store: QueueStore): PipeTable =>
   new PipeTable((origin) => store.endPipe(origin.id, origin.incarnation));
 
-function statusOf(queue: Queue): QueueStatus {
-  const { uid, ready, unsettled, returning, delays, redrive, consumers, bytes, sealed } = queue;
+function statusOf(queue: Queue, letters: Letters): QueueStatus {
+  const { uid, ready, unsettled, reserved, returning, delays, redrive, consumers, bytes, sealed } = queue;
   const delayed = delays?.waiting ?? 0;
+  const departing = letters.departing === 0 ? 0 : letters.departingFrom(uid);
   // No spreading: long lists ask for every queue, and it takes ten times as long.
   const status: { -readonly [K in keyof QueueStatus]: QueueStatus[K] } = {
     uid,
-    ready,
-    unsettled,
+    ready: ready + reserved,
+    unsettled: unsettled - reserved,
     returning,
     consumers,
     bytes,
   };
   if (delayed > 0) status.delayed = delayed;
-  if (redrive !== null) status.redrive = redrive.status;
+  if (departing > 0) status.departing = departing;
+  if (redrive !== null) status.redrive = statusOfRedrive(redrive, letters);
   if (sealed) status.isSealed = true;
+  const active = queue.terms.singleActive ? (queue.single ?? queue.nextWaiting() ?? queue.attached[0]) : undefined;
+  if (active !== undefined) status.active = { node: active.owner.node, consumer: active.number };
   return status;
+}
+
+function statusOfRedrive({ status, policy }: Redrive, letters: Letters): RedriveStatus {
+  const departing = letters.keptBy(policy.id);
+  return departing === 0 ? status : { ...status, departing };
 }

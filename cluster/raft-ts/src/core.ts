@@ -56,7 +56,7 @@ export interface ReadRound {
 
 /** State that only a leader has. */
 export interface Leading {
-  /** The entry that it appended when elected. Once this is applied, the leader knows all that was ever committed. */
+  /** Index of the entry that the leader appended when elected. Once that is applied, the leader knows all that was ever committed. */
   readonly noopIndex: LogIndex;
   peers: Peer[];
   readonly peerOf: Map<ReplicaId, Peer>;
@@ -80,8 +80,9 @@ export interface Core<D> {
   commit: LogIndex;
   applied: LogIndex;
   persisted: LogIndex;
-  /** Acknowledged entries up to this index were lost (0: none); then the last term in which any of them was acknowledged. */
+  /** Acknowledged entries up to this index were lost; 0: none. */
   repairTo: LogIndex;
+  /** The last term in which any lost entry was acknowledged. */
   readonly repairTerm: Term;
 
   role: 'follower' | 'preCandidate' | 'candidate' | 'leader';

@@ -56,7 +56,7 @@ function becomeCandidate<D>(core: Core<D>, transfer: boolean): void {
   for (const id of votersOf(core.configurations.current)) {
     if (id !== core.id) sendAfterWrites(core, id, { kind: 'vote', lastIndex, lastTerm, transfer });
   }
-  // Its own vote arrives like the others' votes, once it is durable.
+  // The candidate's own vote arrives like the others' votes, once it is durable.
   sendAfterWrites(core, core.id, { kind: 'voteReply', granted: true });
 }
 

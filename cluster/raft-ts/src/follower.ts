@@ -37,7 +37,8 @@ export function handleAppend<D>(core: Core<D>, append: Received<D, 'append'>): v
   appendNew(core, entries);
   const verified = Math.max(core.commit, previousIndex + entries.length);
   raiseCommit(core, Math.min(append.commit, verified));
-  // These entries were acknowledged when they arrived. If that reply was lost, the leader asks again with an append that is not a notice.
+  // A notice is not answered: the entries before it were acknowledged when they arrived. If that reply was lost, the leader asks again with an append
+  // that is not a notice.
   if (append.notice) return;
   sendAfterWrites(core, from, {
     kind: 'appendReply',

@@ -88,7 +88,7 @@ export class LogShape {
     this.#sums = new Float64Array(capacityMin);
   }
 
-  /** Undefined before the compaction point and after the end. */
+  /** Returns an entry's term; undefined before the compaction point and after the end. */
   termAt(index: LogIndex): Term | undefined {
     if (index > this.#lastIndex || index < this.#compactedIndex) return undefined;
     return this.#runTerms[this.#runOf(index)];

@@ -36,9 +36,9 @@ export interface Peer {
   checkDue: boolean;
   /** The highest commit index sent with an append. It needs no further append. */
   commitTold: LogIndex;
-  /** Ticks since its last answer. */
+  /** Ticks since the peer's last answer. */
   silentTicks: number;
-  /** The highest read round that it has answered. */
+  /** The highest read round that the peer has answered. */
   readRound: number;
   readonly window: Window;
   transfer: SnapshotTransfer | null;

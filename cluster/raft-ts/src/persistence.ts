@@ -36,7 +36,7 @@ export function truncateLog<D>(core: Core<D>, first: LogIndex): void {
   for (const write of core.outstanding) write.lastIndex = Math.min(write.lastIndex, first - 1);
 }
 
-/** Everything to be written, as the next write; null if there is nothing. The commit index is included, but alone it causes no write. */
+/** Returns everything to be written, as the next write; null if there is nothing. The commit index is included, but alone it causes no write. */
 export function takeWrite<D>(core: Core<D>): Write<D> | null {
   if (!hasUnwritten(core)) return null;
   const sequence = ++core.lastSequence;

@@ -1,6 +1,6 @@
 // The interface of one replica: every call of the host, the dispatch of messages by term and kind, the ticks, and `ready`.
 //
-// Its only state is the core. The parts imported here do the work.
+// The only state is the core. The parts imported here do the work.
 
 import { hasQuorum } from './configuration.ts';
 import { type Core, createCore, hasUnwritten, isLeaderReady, isPromotable } from './core.ts';

@@ -44,7 +44,7 @@ export function handleSnapshotChunk<D>(core: Core<D>, chunk: Received<D, 'snapsh
   else core.snapshotWrites.push({ snapshot, offset, bytes: chunk.bytes, done: false });
 }
 
-/** True if `handLastChunk` would pass it to the host. */
+/** True if `handLastChunk` would pass the last chunk to the host. */
 export function isLastChunkDue<D>(core: Core<D>): boolean {
   const last = core.staging?.last;
   return last != null && !last.handed && core.outstanding.length === 0 && !hasUnwritten(core);

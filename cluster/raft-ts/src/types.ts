@@ -31,7 +31,10 @@ export type Entry<D> =
       readonly configuration: Configuration;
     };
 
-/** Persisted as one atomic record before any message that depends on it is sent. `commit` is a hint, safe to lag. */
+/**
+ * A replica's term, vote and commit index. Persisted as one atomic record before any message that depends on it is sent. `commit` is a hint, safe to
+ * lag.
+ */
 export interface HardState {
   readonly term: Term;
   /** The candidate voted for in `term`, 0 for none. */
@@ -237,7 +240,7 @@ export interface Progress {
   readonly match: LogIndex;
   readonly next: LogIndex;
   readonly state: 'probe' | 'replicate' | 'snapshot';
-  /** True if it was heard within the last election timeout. */
+  /** True if the peer was heard within the last election timeout. */
   readonly active: boolean;
   readonly learner: boolean;
 }

@@ -1,8 +1,9 @@
 // `warren users` and `warren permissions`.
 
+import { nearest } from '../../settings/nearest.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
-import { CommandError } from '../errors.ts';
+import { CommandError, usageError } from '../errors.ts';
 import { askSecret, readSecretFile } from '../secret.ts';
 
 interface UserRow {
@@ -15,6 +16,25 @@ interface PermissionRow {
   readonly configure: string;
   readonly write: string;
   readonly read: string;
+}
+
+const roles = ['management', 'policymaker', 'monitoring', 'administrator'];
+
+/** Reads tags, also as a list with commas. Others than roles are allowed, as in RabbitMQ, but one that is nearly a role is a mistake. */
+function readTags(words: readonly string[]): string[] {
+  const tags = words.flatMap((word) => word.split(',')).map((word) => word.trim());
+  for (const tag of tags) {
+    const near = nearest(tag.toLowerCase(), roles);
+    if (near !== null && !roles.includes(tag)) throw usageError(`no tag '${tag}': did you mean '${near}'?`);
+  }
+  return tags.filter((tag) => tag !== '');
+}
+
+/** Prints a note about tags that give no rights. */
+function noteTags(tags: readonly string[], printer: Call['printer']): void {
+  const others = tags.filter((tag) => !roles.includes(tag));
+  if (others.length > 0)
+    printer.note(`no rights follow from ${others.join(', ')}: tags with rights are ${roles.join(', ')}`);
 }
 
 async function newPassword(user: string, given: Call['given']): Promise<string> {
@@ -31,7 +51,7 @@ async function newPassword(user: string, given: Call['given']): Promise<string> 
 async function findUser(api: Api, name: string): Promise<UserRow | undefined> {
   const { status, value } = await api.answer(pathOf('users', name));
   if (status === 404) return undefined;
-  // Any other refusal is told in the node's words.
+  // `read` throws any other refusal, with the node's message.
   return status === 200 ? (value as UserRow) : api.read<UserRow>(pathOf('users', name));
 }
 
@@ -57,14 +77,16 @@ export const users: Programs = {
     return 0;
   },
 
-  add: async ({ api, words: [name = '', ...tags], given, isJson, printer }) => {
+  add: async ({ api, words: [name = '', ...words], given, isJson, printer }) => {
+    const tags = readTags(words);
     const node = await api();
     if ((await findUser(node, name)) !== undefined)
       throw new CommandError(
         `user '${name}' is there already: "warren users password" and "warren users tags" change it`,
       );
     const password = await newPassword(name, given);
-    await node.ask(pathOf('users', name), { method: 'PUT', body: { password, tags } });
+    await node.ask(pathOf('users', name), { method: 'PUT', body: { password, tags, scram: given.has('scram') } });
+    noteTags(tags, printer);
     if (isJson) printer.json({ user: name, tags, created: true });
     else printer.line(`user '${name}' is there now; "warren permissions set" says what it may do`);
     return 0;
@@ -73,17 +95,20 @@ export const users: Programs = {
   password: async ({ api, words: [name = ''], given, isJson, printer }) => {
     const node = await api();
     const { tags } = await knownUser(node, name);
-    await node.ask(pathOf('users', name), { method: 'PUT', body: { password: await newPassword(name, given), tags } });
+    const password = await newPassword(name, given);
+    await node.ask(pathOf('users', name), { method: 'PUT', body: { password, tags, scram: given.has('scram') } });
     if (isJson) printer.json({ user: name, changed: true });
     else printer.line(`user '${name}' has a new password`);
     return 0;
   },
 
-  tags: async ({ api, words: [name = '', ...tags], isJson, printer }) => {
+  tags: async ({ api, words: [name = '', ...words], isJson, printer }) => {
+    const tags = readTags(words);
     const node = await api();
     await knownUser(node, name);
-    // Only an import leaves the password as it is.
+    // An import is the only request that changes a user without the password.
     await node.ask('/api/definitions', { method: 'POST', body: { users: [{ name, tags }] } });
+    noteTags(tags, printer);
     if (isJson) printer.json({ user: name, tags });
     else printer.line(`user '${name}' has ${tags.length === 0 ? 'no tags' : `the tags ${tags.join(', ')}`}`);
     return 0;

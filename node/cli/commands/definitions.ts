@@ -2,10 +2,11 @@
 
 import { writeFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { pathOf } from '../api.ts';
+import { type Api, pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
 import { counted } from '../format.ts';
+import type { Printer } from '../printer.ts';
 import { readFile } from '../secret.ts';
 
 const importMilliseconds = 600_000;
@@ -21,7 +22,7 @@ export const definitions: Programs = {
       return 0;
     }
     try {
-      // It has the hashes of passwords.
+      // Only the owner may read the file, because it has hashes of passwords.
       writeFileSync(file, text, { mode: 0o600 });
     } catch (error) {
       throw new CommandError(`${file}: cannot be written (${(error as NodeJS.ErrnoException).code})`);
@@ -36,34 +37,40 @@ export const definitions: Programs = {
 
   import: async ({ api, words: [file = '-'], given, isJson, printer, input }) => {
     const body = file === '-' ? await buffer(input) : readFile('', file);
-    const client = await api();
-    const { value } = await client
-      .ask(pathOfAll(given.text('vhost')), {
-        method: 'POST',
-        body,
-        query: { skip: given.has('skip-unsupported') ? 'unsupported' : undefined },
-        milliseconds: importMilliseconds,
-      })
-      .catch((error: unknown) => {
-        // The answer names what a request needs; this command has a flag for it.
-        if (error instanceof CommandError)
-          error.message = error.message.replace('?skip=unsupported', '--skip-unsupported');
-        throw error;
-      });
-    if (isJson) {
-      printer.json(value);
-      return 0;
-    }
-    const { imported, skipped } = value as {
-      readonly imported: Readonly<Record<string, number>>;
-      readonly skipped: readonly string[];
-    };
-    printer.line(`taken: ${listOf(imported)}`);
-    for (const one of skipped) printer.line(`left out: ${one}`);
+    const path = pathOfAll(given.text('vhost'));
+    const taken = await importDefinitions(await api(), path, body, given.has('skip-unsupported'));
+    if (isJson) printer.json(taken);
+    else printImported(taken, printer);
     return 0;
   },
 };
 
+/** The answer to an import. */
+export interface Imported {
+  readonly imported: Readonly<Record<string, number>>;
+  readonly skipped: readonly string[];
+}
+
+/** `skips`: leaves out what Warren does not have. */
+export async function importDefinitions(client: Api, path: string, body: unknown, skips: boolean): Promise<Imported> {
+  const query = { skip: skips ? 'unsupported' : undefined };
+  const { value } = await client
+    .ask(path, { method: 'POST', body, query, milliseconds: importMilliseconds })
+    .catch((error: unknown) => {
+      // The node's message names a field of the request. Replace it by the flag of the command.
+      if (error instanceof CommandError)
+        error.message = error.message.replace('?skip=unsupported', '--skip-unsupported');
+      throw error;
+    });
+  return value as Imported;
+}
+
+export function printImported({ imported, skipped }: Imported, printer: Printer): void {
+  printer.line(`taken: ${listOf(imported)}`);
+  for (const one of skipped) printer.line(`left out: ${one}`);
+}
+
+/** Lists objects, with their numbers. */
 function listOf(counts: Readonly<Record<string, number>>): string {
   const found = Object.entries(counts).filter(([, count]) => count > 0);
   if (found.length === 0) return 'nothing';

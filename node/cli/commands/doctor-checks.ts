@@ -1,4 +1,4 @@
-// What `warren doctor` makes of the facts: for each check a verdict, what was found, and what to do. Pure.
+// The checks of `warren doctor`. Each returns a verdict, the facts, and advice. Pure.
 
 import type { ClusterView } from '../find-cluster.ts';
 import { bytesText, counted, countOf, millisecondsText } from '../format.ts';
@@ -22,7 +22,7 @@ export interface Checkup {
     readonly version: string;
     readonly runtime: string;
     readonly connected_to: readonly string[];
-    /** Null: the node did not tell. */
+    /** How far the node's clock is off; null: the node did not tell. */
     readonly clock: { readonly ahead_milliseconds: number; readonly accuracy_milliseconds: number } | null;
     readonly disk: {
       readonly problem: string | null;
@@ -37,14 +37,14 @@ export interface PortTrial {
   readonly node: string;
   readonly what: 'amqp' | 'http';
   readonly address: string;
-  /** Why it cannot be reached; null: it can; `local`: only from the node's own machine. */
+  /** Why the port cannot be reached; null: it can be reached; `local`: only from the node's own machine. */
   readonly problem: string | null;
 }
 
 export interface Facts {
   readonly view: ClusterView;
   readonly nodes: readonly NodeRow[];
-  /** Null: the node that was asked is of an earlier version. */
+  /** The node's checkup; null: the node that was asked is of an earlier version. */
   readonly checkup: Checkup | null;
   readonly findings: readonly Finding[];
   readonly ports: readonly PortTrial[];
@@ -54,8 +54,8 @@ const syncMilliseconds = { warning: 10, problem: 100 };
 const clockMilliseconds = { warning: 250, problem: 10_000 };
 const memoryShare = { warning: 0.8, problem: 0.95 };
 const fileShare = { warning: 0.8, problem: 0.95 };
-/** Findings that other checks tell of. */
-const known: readonly string[] = ['node-down', 'no-majority', 'shards-without-majority', 'disk-low'];
+/** Findings that are left out here, because other checks report them. */
+const known: readonly string[] = ['node-down', 'no-majority', 'shards-without-majority', 'disk-low', 'mixed-releases'];
 
 const verdicts: readonly Verdict[] = ['ok', 'warning', 'problem'];
 export const worst = (all: readonly Verdict[]): Verdict =>
@@ -64,7 +64,7 @@ export const worst = (all: readonly Verdict[]): Verdict =>
 const grade = (value: number, { warning, problem }: { readonly warning: number; readonly problem: number }): Verdict =>
   value >= problem ? 'problem' : value >= warning ? 'warning' : 'ok';
 
-/** `hint`: only shown if something is not ok. */
+/** Returns the result of a check. `hint`: only shown if something is not ok. */
 const result = (check: string, verdict: Verdict, text: string, hint: string): Check => ({
   check,
   verdict,

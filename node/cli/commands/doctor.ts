@@ -13,7 +13,7 @@ import type { Finding } from './findings.ts';
 import type { NodeRow } from './status.ts';
 
 const connectMilliseconds = 3_000;
-/** Disks are measured meanwhile. */
+/** Timeout for the checkup. It is long, because the nodes measure their disks. */
 const checkupMilliseconds = 30_000;
 
 export const doctor: Programs = {

@@ -1,4 +1,4 @@
-// The list of what is wrong with a cluster, as several commands print it. Pure.
+// Formats the list of a cluster's problems, for several commands. Pure.
 
 import { printable } from '../../text.ts';
 import { durationText } from '../format.ts';

@@ -9,7 +9,7 @@ interface Health {
   readonly status: 'ok' | 'unavailable';
   readonly reasons: readonly string[];
   readonly warnings?: readonly string[];
-  /** An earlier version has none. */
+  /** Absent in the answer of an earlier version. */
   readonly findings?: readonly Finding[];
 }
 

@@ -18,6 +18,7 @@ export const publish: Programs = {
     const { api, given, vhost, words, isJson, printer, input } = call;
     const [routingKey = '', body] = words;
     const exchange = given.text('exchange') ?? '';
+    if (routingKey === '' && exchange === '') throw usageError('publish: KEY is empty: is a variable unset?');
     const isLines = given.has('lines');
     const file = given.text('file');
     if (body !== undefined && (file !== undefined || isLines))
@@ -53,7 +54,7 @@ export const publish: Programs = {
   },
 };
 
-/** Tells what is confirmed, and from where on to publish again. `rest`: outcomes from the first failure on, if they are known. */
+/** Reports how many messages are confirmed, and from which one on to publish again. `rest`: outcomes from the first failure on, if they are known. */
 function fail(error: CommandError, published: number, isLines: boolean, rest: readonly Outcome[] = []): never {
   if (!isLines) throw error;
   const isUnsure = error.exitCode === CommandExit.noAnswer;
@@ -75,7 +76,7 @@ function propertiesOf(given: Call['given']): Record<string, unknown> {
   return Object.keys(headers).length === 0 ? properties : { ...properties, headers };
 }
 
-/** `content-type` is understood as well. */
+/** Splits NAME=VALUE. A name with hyphens, such as `content-type`, is understood as well. */
 function splitPair(pair: string): readonly [string, string] {
   const equals = pair.indexOf('=');
   if (equals < 1) throw usageError(`--property "${pair}": must be NAME=VALUE`);

@@ -8,7 +8,7 @@ import type { Column } from '../table.ts';
 import { readPairs } from '../values.ts';
 import { readRows, wantedBy } from './rows.ts';
 
-/** A row of GET /api/queues. What the queue's shard does not tell is left out. */
+/** A row of GET /api/queues. Fields are absent if the queue's shard did not report them. */
 export interface QueueRow {
   readonly name: string;
   readonly vhost: string;
@@ -16,6 +16,7 @@ export interface QueueRow {
   readonly messages_ready?: number;
   readonly messages_unacknowledged?: number;
   readonly messages_delayed?: number;
+  readonly messages_dlx?: number;
   readonly message_bytes?: number;
   readonly consumers?: number;
   readonly oldest_message_seconds?: number | null;
@@ -31,19 +32,21 @@ export const queueSorting = {
   age: 'oldest_message_seconds',
 } as const;
 
-const rateOf = (count: string) => (row: QueueRow) =>
+export const rateOf = (count: string) => (row: QueueRow) =>
   rateText((row.message_stats[`${count}_details`] as { readonly rate: number } | undefined)?.rate);
 
-/** The columns of the virtual host and of delayed messages are shown only if they tell something. */
+/** Returns the columns for queues. Those for virtual hosts, delayed messages and departing messages are included only if a row needs them. */
 export function queueColumns(rows: readonly QueueRow[]): Column<QueueRow>[] {
   const vhost: Column<QueueRow> = { title: 'vhost', of: (row) => row.vhost };
   const delayed: Column<QueueRow> = { title: 'delayed', of: (row) => counted(row.messages_delayed), isNumber: true };
+  const leaving: Column<QueueRow> = { title: 'leaving', of: (row) => counted(row.messages_dlx), isNumber: true };
   return [
     ...(rows.some((row) => row.vhost !== '/') ? [vhost] : []),
     { title: 'queue', of: (row) => row.name },
     { title: 'ready', of: (row) => counted(row.messages_ready), isNumber: true },
     { title: 'unacked', of: (row) => counted(row.messages_unacknowledged), isNumber: true },
     ...(rows.some((row) => (row.messages_delayed ?? 0) > 0) ? [delayed] : []),
+    ...(rows.some((row) => (row.messages_dlx ?? 0) > 0) ? [leaving] : []),
     { title: 'consumers', of: (row) => counted(row.consumers), isNumber: true },
     { title: 'in', of: rateOf('publish'), isNumber: true },
     { title: 'out', of: rateOf('deliver_get'), isNumber: true },
@@ -118,7 +121,7 @@ export const queues: Programs = {
 export const purge: Programs = {
   '': async ({ api, words: [name = ''], vhost, isJson, printer }) => {
     const { headers } = await (await api()).ask(`${pathOf('queues', vhost, name)}/contents`, { method: 'DELETE' });
-    // An older node does not tell.
+    // An older node does not report this number.
     const purged = headers['x-purged-messages'];
     const messages = purged === undefined ? undefined : Number(purged);
     if (isJson) printer.json({ queue: name, vhost, purged: messages ?? null });

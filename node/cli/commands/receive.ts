@@ -1,4 +1,4 @@
-// `warren get` and `warren consume`: print messages. What is acknowledged has been printed: if the reader of the output ends, the rest returns.
+// `warren get` and `warren consume`: print messages. A message is acknowledged only after it was printed. If the reader of the output ends, all others return.
 
 import { isUtf8 } from 'node:buffer';
 import { printable } from '../../text.ts';
@@ -23,7 +23,11 @@ export const get: Programs = {
       await printAndSettle(call, taken);
       return endOf(call, queue, taken.messages.length);
     }
-    const messages = await transport.look(queue, count);
+    const offset = given.text('offset');
+    const messages =
+      offset === undefined
+        ? await transport.look(queue, count)
+        : (await transport.read(queue, offset, count, 0)).messages;
     for (const message of messages) await call.printer.write(shown(message, call));
     return endOf(call, queue, messages.length);
   },
@@ -47,10 +51,15 @@ export const consume: Programs = {
     };
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);
     const waitSeconds = given.has('until-empty') ? 0 : waitSecondsMax;
+    const offset = given.text('offset');
+    const take =
+      offset === undefined
+        ? (size: number) => transport.take(queue, size, waitSeconds)
+        : readerOf(transport, queue, offset, waitSeconds);
     let consumed = 0;
     let size = takenAtOnce.first;
     while (!isStopped && consumed < count) {
-      const taking = transport.take(queue, Math.min(size, count - consumed), waitSeconds);
+      const taking = take(Math.min(size, count - consumed));
       const taken = await Promise.race([taking, stopped(() => isStopped)]);
       // The node notices that this command has gone, and leaves the messages where they are.
       if (taken === null) break;
@@ -64,6 +73,16 @@ export const consume: Programs = {
     return 0;
   },
 };
+
+/** Reads a stream piece by piece. Its records need no settlement. */
+function readerOf(transport: HttpTransport, stream: string, offset: string, waitSeconds: number) {
+  let from = offset;
+  return async (size: number): Promise<Taken> => {
+    const { messages, next } = await transport.read(stream, from, size, waitSeconds);
+    from = next;
+    return { messages, settle: async () => null };
+  };
+}
 
 const stopLookMilliseconds = 50;
 
@@ -102,7 +121,7 @@ function shown(
   message: IncomingMessage,
   { isJson, given, printer }: Pick<Call, 'isJson' | 'given' | 'printer'>,
 ): Buffer {
-  const { body, exchange, routingKey, redelivered, properties } = message;
+  const { body, exchange, routingKey, redelivered, properties, offset } = message;
   const isText = isUtf8(body);
   if (isJson)
     return Buffer.from(
@@ -113,17 +132,19 @@ function shown(
         routing_key: routingKey,
         redelivered,
         properties,
+        ...(offset === undefined ? {} : { offset }),
       })}\n`,
     );
   const details = given.has('details') ? detailsOf(message) : '';
   return Buffer.concat([Buffer.from(details), forReader(body, isText, printer), Buffer.from('\n')]);
 }
 
-function detailsOf({ exchange, routingKey, redelivered, properties, body }: IncomingMessage): string {
+function detailsOf({ exchange, routingKey, redelivered, properties, body, offset }: IncomingMessage): string {
   const { headers = {}, ...others } = properties as { readonly headers?: object };
   const facts = [
     `${exchange === '' ? '' : `${exchange} → `}${routingKey}`,
     countOf(body.length, 'byte'),
+    ...(offset === undefined ? [] : [`offset ${offset}`]),
     ...(redelivered ? ['redelivered'] : []),
     ...Object.entries({ ...others, ...headers }).map(([name, value]) => `${name}=${textOf(value)}`),
   ];

@@ -10,6 +10,8 @@ interface Status {
   readonly state: 'running' | 'done' | 'cancelled' | 'failed';
   readonly total: number;
   readonly moved: number;
+  /** Moved messages that have not arrived. */
+  readonly on_their_way?: number;
 }
 
 const pathFor = ({ vhost, words: [name = ''] }: Call): string => `${pathOf('queues', vhost, name)}/redrive`;
@@ -17,9 +19,13 @@ const pathFor = ({ vhost, words: [name = ''] }: Call): string => `${pathOf('queu
 async function show(call: Call): Promise<number> {
   const { printer, isJson, words } = call;
   const status = await (await call.api()).read<Status>(pathFor(call));
-  const { state, total, moved } = status;
+  const { state, total, moved, on_their_way: departing = 0 } = status;
+  const late = departing === 0 ? '' : `, ${departing} of them still on their way`;
   if (isJson) printer.json(status);
-  else printer.line(`the redrive of queue '${words[0]}' is ${state}: ${moved} of ${countOf(total, 'message')} moved`);
+  else
+    printer.line(
+      `the redrive of queue '${words[0]}' is ${state}: ${moved} of ${countOf(total, 'message')} moved${late}`,
+    );
   if (!isJson && state === 'failed')
     printer.line('a message has no queue to go to: declare the queue that it died in, or choose another one with --to');
   return state === 'failed' ? 1 : 0;

@@ -5,15 +5,15 @@ import type { Given } from '../command.ts';
 
 interface Page<T> {
   readonly items: readonly T[];
-  /** How many there are in all. */
+  /** Number of matching rows on all pages. */
   readonly filtered_count: number;
 }
 
 export interface Wanted {
-  /** A word of `columns`. */
+  /** The name of the column to sort by, as the command calls it. */
   readonly sort: string;
   readonly limit: number;
-  /** Text in the name. */
+  /** Selects rows whose name contains this text. */
   readonly name?: string | undefined;
   readonly only?: string | undefined;
 }
@@ -29,7 +29,7 @@ export const wantedBy = (given: Given): Wanted => ({
   only: given.text('only'),
 });
 
-/** `columns`: the API's, by the words that users sort by. `rest`: how many more there are. */
+/** `columns`: the API's columns, by the names that users sort by. Returns in `rest` how many rows were left out. */
 export async function readRows<T>(
   api: Api,
   path: string,

@@ -1,5 +1,6 @@
 // `warren status`: the cluster at a glance.
 
+import type { Api } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { bytesText, counted, countOf, durationText, rateText } from '../format.ts';
 import { type Finding, findingLines } from './findings.ts';
@@ -18,6 +19,8 @@ export interface Overview {
 export interface NodeRow {
   readonly name: string;
   readonly running: boolean;
+  /** The release of Warren that the node runs; undefined: it does not answer. */
+  readonly version?: string;
   readonly being_drained: boolean;
   readonly uptime?: number;
   readonly mem_used?: number;
@@ -31,9 +34,20 @@ export interface NodeRow {
   readonly sockets_total?: number;
 }
 
-/** Undefined: the cluster does not tell, or has just started. */
+/** Returns a rate per second. Undefined: the cluster does not report it, or has just started. */
 export const rateOf = ({ message_stats: stats }: Pick<Overview, 'message_stats'>, count: string): number | undefined =>
   (stats[`${count}_details`] as { readonly rate: number } | undefined)?.rate;
+
+/** A node of release 0.1.0 lists the nodes without their releases, which only its checkup has. */
+export async function readNodes(node: Api): Promise<NodeRow[]> {
+  const rows = await node.read<NodeRow[]>('/api/nodes');
+  if (rows.some(({ version }) => version !== undefined)) return rows;
+  const { status, value } = await node.answer('/api/checkup');
+  if (status !== 200) return rows;
+  const { nodes } = value as { readonly nodes: readonly { readonly name: string; readonly version: string }[] };
+  const releases = new Map(nodes.map(({ name, version }) => [name, version]));
+  return rows.map((row) => (releases.has(row.name) ? { ...row, version: releases.get(row.name)! } : row));
+}
 
 const stateOf = ({ running, being_drained: isDrained }: NodeRow): string =>
   running ? (isDrained ? 'drained' : 'runs') : 'DOWN';
@@ -43,7 +57,7 @@ export const status: Programs = {
     const node = await api();
     const [overview, nodes, { findings }] = await Promise.all([
       node.read<Overview>('/api/overview'),
-      node.read<NodeRow[]>('/api/nodes'),
+      readNodes(node),
       node.read<{ readonly findings: readonly Finding[] }>('/api/findings'),
     ]);
     if (isJson) {
@@ -70,6 +84,7 @@ export const status: Programs = {
       [
         { title: 'node', of: (row) => row.name },
         { title: 'state', of: stateOf },
+        { title: 'release', of: ({ version = '' }) => version },
         { title: 'for', of: ({ uptime }) => durationText(uptime === undefined ? null : uptime / 1000) },
         { title: 'memory', of: (row) => (row.running ? bytesText(row.mem_used) : ''), isNumber: true },
         { title: 'disk free', of: (row) => (row.running ? bytesText(row.disk_free) : ''), isNumber: true },

@@ -14,8 +14,9 @@ import { type Overview, rateOf } from './status.ts';
 
 interface View<T> {
   readonly path: string;
-  /** The first one is used unless the user names another. */
+  /** The columns that the list can be sorted by, as named in `--sort` and as the HTTP API calls them. */
   readonly sorting: Readonly<Record<string, string>>;
+  /** The column that the list is sorted by unless the user names another. */
   readonly usual: string;
   columns(rows: readonly T[]): readonly Column<T>[];
   readonly empty: string;

@@ -13,8 +13,9 @@ import type { Body, Published, PublishOptions } from './types.ts';
 export interface ClientOptions {
   /** The HTTP ports of the nodes, as `http://10.0.0.1:15672`. One is enough, but then the client depends on that node. */
   readonly urls: readonly string[];
-  /** Default: `guest`, with the password `guest`. */
+  /** The user's name. Default: the one in `urls`, else `guest`. */
   readonly user?: string | undefined;
+  /** The user's password. Default: the one in `urls`, else `guest`. */
   readonly password?: string | undefined;
   /** Default: `/`. */
   readonly vhost?: string | undefined;
@@ -43,8 +44,11 @@ export class WarrenClient {
   readonly #consumers = new Set<Consumer>();
   #isClosed = false;
 
-  constructor({ urls, user = 'guest', password = 'guest', vhost = '/', ...more }: ClientOptions) {
+  constructor({ urls, vhost = '/', ...more }: ClientOptions) {
     const { timeoutMilliseconds = 30_000, connections = 16, ca } = more;
+    if (vhost === '') throw new TypeError("vhost is empty: the default virtual host is called '/'");
+    const login = loginIn(urls);
+    const { user = login.user, password = more.user === undefined ? login.password : 'guest' } = more;
     this.#nodes = new Nodes({ urls, timeoutMilliseconds, connections, ca });
     this.#queues = `/api/queues/${encodeURIComponent(vhost)}`;
     this.#authorization = `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`;
@@ -153,6 +157,8 @@ export class WarrenClient {
     { headers, ...more }: Partial<Request>,
   ): Promise<unknown> {
     if (this.#isClosed) return Promise.reject(closed());
+    // Without the queue's name, the path would mean something else.
+    if (queue === '') return Promise.reject(new WarrenError('bad-request', 'the name of the queue is empty'));
     const all = { ...headers, authorization: this.#authorization };
     return this.#nodes.ask({
       path: `${this.#queues}/${encodeURIComponent(queue)}/${path}`,
@@ -161,6 +167,17 @@ export class WarrenClient {
       ...more,
     });
   }
+}
+
+/** Returns the login of `http://user:password@host`, percent-decoded. */
+function loginIn(urls: readonly string[]): { readonly user: string; readonly password: string } {
+  const logins = urls.map((url) => new URL(url)).filter(({ username }) => username !== '');
+  const [first] = logins;
+  if (first === undefined) return { user: 'guest', password: 'guest' };
+  const { username, password } = first;
+  if (logins.some((login) => login.username !== username || login.password !== password))
+    throw new TypeError('urls name several users: one client logs in as one user');
+  return { user: decodeURIComponent(username), password: decodeURIComponent(password) };
 }
 
 const closed = () => new WarrenError('closed', 'the client is closed');

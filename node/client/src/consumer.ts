@@ -33,11 +33,11 @@ export class Consumer {
   readonly #prefetch: number;
   readonly #leaseMilliseconds: number;
   readonly #ending = new AbortController();
-  /** Received, and not given to the program yet. */
+  /** Messages received, and not given to the program yet. */
   #next: Description[] = [];
   /** Handles of all unsettled messages. */
   readonly #unsettled = new Set<string>();
-  /** The program settles these, and waits for the answer. */
+  /** Handles of messages that the program is settling: the cluster has not answered yet. */
   readonly #settling = new Set<string>();
   /** Acknowledgements of this turn of the event loop, for one request. */
   #acks: { readonly handle: string; readonly done: (error: unknown) => void }[] = [];
@@ -61,7 +61,7 @@ export class Consumer {
     while (!this.#ending.signal.aborted) {
       const description = this.#next.shift();
       if (description === undefined) await this.#receive();
-      // Its lease may have ended meanwhile.
+      // The message's lease may have ended meanwhile.
       else if (this.#unsettled.has(description.handle)) yield new ReceivedMessage(description, this);
     }
   }
@@ -130,7 +130,7 @@ export class Consumer {
       this.#next = [...(await this.#leases.receive(room, this.#leaseMilliseconds, signal))];
       for (const { handle } of this.#next) this.#unsettled.add(handle);
     } catch (error) {
-      // The next request goes on looking for a node that answers.
+      // No node answered. The next request tries all nodes again.
       const isTemporary = error instanceof WarrenError && error.code === 'unavailable';
       if (!signal.aborted && !isTemporary) throw error;
     }

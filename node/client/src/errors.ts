@@ -14,8 +14,8 @@ const codes = {
 } as const;
 
 /**
- * `unavailable`: no node answered in time, or none could do it: what was asked for may have been done. `lease-lost`: another consumer has the message,
- * or may get it. `closed`: the client is. `unexpected`: the server has a bug, or is no Warren.
+ * `unavailable`: no node answered in time, or none could carry out the request. It may have taken effect all the same. `lease-lost`: another consumer has the
+ * message, or may get it. `closed`: the client was closed. `unexpected`: the server has a bug, or is not Warren.
  */
 export type ErrorCode = (typeof codes)[keyof typeof codes] | 'closed' | 'unexpected';
 
@@ -25,9 +25,9 @@ export class WarrenError extends Error {
   readonly status: number | null;
   /** The answer's JSON; null: there was none. */
   readonly answer: unknown;
-  /** For a publish: send the message again with this key, and it is not stored twice. */
+  /** After a failed publish: the key to use when the program sends the message again, so that it is not stored twice. */
   idempotencyKey: string | null = null;
-  /** For `publishAll`: what became of each message, in order. */
+  /** After a failed `publishAll`: the outcome of each message, in order. */
   outcomes: readonly (Published | WarrenError)[] = [];
 
   constructor(code: ErrorCode, message: string, status: number | null = null, answer: unknown = null) {

@@ -1,9 +1,9 @@
 // Sends requests to the nodes of a cluster, until one of them answers.
 //
-//   request ──► next node that does not rest ──► answer
+//   request ──► next node that is not paused ──► answer
 //                    └── no answer, 429 or 503: the next node; after all of them a pause, each time longer
 //
-// State owned: connections to each node, and which nodes rest because they gave no answer.
+// State owned: connections to each node, and which nodes are paused because they did not answer.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Pool } from 'undici';
@@ -25,7 +25,7 @@ export interface NodesOptions {
   readonly ca: string | Buffer | undefined;
 }
 
-/** A node that gave no answer is left alone for this time, unless the others give none either. */
+/** A node that did not answer is paused for this time, unless no other node answers either. */
 const restMilliseconds = 5_000;
 /** Longest wait for the answer of one node. */
 const answerMillisecondsMax = 10_000;
@@ -33,8 +33,9 @@ const pauseMilliseconds = 50;
 const pauseMillisecondsMax = 2_000;
 
 interface Node {
-  /** Requests that wait for messages have connections of their own, or they would hold up the others. */
+  /** Connections for requests that are answered soon. */
   readonly quick: Pool;
+  /** Connections for requests that wait for messages, so that they do not delay others. */
   readonly waiting: Pool;
   restsUntil: number;
 }
@@ -68,7 +69,7 @@ export class Nodes {
       if (outcome.code !== 'unavailable') throw outcome;
       const round = attempt / this.#nodes.length;
       const longest = Math.min(pauseMillisecondsMax, pauseMilliseconds * 2 ** round);
-      // At random, so that clients that failed together do not come back together.
+      // The pause is random, so that clients that failed at the same time do not all return at the same time.
       const pause = Number.isInteger(round) ? longest * (0.5 + Math.random() / 2) : 0;
       if (performance.now() + pause >= until) throw outcome;
       if (pause > 0) await sleep(pause, undefined, { signal: request.signal }).catch(() => {});
@@ -98,7 +99,7 @@ export class Nodes {
     }
   }
 
-  /** Returns the node whose turn it is. If all rest, the one whose rest ends first. */
+  /** Returns the next node that is not paused. If all are, the one whose pause ends first. */
   #next(): Node {
     const now = performance.now();
     const nodes = this.#nodes;

@@ -2,7 +2,7 @@
 
 import type { Body, PublishOptions } from './types.ts';
 
-/** Returns the bytes of a body, and what they are. */
+/** Returns the bytes of a body, and their content type. */
 export function bodyOf(body: Body): { readonly bytes: string | Uint8Array; readonly contentType: string } {
   if (typeof body === 'string') return { bytes: body, contentType: 'text/plain' };
   if (body instanceof Uint8Array) return { bytes: body, contentType: 'application/octet-stream' };

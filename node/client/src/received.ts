@@ -1,4 +1,4 @@
-// A received message: what it says, and how to settle it. It is leased to this client for a time, which its consumer extends.
+// A received message, with methods that settle it. The message is leased to this client for a time, which its consumer extends.
 
 import type { Headers } from './types.ts';
 
@@ -35,7 +35,7 @@ export interface Settler {
 }
 
 export class ReceivedMessage {
-  /** Unique in its queue, and the same at each delivery. */
+  /** The message's id, unique in its queue and the same at each delivery. */
   readonly id: string;
   readonly handle: string;
   readonly body: Buffer;
@@ -45,7 +45,7 @@ export class ReceivedMessage {
   readonly correlationId: string | undefined;
   readonly replyTo: string | undefined;
   readonly type: string | undefined;
-  /** Where it was published. */
+  /** The exchange that the message was published to. */
   readonly exchange: string;
   readonly routingKey: string;
   /** The message was delivered before, perhaps to this program. */

@@ -1,4 +1,4 @@
-// What messages are to a program. Types only.
+// Types of messages, for programs.
 
 /** Text is sent as UTF-8, bytes as they are, anything else as JSON. */
 export type Body = string | Uint8Array | object | number | boolean | null;
@@ -7,12 +7,12 @@ export type Body = string | Uint8Array | object | number | boolean | null;
 export type Headers = Readonly<Record<string, unknown>>;
 
 export interface PublishOptions {
-  /** The message is stored once, however often it is sent with this key within five minutes. Default: a new one for each call. */
+  /** The message is stored once, however often it is sent with this key within five minutes. Default: a new key for each call. */
   readonly idempotencyKey?: string | undefined;
-  /** Default: by the kind of the body. */
+  /** The content type. Default: by the kind of the body. */
   readonly contentType?: string | undefined;
   readonly headers?: Headers | undefined;
-  /** From 0 to 255: more urgent messages go first, where the queue has priorities. */
+  /** The priority, from 0 to 255: more urgent messages go first, where the queue has priorities. */
   readonly priority?: number | undefined;
   /** Messages of one group are processed in order, where the queue has ordered groups. */
   readonly group?: string | undefined;
@@ -28,7 +28,7 @@ export interface PublishOptions {
 
 /** A message on the disks of a majority. */
 export interface Published {
-  /** Unique in its queue; null while the cluster is being upgraded to a release that has ids. */
+  /** The message's id, unique in its queue; null while the cluster is being upgraded to a release that has ids. */
   readonly id: string | null;
   /** An earlier message with the same idempotency key is stored, and has this id. */
   readonly isRepeat: boolean;

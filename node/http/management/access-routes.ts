@@ -1,25 +1,30 @@
 // Routes for users, their permissions and limits.
 
-import type { AccessCommand, Password, PermissionRecord, UserLimit, UserRecord } from '../../../cluster/index.ts';
-import { defaultRabbitAlgorithm, exportHash, hashPassword, hashProblem, importHash } from '../../access/passwords.ts';
+import {
+  type AccessCommand,
+  type Password,
+  type PermissionRecord,
+  type UserRecord,
+  userLimits,
+} from '../../../cluster/index.ts';
+import { type PasswordRules, passwordProblem } from '../../access/password-rules.ts';
+import {
+  algorithmOf,
+  defaultRabbitAlgorithm,
+  exportHash,
+  hashPassword,
+  hashProblem,
+  importHash,
+} from '../../access/passwords.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Context } from './context.ts';
+import { limitNamed, listed, readLimit } from './limits.ts';
 import { list } from './lists.ts';
 import { created, done, ok, type Route, route } from './routes.ts';
-import {
-  badRequest,
-  type Description,
-  isNothing,
-  isObject,
-  patternText,
-  shortText,
-  textList,
-  wholeNumber,
-} from './values.ts';
+import { collect } from './turns.ts';
+import { badRequest, type Description, patternText, shortText, textList } from './values.ts';
 
-export const userLimits: readonly UserLimit[] = ['max-connections', 'max-channels'];
-
-/** With the password's hash, so only for administrators. */
+/** Includes the hash of the password, so only administrators may see it. */
 export function describeUser({ name, password, tags, limits }: UserRecord): Description {
   return {
     name,
@@ -32,24 +37,32 @@ export function describeUser({ name, password, tags, limits }: UserRecord): Desc
 
 const plain = (record: object): Description => ({ ...record }) as Description;
 
-/** Reads the fields of a `setUser` command from a request's body, or from a user in definitions. */
+/**
+ * Reads the fields of a `setUser` command from a request's body, or from a user in definitions. An empty hash or password becomes null, so that no login
+ * with a password succeeds.
+ */
 export async function readUser(
   given: { readonly [name: string]: unknown },
   what: string,
+  rules: PasswordRules,
 ): Promise<{ readonly password: Password | null; readonly tags: readonly string[] }> {
-  const { password, password_hash: hash, hashing_algorithm: algorithm, tags } = given;
+  const { password, password_hash: hash, hashing_algorithm: algorithm, scram = false, tags } = given;
+  if (typeof scram !== 'boolean') throw badRequest(`${what}.scram must be true or false`);
+  if (scram && password === undefined) throw badRequest(`${what}.scram needs the password: its keys are made from it`);
   if (tags === undefined) throw badRequest(`${what}: tags are missing; "" for none`);
   const read = textList(tags, `${what}.tags`);
   if (password !== undefined && hash !== undefined)
     throw badRequest(`${what} has both password and password_hash: one of them is needed`);
-  // An empty password lets nobody in, as in RabbitMQ: such a user logs in by certificate.
+  // With an empty password, logins with a password fail, as in RabbitMQ. Such a user logs in by certificate.
   if (password === '') return { password: null, tags: read };
   if (password !== undefined) {
     if (typeof password !== 'string') throw badRequest(`${what}.password must be text`);
-    return { password: await hashPassword(password), tags: read };
+    const refused = passwordProblem(password, rules);
+    if (refused !== null) throw badRequest(`${what}.password ${refused}`);
+    return { password: await hashPassword(password, scram), tags: read };
   }
   if (hash === undefined || hash === null || hash === '') return { password: null, tags: read };
-  const name = algorithm ?? defaultRabbitAlgorithm;
+  const name = algorithm ?? (typeof hash === 'string' ? algorithmOf(hash) : defaultRabbitAlgorithm);
   if (typeof hash !== 'string' || typeof name !== 'string') throw badRequest(`${what}.password_hash must be text`);
   const stored = importHash(hash, name);
   const problem = hashProblem(stored, name);
@@ -68,9 +81,13 @@ export function readPermission(given: { readonly [name: string]: unknown }, what
 export function accessRoutes(context: Context): Route[] {
   const { cluster, options, turns } = context;
   const access = () => cluster.metadata.access;
-  const rows = (records: Iterable<object>, query: URLSearchParams) => {
-    const nameOf = (record: object) => ('name' in record ? `${record.name}` : null);
-    return list(records, { nameOf, describe: plain }, query, options, turns).then(ok);
+  const rows = <T extends object>(
+    records: Iterable<T>,
+    query: URLSearchParams,
+    describe: (record: T) => Description = plain,
+  ) => {
+    const nameOf = (record: T) => ('name' in record ? `${record.name}` : null);
+    return list(records, { nameOf, describe }, query, options, turns).then(ok);
   };
   const user = (name: string): UserRecord => {
     const found = access().user(name);
@@ -83,86 +100,60 @@ export function accessRoutes(context: Context): Route[] {
       throw new BrokerError('not-found', `user '${name}' has no permissions in vhost '${vhost}'`);
     return found;
   };
+  const topicPermission = (names: { readonly vhost: string; readonly user: string; readonly exchange: string }) => {
+    const exchange = context.exchangeName(names.exchange);
+    const known = access().topicPermissionsOf(user(names.user).name, context.vhost(names.vhost));
+    const found = known.find((one) => one.exchange === exchange);
+    if (found === undefined)
+      throw new BrokerError('not-found', `user '${names.user}' has no topic permissions at exchange '${exchange}'`);
+    return found;
+  };
   const limited = (records: Iterable<UserRecord>): Description[] =>
     [...records]
       .filter(({ limits }) => Object.keys(limits).length > 0)
       .map(({ name, limits }) => ({ user: name, value: limits }));
   return [
-    route(
-      'GET',
-      'users',
-      'all users',
-      ({ query }) => rows([...access().users()].map(describeUser), query),
-      'administrator',
-    ),
-    route(
-      'GET',
-      'users/without-permissions',
-      'users without permissions in any virtual host',
-      () =>
-        ok(
-          [...access().users()]
-            .filter(({ name }) => [...access().permissions({ user: name })].length === 0)
-            .map(describeUser),
-        ),
-      'administrator',
-    ),
-    route(
-      'POST',
-      'users/bulk-delete',
-      'deletes several users: `users`, a list of names',
-      async (request) => {
-        const names = textList((await request.body()).users, 'users');
-        for (const { uid, name } of names.map(user)) await context.change(request, { kind: 'deleteUser', uid }, name);
-        return done;
-      },
-      'administrator',
-    ),
-    route('GET', 'users/:user', 'one user', (_, names) => ok(describeUser(user(names.user))), 'administrator'),
+    route('GET', 'users', 'all users', ({ query }) => rows(access().users(), query, describeUser)),
+    route('GET', 'users/without-permissions', 'users without permissions in any virtual host', async ({ query }) => {
+      const permissions = await collect(access().permissions(), () => true, turns);
+      const permitted = new Set(permissions.map(({ user: name }) => name));
+      return rows(await collect(access().users(), ({ name }) => !permitted.has(name), turns), query, describeUser);
+    }),
+    route('POST', 'users/bulk-delete', 'deletes several users: `users`, a list of names', async (request) => {
+      const names = textList((await request.body()).users, 'users');
+      for (const { uid, name } of names.map(user)) await context.change(request, { kind: 'deleteUser', uid }, name);
+      return done;
+    }),
+    route('GET', 'users/:user', 'one user', (_, names) => ok(describeUser(user(names.user)))),
     route(
       'PUT',
       'users/:user',
-      'makes or changes a user: `password` or `password_hash` and `hashing_algorithm`, `tags`',
+      'makes or changes a user: `password` or `password_hash` and `hashing_algorithm`, `tags`; `scram`: Kafka clients may log in by SCRAM',
       async (request, names) => {
         const name = shortText(names.user, 'user');
         const isNew = access().user(name) === undefined;
-        await context.change(request, { kind: 'setUser', name, ...(await readUser(await request.body(), 'user')) });
+        await context.change(request, {
+          kind: 'setUser',
+          name,
+          ...(await readUser(await request.body(), 'user', context.options.passwords)),
+        });
         return isNew ? created : done;
       },
-      'administrator',
     ),
-    route(
-      'DELETE',
-      'users/:user',
-      'deletes a user; connections of this user end',
-      async (request, names) => {
-        const { uid, name } = user(names.user);
-        await context.change(request, { kind: 'deleteUser', uid }, name);
-        return done;
-      },
-      'administrator',
+    route('DELETE', 'users/:user', 'deletes a user; connections of this user end', async (request, names) => {
+      const { uid, name } = user(names.user);
+      await context.change(request, { kind: 'deleteUser', uid }, name);
+      return done;
+    }),
+    route('GET', 'users/:user/permissions', 'permissions of a user', (_, names) =>
+      ok([...access().permissions({ user: user(names.user).name })]),
     ),
-    route(
-      'GET',
-      'users/:user/permissions',
-      'permissions of a user',
-      (_, names) => ok([...access().permissions({ user: user(names.user).name })]),
-      'administrator',
+    route('GET', 'users/:user/topic-permissions', 'topic permissions of a user', (_, names) =>
+      ok([...access().topicPermissions({ user: user(names.user).name })]),
     ),
-    route(
-      'GET',
-      'users/:user/topic-permissions',
-      'topic permissions of a user',
-      (_, names) => ok([...access().topicPermissions({ user: user(names.user).name })]),
-      'administrator',
-    ),
-    route('GET', 'permissions', 'all permissions', ({ query }) => rows(access().permissions(), query), 'administrator'),
-    route(
-      'GET',
-      'permissions/:vhost/:user',
-      'permissions of a user in a virtual host',
-      (_, names) => ok(permission(names.vhost, names.user)),
-      'administrator',
+    route('GET', 'permissions', 'all permissions', ({ query }) => rows(access().permissions(), query)),
+    route('GET', 'permissions/:vhost/:user', 'permissions of a user in a virtual host', (_, names) =>
+      ok(permission(names.vhost, names.user)),
     ),
     route(
       'PUT',
@@ -176,7 +167,6 @@ export function accessRoutes(context: Context): Route[] {
         await context.change(request, { kind: 'setPermission', user: name, vhost, ...patterns });
         return isNew ? created : done;
       },
-      'administrator',
     ),
     route(
       'DELETE',
@@ -187,28 +177,15 @@ export function accessRoutes(context: Context): Route[] {
         await context.change(request, { kind: 'clearPermission', user: name, vhost });
         return done;
       },
-      'administrator',
     ),
-    route(
-      'GET',
-      'topic-permissions',
-      'all topic permissions',
-      ({ query }) => rows(access().topicPermissions(), query),
-      'administrator',
-    ),
-    route(
-      'GET',
-      'topic-permissions/:vhost/:user',
-      'topic permissions of a user in a virtual host',
-      (_, names) => {
-        const found = access().topicPermissionsOf(user(names.user).name, context.vhost(names.vhost));
-        // Terraform's provider takes the first one without asking whether there is any.
-        if (found.length === 0)
-          throw new BrokerError('not-found', `user '${names.user}' has no topic permissions in vhost '${names.vhost}'`);
-        return ok(found);
-      },
-      'administrator',
-    ),
+    route('GET', 'topic-permissions', 'all topic permissions', ({ query }) => rows(access().topicPermissions(), query)),
+    route('GET', 'topic-permissions/:vhost/:user', 'topic permissions of a user in a virtual host', (_, names) => {
+      const found = access().topicPermissionsOf(user(names.user).name, context.vhost(names.vhost));
+      // Terraform's provider fails on an empty list, so answer with an error instead.
+      if (found.length === 0)
+        throw new BrokerError('not-found', `user '${names.user}' has no topic permissions in vhost '${names.vhost}'`);
+      return ok(found);
+    }),
     route(
       'PUT',
       'topic-permissions/:vhost/:user',
@@ -231,7 +208,6 @@ export function accessRoutes(context: Context): Route[] {
         await context.change(request, command);
         return isNew ? created : done;
       },
-      'administrator',
     ),
     route(
       'DELETE',
@@ -243,50 +219,40 @@ export function accessRoutes(context: Context): Route[] {
         await context.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
         return done;
       },
-      'administrator',
     ),
-    route('GET', 'user-limits', 'limits of all users', () => ok(limited(access().users())), 'administrator'),
     route(
       'GET',
-      'user-limits/:user',
-      'limits of a user',
-      (_, names) => ok(limited([user(names.user)])),
-      'administrator',
-    ),
-    route(
-      'PUT',
-      'user-limits/:user/:limit',
-      'sets a limit of a user, `max-connections` or `max-channels`: `value`, negative for none',
-      async (request, names) => {
-        const limit = limitNamed(userLimits, names.limit);
-        const value = wholeNumber((await request.body()).value, 'value');
-        await context.change(request, { kind: 'setUserLimit', user: user(names.user).name, name: limit, value });
-        return done;
-      },
-      'administrator',
+      'topic-permissions/:vhost/:user/:exchange',
+      'topic permissions of a user at one exchange',
+      (_, names) => ok(topicPermission(names)),
     ),
     route(
       'DELETE',
-      'user-limits/:user/:limit',
-      'takes a limit of a user away',
+      'topic-permissions/:vhost/:user/:exchange',
+      'takes the topic permissions of a user at one exchange away',
       async (request, names) => {
-        const limit = limitNamed(userLimits, names.limit);
-        await context.change(request, { kind: 'setUserLimit', user: user(names.user).name, name: limit, value: null });
+        const { user: name, vhost, exchange } = topicPermission(names);
+        await context.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
         return done;
       },
-      'administrator',
     ),
+    route('GET', 'user-limits', 'limits of all users', () => ok(limited(access().users()))),
+    route('GET', 'user-limits/:user', 'limits of a user', (_, names) => ok(limited([user(names.user)]))),
+    route(
+      'PUT',
+      'user-limits/:user/:limit',
+      `sets a limit of a user, ${listed(userLimits)}: \`value\`, negative for none`,
+      async (request, names) => {
+        const { value } = await request.body();
+        const limit = readLimit(cluster.metadata, userLimits, names.limit, value, 'value');
+        await context.change(request, { kind: 'setUserLimit', user: user(names.user).name, ...limit });
+        return done;
+      },
+    ),
+    route('DELETE', 'user-limits/:user/:limit', 'takes a limit of a user away', async (request, names) => {
+      const limit = limitNamed(userLimits, names.limit);
+      await context.change(request, { kind: 'setUserLimit', user: user(names.user).name, name: limit, value: null });
+      return done;
+    }),
   ];
 }
-
-export function limitNamed<Name extends string>(known: readonly Name[], name: string): Name {
-  const found = known.find((candidate) => candidate === name);
-  if (found === undefined) throw badRequest(`no limit is called '${name}'; there are ${known.join(', ')}`);
-  return found;
-}
-
-export const limitsOf = (value: unknown, what: string): [string, number][] => {
-  if (isNothing(value)) return [];
-  if (!isObject(value)) throw badRequest(`${what} must be an object`);
-  return Object.entries(value).map(([name, limit]) => [name, wholeNumber(limit, `${what}.${name}`)]);
-};

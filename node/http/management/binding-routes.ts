@@ -1,6 +1,7 @@
 // Routes for bindings. Each queue has an implicit binding: the default exchange routes to it by its name.
 
 import type { BindingRecord, QueueRecord } from '../../../cluster/index.ts';
+import { keepsGroups } from '../../broker/topics/group-store.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Context } from './context.ts';
 import { readBinding } from './definitions.ts';
@@ -35,13 +36,13 @@ export function bindingRoutes(context: Context): Route[] {
   const { cluster, options, turns } = context;
   const { metadata } = cluster;
   function* bindingsOf(isWanted: (vhost: string) => boolean): Generator<BindingRecord> {
-    for (const queue of metadata.queues()) if (isWanted(queue.vhost)) yield implied(queue);
+    for (const queue of metadata.queues()) if (isWanted(queue.vhost) && !keepsGroups(queue)) yield implied(queue);
     for (const binding of metadata.bindings()) if (isWanted(binding.vhost)) yield binding;
   }
   function* from(vhost: string, exchange: string): Generator<BindingRecord> {
     const { name } = context.exchange(vhost, exchange);
     if (name !== '') return yield* metadata.bindingsFrom(vhost, name);
-    for (const queue of metadata.queues()) if (queue.vhost === vhost) yield implied(queue);
+    for (const queue of metadata.queues()) if (queue.vhost === vhost && !keepsGroups(queue)) yield implied(queue);
   }
   const answer = async ({ query }: ApiRequest, bindings: Iterable<BindingRecord>): Promise<Answer> =>
     ok(await list(bindings, bindingKind, query, options, turns));
@@ -72,7 +73,7 @@ export function bindingRoutes(context: Context): Route[] {
     ...kinds.flatMap(([letter, kind]) => {
       const path = `bindings/:vhost/e/:source/${letter}/:name` as const;
       const article = kind === 'queue' ? 'a queue' : 'another exchange';
-      /** The name as declared: in a path, names may contain line breaks. */
+      /** Returns the name as declared: in a path, names may contain line breaks. */
       const nameOf = ({ vhost, name }: Ends): string =>
         kind === 'queue' ? context.queue(vhost, name).name : context.exchange(vhost, name).name;
       const between = (ends: Ends): Promise<BindingRecord[]> => {

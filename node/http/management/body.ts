@@ -32,7 +32,7 @@ const itemsAtOnce = 100;
 export async function readObject(request: IncomingMessage, limits: BodyLimits, turns: Turns): Promise<Given> {
   const bytes = decoded(await receive(request, limits.bodyBytesMax), 'the body');
   if (bytes.length === 0) return {};
-  if (bytes.length <= limits.valueBytesMax) return parseWhole(bytes);
+  if (bytes.length <= limits.valueBytesMax) return parseWhole(bytes, turns);
   return parseFields(bytes, limits, turns);
 }
 
@@ -40,12 +40,12 @@ export async function readObject(request: IncomingMessage, limits: BodyLimits, t
 export async function parseItems(given: Buffer, name: string, limits: BodyLimits, turns: Turns): Promise<unknown[]> {
   const bytes = decoded(given, 'the body');
   if (bytes.length <= limits.valueBytesMax) {
-    const list = parseWhole(bytes)[name];
+    const list = parseWhole(bytes, turns)[name];
     if (!Array.isArray(list)) throw badRequest(`${name} must be a list`);
     return list;
   }
-  const parts = new JsonParts(bytes, turns);
-  const list = (await parts.fields()).get(name);
+  const parts = new JsonParts(bytes, turns, 'the body');
+  const list = new Map(await parts.fields()).get(name);
   if (list === undefined || !parts.isList(list)) throw badRequest(`${name} must be a list`);
   const items: unknown[] = [];
   for await (const some of parts.items(list, itemsAtOnce))
@@ -59,7 +59,7 @@ export async function parseItems(given: Buffer, name: string, limits: BodyLimits
 
 /** Parses a long object. Its texts may have any length. */
 async function parseFields(bytes: Buffer, limits: BodyLimits, turns: Turns): Promise<Given> {
-  const parts = new JsonParts(bytes, turns);
+  const parts = new JsonParts(bytes, turns, 'the body');
   const value: Record<string, unknown> = Object.create(null);
   for (const [name, part] of await parts.fields()) {
     if (!parts.isText(part)) checkSize(part, name, limits);
@@ -83,44 +83,48 @@ export async function parseDocument(given: Buffer, what: string, limits: BodyLim
   const bytes = decoded(given, what);
   if (bytes.toString('latin1', 0, 1024).trim() === '')
     throw badRequest(`${what} is empty: definitions are a JSON object`);
-  if (bytes.length > limits.valueBytesMax) return sectionsOf(new JsonParts(bytes, turns), limits);
-  return new Map(Object.entries(parseWhole(bytes)).map(([name, value]) => [name, sectionOf(value)]));
+  return sectionsOf(new JsonParts(bytes, turns, what), limits, turns);
 }
 
-function sectionOf(value: unknown): Section {
-  const list = Array.isArray(value) ? value : [];
+async function sectionsOf(parts: JsonParts, limits: BodyLimits, turns: Turns): Promise<Document> {
+  const byName = new Map<string, Part[]>();
+  for (const [name, part] of await parts.fields()) byName.set(name, [...(byName.get(name) ?? []), part]);
+  const sections = new Map<string, Section>();
+  for (const [name, all] of byName) sections.set(name, await sectionOf(name, all, parts, limits, turns));
+  return sections;
+}
+
+/** `all`: files that were joined by hand have a section more than once. */
+async function sectionOf(
+  name: string,
+  all: readonly Part[],
+  parts: JsonParts,
+  limits: BodyLimits,
+  turns: Turns,
+): Promise<Section> {
+  const isList = all.every((part) => parts.isList(part));
+  // Fields that are not lists are short: versions, notes.
+  if (!isList) for (const part of all) checkSize(part, name, limits);
+  let isEmpty = !isList && all.every((part) => isNothing(parts.parse(part)));
+  if (isList) isEmpty = (await parts.items(all[0]!, 1).next()).done === true && all.length === 1;
   return {
-    isList: Array.isArray(value),
-    isEmpty: isNothing(value),
+    isList,
+    isEmpty,
     async *items() {
-      for (let at = 0; at < list.length; at += itemsAtOnce) yield list.slice(at, at + itemsAtOnce);
+      if (!isList) return;
+      let count = 0;
+      for (const part of all)
+        for await (const some of parts.items(part, itemsAtOnce)) {
+          const items: unknown[] = [];
+          for (const item of some) {
+            if (turns.isOver) await turns.next();
+            checkSize(item, `${name}[${count++}]`, limits);
+            items.push(parts.parse(item));
+          }
+          yield items;
+        }
     },
   };
-}
-
-async function sectionsOf(parts: JsonParts, limits: BodyLimits): Promise<Document> {
-  const sections = new Map<string, Section>();
-  for (const [name, part] of await parts.fields()) {
-    const isList = parts.isList(part);
-    // Fields that are not lists hold versions only.
-    if (!isList) checkSize(part, name, limits);
-    let isEmpty = !isList && parts.parse(part) === null;
-    if (isList) isEmpty = (await parts.items(part, 1).next()).done === true;
-    sections.set(name, {
-      isList,
-      isEmpty,
-      async *items() {
-        if (!isList) return;
-        let count = 0;
-        for await (const items of parts.items(part, itemsAtOnce))
-          yield items.map((item) => {
-            checkSize(item, `${name}[${count++}]`, limits);
-            return parts.parse(item);
-          });
-      },
-    });
-  }
-  return sections;
 }
 
 function checkSize({ start, end }: Part, what: string, { valueBytesMax }: BodyLimits): void {
@@ -128,13 +132,8 @@ function checkSize({ start, end }: Part, what: string, { valueBytesMax }: BodyLi
     throw new BrokerError('content-too-large', `${what} has more than ${valueBytesMax} bytes (http.value.bytes.max)`);
 }
 
-function parseWhole(bytes: Buffer): Given {
-  let value: unknown;
-  try {
-    value = JSON.parse(bytes.toString('utf8'));
-  } catch (error) {
-    throw badRequest(`the body is no JSON: ${(error as Error).message}`);
-  }
+function parseWhole(bytes: Buffer, turns: Turns): Given {
+  const value = new JsonParts(bytes, turns, 'the body').parseWhole();
   if (!isObject(value)) throw badRequest('the body must be an object');
   return value;
 }

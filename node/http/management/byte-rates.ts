@@ -1,10 +1,10 @@
-// Bytes a second of each connection, for those who list connections. Sockets only count bytes: the difference between two looks is the rate.
+// Traffic of each connection in bytes per second, for lists of connections. Sockets only count bytes, so a rate is the difference between two looks.
 //
 // State owned: the last look at each connection that was listed.
 
 import type { ClientFacts } from '../../listener/client-socket.ts';
 
-/** A rate holds for this time, however often it is asked for. */
+/** A rate is computed again only after this time. */
 const lookMilliseconds = 5_000;
 
 interface Look {
@@ -17,7 +17,7 @@ interface Look {
 export class ByteRates {
   readonly #looks = new WeakMap<object, Look>();
 
-  /** `client`: the same object at each call. `now`: in milliseconds since 1970. At the first look the rate is that of the connection's whole life. */
+  /** `client`: the same object at each call. `now`: milliseconds since 1970. The first call returns the mean rate since the connection was opened. */
   of(client: object, { connectedAt, receivedBytes, sentBytes }: ClientFacts, now: number): Look['rates'] {
     const last = this.#looks.get(client);
     if (last !== undefined && now >= last.at && now - last.at < lookMilliseconds) return last.rates;

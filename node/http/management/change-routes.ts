@@ -1,4 +1,4 @@
-// Routes for the latest changes of users, virtual hosts, policies and the like, made through any node.
+// Routes for the latest changes of users, virtual hosts, policies and so on, made through any node.
 
 import type { Change } from '../../access/changes.ts';
 import type { Context } from './context.ts';
@@ -32,7 +32,6 @@ export function changeRoutes(context: Context): Route[] {
           await list(all.slice(0, shownMax), { nameOf: ({ event }) => event, describe }, query, options, turns),
         );
       },
-      'administrator',
     ),
   ];
 }

@@ -1,4 +1,4 @@
-// A route for what only the nodes themselves can tell: versions, clocks, disks, connections between them. For `warren doctor`.
+// A route with facts that only the nodes themselves know: versions, clocks, disks, connections between them. For `warren doctor`.
 
 import type { MissingReason } from '../../../cluster/index.ts';
 import { type Checkup, checkupQuestion, clockQuestion } from '../../statistics/checkup.ts';
@@ -11,7 +11,6 @@ export const checkupRoutes = (context: Context): Route[] => [
     'checkup',
     'versions, clocks, connections between the nodes, and how long the disk of each takes for a durable write, which is measured',
     async () => ok(await checkUp(context)),
-    'monitoring',
   ),
 ];
 
@@ -21,7 +20,7 @@ async function checkUp(context: Context) {
   const { nodes } = cluster.status();
   const nameOf = (number: number) => nodes.find(({ node }) => node === number)?.name ?? `${number}`;
   const up = nodes.filter((node) => node.up);
-  // First the clocks: while the disks are measured, answers take longer.
+  // Read the clocks first, because answers take longer while the disks are measured.
   const clocks = new Map(
     await Promise.all(up.map(async ({ node }) => [node, await readClock(context, node)] as const)),
   );
@@ -49,7 +48,7 @@ async function checkUp(context: Context) {
   return { nodes: rows, missing_nodes: silent };
 }
 
-/** Returns how far a node's clock is ahead of this one's, and how far that may be wrong: half of the time that the answer took. */
+/** Returns how far a node's clock is ahead of this node's, and the largest error of that: half of the time that the answer took. */
 async function readClock({ cluster, options }: Context, node: number) {
   const [wall, begun] = [Date.now(), performance.now()];
   const { answers } = await cluster.ask(clockQuestion, null, { milliseconds: options.askMilliseconds, nodes: [node] });

@@ -3,14 +3,15 @@
 //   question `clients`          a list of connections, channels or consumers, page by page: a `PageRequest` → a `Page`
 //   question `close clients`    ends connections: { reason } and a `Selection` → how many there were
 //
-// Listeners know their clients; `byte-rates.ts` remembers the last look at them. Invariant: a page is short, however many clients there are, and however much data they sent about
-// themselves.
+// Listeners know their clients; `byte-rates.ts` remembers the last look at them. Invariant: a page is short, however many clients there are, and
+// however much data they sent about themselves.
 
-import type { Cluster } from '../../../cluster/index.ts';
+import type { Cluster, QueueRecord, QueueStatus } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
 import type { ClientFacts, ClientSocket } from '../../listener/client-socket.ts';
 import { ByteRates } from './byte-rates.ts';
 import { type ClientList, clientLists, connectionName, type RowContext, rowsOf } from './client-rows.ts';
+import { statusOf } from './objects.ts';
 import type { Turns } from './turns.ts';
 import { type Description, isObject } from './values.ts';
 
@@ -30,7 +31,7 @@ export interface Selection {
 
 export interface PageRequest extends Selection {
   readonly list: ClientList;
-  /** Only consumers of this queue. */
+  /** The list has only the consumers of this queue. */
   readonly queue?: string;
   /** The wanted fields; omitted: all. */
   readonly fields?: readonly string[];
@@ -39,7 +40,7 @@ export interface PageRequest extends Selection {
 
 export interface Page {
   readonly rows: readonly Description[];
-  /** Omitted: this was the last page. */
+  /** Where the next page begins; omitted: this was the last page. */
   readonly next?: Place;
 }
 
@@ -60,13 +61,11 @@ export function answerForClients(
 ): void {
   const rates = new ByteRates();
   cluster.answer(listQuestion, (body) => {
-    const { metadata, alarm } = cluster;
-    const context: RowContext = {
-      node,
-      hasAlarm: alarm !== null,
-      isSingleActive: (vhost, queue) => metadata.queue(vhost, queue)?.arguments['x-single-active-consumer'] === true,
-    };
-    return pageOf(listeners, readRequest(body), context, rates, turns);
+    const request = readRequest(body);
+    const actives = new ActiveConsumers(cluster);
+    const context = { node, hasAlarm: cluster.alarm !== null, isActive: actives.has };
+    const look = (facts: ClientFacts) => (request.list === 'consumers' ? actives.look(facts) : undefined);
+    return pageOf(listeners, request, context, rates, turns, look);
   });
   cluster.answer(closeQuestion, (body) => {
     const { reason, ...selection } = Object(body) as { readonly reason?: unknown } & Selection;
@@ -90,12 +89,47 @@ function readRequest(body: unknown): PageRequest {
   return body as unknown as PageRequest;
 }
 
+/** Which consumers get the messages of queues with a single active consumer: the shards of the queues know. */
+class ActiveConsumers {
+  readonly #cluster: Cluster;
+  readonly #found = new Map<number, QueueStatus['active']>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Asks about the queues of a client's consumers. Returns nothing if there is nothing to ask. */
+  look(client: ClientFacts): Promise<unknown> | undefined {
+    const { metadata } = this.#cluster;
+    const unknown = new Set<QueueRecord>();
+    for (const { consumers } of client.channels())
+      for (const { queue } of consumers) {
+        const record = metadata.queue(client.vhost, queue);
+        if (record === undefined || this.#found.has(record.uid)) continue;
+        const terms = metadata.effectiveArguments(record.uid) ?? record.arguments;
+        if (terms['x-single-active-consumer'] === true) unknown.add(record);
+      }
+    if (unknown.size === 0) return undefined;
+    const asked = [...unknown].map(async (queue) => {
+      this.#found.set(queue.uid, (await statusOf(this.#cluster, queue))?.active);
+    });
+    return Promise.all(asked);
+  }
+
+  readonly has = (vhost: string, queue: string, consumer: number): boolean => {
+    const uid = this.#found.size === 0 ? undefined : this.#cluster.metadata.queue(vhost, queue)?.uid;
+    const active = uid === undefined ? undefined : this.#found.get(uid);
+    return active === undefined || (active.consumer === consumer && active.node === this.#cluster.status().node);
+  };
+}
+
 async function pageOf(
   listeners: readonly WithClients[],
   request: PageRequest,
   context: RowContext,
   rates: ByteRates,
   turns: Turns,
+  look: (facts: ClientFacts) => Promise<unknown> | undefined,
 ): Promise<Page> {
   const { list, fields, queue, after: [firstListener, firstClient, rowsTold] = [0, 0, 0] } = request;
   const rows: Description[] = [];
@@ -108,6 +142,8 @@ async function pageOf(
       const facts = selected(client, request);
       if (facts === null) continue;
       const extra = list === 'connections' ? rates.of(client, facts, Date.now()) : {};
+      const looking = look(facts);
+      if (looking !== undefined) await looking;
       let told = 0;
       for (const row of rowsOf(list, facts, context)) {
         if (turns.isOver) await turns.next();

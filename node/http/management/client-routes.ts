@@ -1,7 +1,8 @@
 // Routes for connections, channels and consumers of all nodes. Each node is asked for its own (`client-answers.ts`), all at once, page by page.
 //
-// The header `x-missing-nodes` names the nodes that did not answer, so that nobody takes a partial list for the whole.
+// The header `x-missing-nodes` names the nodes that did not answer, so that clients can recognise a partial list.
 
+import type { Tag } from '../../access/operations.ts';
 import { BrokerError } from '../../errors.ts';
 import {
   closeQuestion,
@@ -15,7 +16,7 @@ import { columnOf, readColumns } from './columns.ts';
 import type { Context } from './context.ts';
 import { type Kind, list } from './lists.ts';
 import type { ApiRequest } from './requests.ts';
-import { hasRole, type Role } from './roles.ts';
+import { hasTag } from './roles.ts';
 import { type Answer, done, ok, type Route, route } from './routes.ts';
 import type { Description } from './values.ts';
 
@@ -31,7 +32,7 @@ const rowKind: Kind<Description> = {
 
 interface Found {
   readonly rows: readonly Description[];
-  /** For example `n2 (slow), n3 (older)`; empty: all nodes have answered. */
+  /** The nodes that did not answer, such as `n2 (slow), n3 (older)`; empty: all nodes have answered. */
   readonly missing: string;
   /** A node that did not answer may have the wanted rows. */
   readonly isPartial: boolean;
@@ -41,8 +42,8 @@ export function clientRoutes(context: Context): Route[] {
   const listed = (request: ApiRequest, wanted: PageRequest) =>
     listAll(context, request, mayDoAll('monitoring', request) ? wanted : { ...wanted, user: request.principal.user });
   /** Throws if there is no such connection, or the user may not see it. */
-  const connectionNamed = async (request: ApiRequest, connection: string, role: Role = 'monitoring') =>
-    ownOr(role, request, one(await find(context, { list: 'connections', connection }), 'connection', connection));
+  const connectionNamed = async (request: ApiRequest, connection: string, tag: Tag = 'monitoring') =>
+    ownOr(tag, request, one(await find(context, { list: 'connections', connection }), 'connection', connection));
   return [
     route('GET', 'connections', 'connections of all nodes', (request) => listed(request, { list: 'connections' })),
     route('GET', 'connections/:connection', 'one connection', async (request, { connection }) =>
@@ -93,13 +94,13 @@ export function clientRoutes(context: Context): Route[] {
 }
 
 /** Users see and close their own connections. For those of other users they need a tag, as in RabbitMQ. */
-const mayDoAll = (role: Role, { principal }: ApiRequest): boolean => principal.uid === null || hasRole(principal, role);
+const mayDoAll = (tag: Tag, { principal }: ApiRequest): boolean => principal.uid === null || hasTag(principal, tag);
 
-/** Throws unless the row belongs to the user, or the user has this role. */
-function ownOr(role: Role, request: ApiRequest, row: Description): Description {
+/** Throws unless the row belongs to the user, or the user has this tag. */
+function ownOr(tag: Tag, request: ApiRequest, row: Description): Description {
   const { user } = request.principal;
-  if (row.user === user || mayDoAll(role, request)) return row;
-  throw new BrokerError('not-authorised', `user '${user}' needs the tag ${role} for connections of other users`);
+  if (row.user === user || mayDoAll(tag, request)) return row;
+  throw new BrokerError('not-authorised', `user '${user}' needs the tag ${tag} for connections of other users`);
 }
 
 async function listAll(context: Context, { query }: ApiRequest, wanted: PageRequest): Promise<Answer> {
@@ -159,7 +160,7 @@ function describeMissing(
   };
 }
 
-/** Throws if there is none. */
+/** Returns the row that was found. Throws if there is none. */
 function one({ rows, missing, isPartial }: Found, what: string, name: string): Description {
   const [found] = rows;
   if (found !== undefined) return found;

@@ -11,8 +11,8 @@ export interface RowContext {
   readonly node: string;
   /** A disk alarm pauses the publishers of the whole cluster. */
   readonly hasAlarm: boolean;
-  /** Whether the queue has a single active consumer; only its shard knows which. */
-  isSingleActive(vhost: string, queue: string): boolean;
+  /** True if the consumer gets the queue's messages; false: another one does. */
+  isActive(vhost: string, queue: string, consumer: number): boolean;
 }
 
 export const clientLists = ['connections', 'channels', 'consumers'] as const;
@@ -68,7 +68,7 @@ function connectionRow(client: ClientFacts, { node, hasAlarm }: RowContext): Des
     ssl: hasTls,
     ...(hasTls ? {} : noTls),
     ...(client.certificate === null ? noCertificate : { peer_cert_subject: client.certificate.subject }),
-    client_properties: argumentsAsJson(clientProperties, 'undefined'),
+    client_properties: argumentsAsJson(clientProperties, 'shown'),
   };
 }
 
@@ -115,10 +115,23 @@ function* consumerRows(client: ClientFacts, channel: ChannelFacts, context: RowC
 
 function consumerRow(
   vhost: string,
-  { tag, queue, noAck, exclusive, prefetch, arguments: given, held, ackRate }: ConsumerFacts,
+  {
+    number,
+    tag,
+    queue,
+    noAck,
+    exclusive,
+    prefetch,
+    arguments: given,
+    timeoutMilliseconds,
+    held,
+    ackRate,
+    acknowledgedTo,
+  }: ConsumerFacts,
   details: Description,
-  { isSingleActive }: RowContext,
+  { isActive }: RowContext,
 ): Description {
+  const active = isActive(vhost, queue, number);
   return {
     consumer_tag: tag,
     queue: { name: queue, vhost },
@@ -126,10 +139,12 @@ function consumerRow(
     ack_required: !noAck,
     exclusive,
     prefetch_count: prefetch,
-    ...(isSingleActive(vhost, queue) ? {} : { active: true, activity_status: 'up' }),
-    arguments: argumentsAsJson(given, 'undefined'),
-    // Beyond RabbitMQ's fields.
-    ...known({ messages_unacknowledged: held, ack_rate: ackRate }),
+    consumer_timeout: timeoutMilliseconds,
+    active,
+    activity_status: active ? 'up' : 'waiting',
+    arguments: argumentsAsJson(given, 'shown'),
+    // Fields that RabbitMQ does not have.
+    ...known({ messages_unacknowledged: held, ack_rate: ackRate, next_offset: acknowledgedTo }),
   };
 }
 

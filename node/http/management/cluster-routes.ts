@@ -1,13 +1,15 @@
 // Routes for the cluster as a whole: overview, nodes, definitions.
 
 import { BrokerError } from '../../errors.ts';
+import { figuresByNode } from '../../statistics/nodes.ts';
+import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
 import type { Context } from './context.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';
 import { list } from './lists.ts';
-import { describedKind, describeNodes } from './objects.ts';
-import { type Answer, ok, type Route, route } from './routes.ts';
-import type { Description } from './values.ts';
+import { describedKind, describeMemory, describeNodes } from './nodes.ts';
+import { type Answer, done, ok, type Route, route } from './routes.ts';
+import { badRequest, type Description, shortText } from './values.ts';
 
 function one(all: readonly Description[], name: string, what: string): Answer {
   const found = all.find((candidate) => candidate.name === name);
@@ -22,7 +24,16 @@ export function clusterRoutes(context: Context): Route[] {
   const listed = async (query: URLSearchParams, rows: readonly Description[]): Promise<Answer> =>
     ok(await list(rows, describedKind, query, options, turns));
   return [
-    route('GET', 'cluster-name', 'the name of the cluster', () => ok({ name: cluster.status().clusterName })),
+    route('GET', 'cluster-name', 'the name of the cluster', () =>
+      ok({ name: shownClusterName(cluster.metadata, cluster.status()) }),
+    ),
+    route('PUT', 'cluster-name', 'changes the name under which tools show the cluster: `name`', async (request) => {
+      const { name } = await request.body();
+      if (typeof name !== 'string' || name === '') throw badRequest('name must be a text');
+      const parameter = { vhost: null, component: '', name: clusterNameParameter, value: shortText(name, 'name') };
+      await context.change(request, { kind: 'setParameter', ...parameter });
+      return done;
+    }),
     route('GET', 'nodes', 'all nodes', async ({ query }) =>
       listed(query, describeNodes(cluster, await statistics.figures())),
     ),
@@ -31,35 +42,37 @@ export function clusterRoutes(context: Context): Route[] {
       const isKnown = nodes.some(({ name }) => name === node);
       return one(nodes, isKnown ? node : node.replace(/^rabbit@/, ''), 'node');
     }),
-    route('GET', 'shovels', 'an empty list, for monitoring tools: Warren has no shovels', () => ok([])),
+    route(
+      'GET',
+      'nodes/:node/memory',
+      'what takes the memory of a node, by the kinds of RabbitMQ',
+      async (_, { node }) => {
+        const nodes = figuresByNode(cluster.status(), await statistics.figures());
+        const found = [...nodes.values()].find(({ name }) => name === node || `rabbit@${name}` === node);
+        if (found === undefined) throw new BrokerError('not-found', `no node '${node}' answers`);
+        return ok({ memory: describeMemory(found) });
+      },
+    ),
     route(
       'GET',
       'definitions',
       'everything but messages, for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on',
       async () => ok({ ...versions, ...(await exportDefinitions(cluster, null, turns)) }),
-      'administrator',
     ),
     route(
       'GET',
       'definitions/:vhost',
       'policies, queues, exchanges and bindings of one virtual host',
       async (_, { vhost }) => ok({ ...versions, ...(await exportDefinitions(cluster, context.vhost(vhost), turns)) }),
-      'administrator',
     ),
     route(
       'POST',
       'definitions',
       'imports definitions, as JSON or as the file of a form; `?skip=unsupported` leaves out what cannot be taken',
       async (request) => ok(await importDefinitions(context, request, await request.document(), null)),
-      'administrator',
     ),
-    route(
-      'POST',
-      'definitions/:vhost',
-      'imports definitions into one virtual host',
-      async (request, { vhost }) =>
-        ok(await importDefinitions(context, request, await request.document(), context.vhost(vhost))),
-      'administrator',
+    route('POST', 'definitions/:vhost', 'imports definitions into one virtual host', async (request, { vhost }) =>
+      ok(await importDefinitions(context, request, await request.document(), context.vhost(vhost))),
     ),
   ];
 }

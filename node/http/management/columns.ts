@@ -8,12 +8,12 @@ import { badRequest, type Description, isObject } from './values.ts';
 /** The names of a nested field, the outermost first. */
 export type Column = readonly string[];
 
-/** Null: all fields. Otherwise no column lies within another. */
+/** The wanted columns, of which none lies within another. Null: all fields. */
 export type Columns = readonly Column[] | null;
 
 export const columnOf = (text: string): Column => text.split('.');
 
-/** Throws if there are more than `most`. */
+/** Reads the names of the wanted columns. Throws if there are more than `most`. */
 export function readColumns(text: string | null, most: number): Columns {
   if (text === null) return null;
   const names = new Set(text.split(','));

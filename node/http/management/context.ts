@@ -1,4 +1,4 @@
-// What the routes work with: the cluster, and the broker as a client of a vhost uses it.
+// The parts of the node that routes use: the cluster, and the broker as a client of a virtual host.
 
 import {
   type Cluster,
@@ -14,26 +14,30 @@ import {
   tenantCommandProblem,
 } from '../../../cluster/index.ts';
 import type { Changes } from '../../access/changes.ts';
+import type { PasswordRules } from '../../access/password-rules.ts';
 import type { BrokerApi } from '../../broker/api.ts';
 import { RequestClient } from '../../broker/client.ts';
 import { withoutLineBreaks } from '../../broker/names.ts';
+import { keepsGroups } from '../../broker/topics/group-store.ts';
 import { BrokerError } from '../../errors.ts';
 import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
 import type { FindingLimits } from '../../statistics/findings.ts';
 import type { BodyLimits } from './body.ts';
 import type { ListLimits } from './lists.ts';
 import type { ApiRequest } from './requests.ts';
-import { hasRole } from './roles.ts';
+import { hasTag } from './roles.ts';
 import { Shelf } from './shelf.ts';
 import { collect, Turns } from './turns.ts';
 import { badRequest } from './values.ts';
 
 export interface ManagementOptions extends BodyLimits, ListLimits, FindingLimits {
+  /** What new passwords must be like. */
+  readonly passwords: PasswordRules;
   /** All viewers share an answer for this time. */
   readonly snapshotMilliseconds: number;
-  /** Also the limit for the messages in one answer. */
+  /** Limit for the body of a request, and for the messages in one answer. */
   readonly bodyBytesMax: number;
-  /** The broker's limit. */
+  /** The broker's limit for the arguments of a queue, exchange or binding. */
   readonly argumentsBytesMax: number;
   /** Longest work on an answer in one turn of the event loop. */
   readonly turnMilliseconds: number;
@@ -85,7 +89,7 @@ export class Context {
     const { metadata } = this.cluster;
     const version = metadata.topologyVersion;
     if (this.#counts?.version !== version) {
-      const queues = await collect(metadata.queues(), () => true, this.turns);
+      const queues = await collect(metadata.queues(), (queue) => !keepsGroups(queue), this.turns);
       const named = await collect(metadata.exchanges(), ({ name }) => name !== '', this.turns);
       this.#counts = { version, queues: queues.length, exchanges: named.length + [...metadata.vhosts()].length };
     }
@@ -125,19 +129,26 @@ export class Context {
   /** Changes the metadata, and records who did it. `deleted`: the name of the user or virtual host that the command deletes. */
   async change(request: Requester, command: TenantCommand, deleted?: string): Promise<void> {
     const { metadata } = this.cluster;
+    // Wait for the first user: another one created before it would take its place, and the cluster would have no administrator.
+    const isMissing = () => isInForce('tenants', metadata.machineVersion) && !metadata.access.hadUsers;
+    for (let waited = 0; isMissing(); waited += lookMilliseconds) {
+      if (waited >= firstUserMilliseconds) throw new BrokerError('unavailable', 'the first user is still being made');
+      await new Promise((resolve) => setTimeout(resolve, lookMilliseconds));
+    }
+    await this.changeAtOnce(request, command, deleted);
+  }
+
+  /** Like `change`, but does not wait for the cluster's first user. */
+  async changeAtOnce(request: Requester, command: TenantCommand, deleted?: string): Promise<void> {
+    const { metadata } = this.cluster;
     if (!isInForce('tenants', metadata.machineVersion))
-      throw new BrokerError('precondition-failed', notYetInForce('tenants', 'this'));
+      throw new BrokerError('precondition-failed', notYetInForce('tenants', 'this', metadata));
     const problem = tenantCommandProblem(command);
     if (problem !== null) throw badRequest(problem);
     const delaysRetries =
       command.kind === 'setPolicy' && Object.keys(command.definition).some((key) => retryKeys.has(key));
     if (delaysRetries && !isInForce('workFeatures', metadata.machineVersion))
-      throw new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a delay of retries'));
-    // Wait for the first user: another one created before it would take its place, and the cluster would have no administrator.
-    for (let waited = 0; !metadata.access.hadUsers; waited += lookMilliseconds) {
-      if (waited >= firstUserMilliseconds) throw new BrokerError('unavailable', 'the first user is still being made');
-      await new Promise((resolve) => setTimeout(resolve, lookMilliseconds));
-    }
+      throw new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a delay of retries', metadata));
     const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
       this.cluster.changeMetadata(command, resolve),
     );
@@ -157,7 +168,7 @@ export class Context {
     const { remoteAddress } = request;
     // A user who may import definitions may create everything in them, even without permissions for it.
     const principal =
-      isImport && hasRole(request.principal, 'administrator') ? { ...request.principal, uid: null } : request.principal;
+      isImport && hasTag(request.principal, 'administrator') ? { ...request.principal, uid: null } : request.principal;
     const info = { principal, vhost: this.vhost(vhost), protocol: 'HTTP', remoteAddress, clientProperties: {} };
     const client = new RequestClient(this.broker, info);
     try {

@@ -1,6 +1,6 @@
 // Dead letters: the queue that they came from and the reason, the queue that holds them now, and how to move them back.
 //
-//   queues with a dead-letter exchange ──► what is bound to it ──► the first messages there, by their `x-death`
+//   queues with a dead-letter exchange ──► queues bound to that exchange ──► their first messages, grouped by the header `x-death`
 //
 // Stateless. Counting takes no message from its queue.
 
@@ -16,12 +16,12 @@ import { visibleVhosts } from './roles.ts';
 import { created, done, ok, type Route, route } from './routes.ts';
 import { badRequest, propertiesAsJson } from './values.ts';
 
-/** Reads only the fullest queues. */
+/** Dead letters are read from at most this many queues, the fullest ones. */
 const queuesMax = 50;
 const messagesMax = 100;
 const bytesMax = 4 * 1024 * 1024;
 const movedMax = 1000;
-/** Messages a second of a redrive. */
+/** Default speed of a redrive, in messages per second. */
 const usualPace = 10_000;
 
 /** The last death of a message. */
@@ -44,8 +44,9 @@ interface Group {
   readonly routing_key: string;
   /** Number among the messages that were read. */
   messages: number;
-  /** Milliseconds since 1970. */
+  /** When the first of these messages died, in milliseconds since 1970. */
   first: number;
+  /** When the last of these messages died, in milliseconds since 1970. */
   last: number;
   readonly looked_at: number;
   readonly queue_messages: number;
@@ -62,7 +63,7 @@ export function deadLetterRoutes(context: Context): Route[] {
     route(
       'POST',
       'queues/:vhost/:queue/move',
-      'moves messages to the queue `to`, or dead letters back to where they died; `count`, and only those with this `from_queue` and `reason`',
+      'moves messages to the queue `to`, or dead letters back to where they died; `count`, and only those with this `from_queue` and `reason`. Each is in one queue, even if nodes die meanwhile, [with two exceptions](queues.md#dead-letters)',
       async (request, { vhost, queue }) => {
         const { count = 1, to, from_queue: from, reason } = await request.body();
         if (!Number.isInteger(count) || (count as number) < 1 || (count as number) > movedMax)
@@ -165,7 +166,7 @@ async function lookInto(context: Context, request: ApiRequest, queue: QueueRecor
 
 function grouped({ vhost, name }: QueueRecord, ready: number, messages: readonly Peeked[]): Group[] {
   const groups = new Map<string, Group>();
-  // The depth is of an earlier sample.
+  // The depth comes from an earlier sample, and may be too low.
   const all = Math.max(ready, messages.length);
   for (const { message } of messages) {
     const death = deathOf(message);

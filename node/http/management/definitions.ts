@@ -1,89 +1,98 @@
 // Definitions: the topology as one document, as RabbitMQ exports and imports it. Writes exports, and reads the items of imports (`import.ts` applies
 // them).
 
-import type { Cluster, MetadataView } from '../../../cluster/index.ts';
+import type { Cluster, MetadataView, QueueRecord, VhostRecord } from '../../../cluster/index.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../broker/api.ts';
 import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../broker/names.ts';
-import { BrokerError } from '../../errors.ts';
+import { keepsGroups } from '../../broker/topics/group-store.ts';
 import { describeUser } from './access-routes.ts';
-import { described, type Kind, Rows } from './lists.ts';
+import { described, Rows } from './lists.ts';
 import { bindingDefinition, exchangeDefinition, queueDefinition } from './objects.ts';
 import { describeParameter, describePolicy } from './policy-routes.ts';
 import { collect, type Turns } from './turns.ts';
-import { badRequest, type Description, readArguments, shortText } from './values.ts';
+import { badRequest, type Description, readArguments, shortText, Unsupported } from './values.ts';
 
 export type Given = { readonly [name: string]: unknown };
 
 type InVhost = { readonly vhost: string };
+type Parameter = InVhost & { readonly component: string; readonly name: string; readonly value: unknown };
 
-/** Exports durable objects of one vhost, or of all. */
+/** This parameter names the definitions file that a cluster took last (`definitions-file.ts`). It says nothing to other clusters. */
+export const importedFileParameter = 'definitions_file_sha256';
+
+/** Exports all durable objects of one virtual host or of all, without messages. */
 export async function exportDefinitions(
   { metadata }: Cluster,
   vhost: string | null,
   turns: Turns,
 ): Promise<Description> {
-  const rowsOf = async <T extends InVhost>(
-    records: Iterable<T>,
-    lasts: (record: T) => boolean,
-    define: (record: T) => Description,
-  ): Promise<Rows> => {
-    const found = await collect(records, (one) => (vhost === null || one.vhost === vhost) && lasts(one), turns);
-    const describe = (one: T) => (vhost === null ? { ...define(one), vhost: one.vhost } : define(one));
-    const kind: Kind<T> = { nameOf: () => null, describe };
-    return new Rows(() => described(found, kind, null, turns));
+  const { access, parameters, policies } = metadata;
+  const rowsOf = async <T>(records: Iterable<T>, define: (record: T) => Description, lasts: (record: T) => boolean) => {
+    const found = await collect(records, lasts, turns);
+    return new Rows(() => described(found, { nameOf: () => null, describe: define }, null, turns));
   };
-  const tenants = vhost === null ? exportTenants(metadata) : {};
-  const of = <T extends InVhost>({ vhost: left, ...rest }: T): Description =>
-    vhost === null ? { vhost: left, ...rest } : rest;
-  const inScope = vhost === null ? undefined : vhost;
-  const limits = [...metadata.vhostRecords()]
-    .filter(({ name, limits: all }) => (vhost === null || name === vhost) && Object.keys(all).length > 0)
-    .map(({ name, limits: value }) => ({ vhost: name, component: 'vhost-limits', name: 'limits', value }));
-  const operatorPolicies = [...metadata.policies.policies(true, inScope)].map((policy) => {
-    const { vhost: home, name, ...value } = describePolicy(policy);
-    return { vhost: `${home}`, component: 'operator_policy', name, value };
-  });
-  return {
-    ...tenants,
-    parameters: [...limits, ...operatorPolicies, ...metadata.parameters.parameters(inScope)].map((one) =>
-      of(one as InVhost),
+  /** Definitions of one vhost do not name it, so that another one can take them. */
+  const inVhost = async <T extends InVhost>(
+    records: Iterable<T>,
+    define: (record: T) => Description,
+    lasts: (record: T) => boolean = () => true,
+  ) => {
+    const place = (record: T): Description => {
+      const { vhost: _, ...rest } = define(record);
+      return vhost === null ? { vhost: record.vhost, ...rest } : rest;
+    };
+    return rowsOf(records, place, (one) => (vhost === null || one.vhost === vhost) && lasts(one));
+  };
+  const everything = () => true;
+  const tenants = async () => ({
+    users: await rowsOf(access.users(), describeUser, everything),
+    vhosts: await rowsOf(metadata.vhostRecords(), vhostDefinition, everything),
+    permissions: await rowsOf(access.permissions(), (one) => ({ ...one }), everything),
+    topic_permissions: await rowsOf(access.topicPermissions(), (one) => ({ ...one }), everything),
+    global_parameters: await rowsOf(
+      parameters.parameters(null),
+      describeParameter,
+      ({ name }) => name !== importedFileParameter,
     ),
-    policies: [...metadata.policies.policies(false, inScope)].map((policy) => of(describePolicy(policy) as never)),
-    queues: await rowsOf(metadata.queues(), (queue) => queue.home === null, queueDefinition),
-    exchanges: await rowsOf(metadata.exchanges(), (one) => !one.predeclared && one.durable, exchangeDefinition),
-    bindings: await rowsOf(
+  });
+  const scope = vhost ?? undefined;
+  return {
+    ...(vhost === null ? await tenants() : {}),
+    parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
+    policies: await inVhost(policies.policies(false, scope), describePolicy),
+    queues: await inVhost(metadata.queues(), queueDefinition, isExported),
+    exchanges: await inVhost(metadata.exchanges(), exchangeDefinition, (one) => !one.predeclared && one.durable),
+    bindings: await inVhost(
       metadata.bindings(),
+      bindingDefinition,
       ({ vhost: of, source, destination: { kind, name } }) => {
         const lasts =
           kind === 'queue' ? metadata.queue(of, name)?.home === null : metadata.exchange(of, name)?.durable === true;
         return lasts && metadata.exchange(of, source)?.durable === true;
       },
-      bindingDefinition,
     ),
   };
 }
 
-function exportTenants(metadata: MetadataView): Description {
-  const { access, parameters } = metadata;
-  return {
-    users: [...access.users()].map(describeUser),
-    vhosts: [...metadata.vhostRecords()].map(({ name, description, tags, defaultQueueType }) => ({
-      name,
-      description,
-      tags,
-      ...(defaultQueueType === null ? {} : { default_queue_type: defaultQueueType }),
-    })),
-    permissions: [...access.permissions()],
-    topic_permissions: [...access.topicPermissions()],
-    global_parameters: [...parameters.parameters(null)].map(describeParameter),
-  };
+/** Each cluster makes its own streams for consumer groups, and takes no others. */
+const isExported = (queue: QueueRecord): boolean => queue.home === null && !keepsGroups(queue);
+
+/** Yields parameters, also the limits of virtual hosts and the operator policies, which are parameters in RabbitMQ. */
+function* parametersIn(metadata: MetadataView, vhost: string | undefined): Generator<Parameter> {
+  for (const { name, limits: value } of metadata.vhostRecords())
+    if ((vhost === undefined || name === vhost) && Object.keys(value).length > 0)
+      yield { vhost: name, component: 'vhost-limits', name: 'limits', value };
+  for (const policy of metadata.policies.policies(true, vhost)) {
+    const { vhost: _, name, ...value } = describePolicy(policy);
+    yield { vhost: policy.vhost, component: 'operator_policy', name: policy.name, value };
+  }
+  for (const { vhost: home, ...one } of metadata.parameters.parameters(vhost)) yield { vhost: home!, ...one };
 }
 
-/** Warren does not support something in the definitions: an import may skip it on request. */
-export class Unsupported extends BrokerError {
-  constructor(detail: string) {
-    super('precondition-failed', detail);
-  }
+/** Writes the fields twice: RabbitMQ reads the default queue type only from `metadata`, and its older releases read the others only beside it. */
+function vhostDefinition({ name, description, tags, defaultQueueType }: VhostRecord): Description {
+  const fields = { description, tags, ...(defaultQueueType === null ? {} : { default_queue_type: defaultQueueType }) };
+  return { name, ...fields, metadata: fields };
 }
 
 /** An omitted flag is false, as in RabbitMQ. Some tools write flags as text. Any other value might mean true, so it is refused. */

@@ -1,12 +1,13 @@
-// Routes for the maintenance of a node: it gives its leaderships to others, and any node tells when it can be stopped without a client noticing more than a
-// reconnection.
+// Routes for the maintenance of a node. A drained node hands its leaderships to other nodes. Any node can report when it is safe to stop: clients then notice
+// only a reconnection.
 //
-//   question `drain`       the node itself: begins or ends, and tells what it still leads
-//   question `without`     every node: which of the shards that it leads would have no majority of up-to-date replicas without that node
+//   question `drain`       to the node itself: begins or ends the drain, and returns the groups that it still leads
+//   question `without`     to every node: which shards that it leads would have no majority of up-to-date replicas without the drained node
 
 import type { AskOptions, Cluster, ClusterStatus } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
-import type { Log } from '../../log.ts';
+import type { Log } from '../../process/log.ts';
+import { statusByNode } from '../../statistics/nodes.ts';
 import type { Context } from './context.ts';
 import type { ApiRequest } from './requests.ts';
 import { ok, type Route, route } from './routes.ts';
@@ -15,19 +16,26 @@ const drainQuestion = 'drain';
 const withoutQuestion = 'without';
 
 interface DrainQuestion {
-  /** Null: only tells. */
+  /** True: begins the drain; false: ends it; null: changes nothing. */
   readonly on: boolean | null;
-  /** For the log. */
+  /** Name of the user, for the log. */
   readonly user: string;
 }
 interface DrainState {
   readonly isDrained: boolean;
-  /** Names of groups. */
+  /** Names of the groups that the node still leads. */
   readonly leads: readonly string[];
   readonly connections: number;
 }
 
-/** A replica that lacks at most so many entries can take over at once. */
+interface WithoutQuestion {
+  /** The node's number. */
+  readonly node: number;
+  /** The numbers of its processes. Absent: the node that asks runs a release in which each node has one. */
+  readonly processes?: readonly number[];
+}
+
+/** A replica that lacks at most this many entries can take over at once. */
 const entriesBehindMax = 1_000;
 
 /** Answers the questions of other nodes. `connections`: how many clients this one has. */
@@ -42,17 +50,25 @@ export function answerDrains(cluster: Cluster, connections: () => number, log: P
     const leads = groups.filter(({ role }) => role === 'leader').map(({ name }) => name);
     return { isDrained: drained, leads, connections: connections() };
   });
-  cluster.answer(withoutQuestion, (body) => needed(cluster.status(), (body as { readonly node: number }).node));
+  cluster.answer(withoutQuestion, (body) => {
+    const { node, processes = [node] } = body as WithoutQuestion;
+    return needed(cluster.status(), processes);
+  });
 }
 
-/** The groups led here that have no majority of up-to-date replicas without this node. */
-export function needed({ groups, node: self, nodes }: Pick<ClusterStatus, 'groups' | 'node' | 'nodes'>, node: number) {
+/** Returns the groups led by this node that would have no majority of up-to-date replicas without these members. */
+export function needed(
+  { groups, node: self, nodes }: Pick<ClusterStatus, 'groups' | 'node' | 'nodes'>,
+  without: readonly number[],
+) {
+  const goes = (node: number) => without.includes(node);
   const isUp = (number: number) => nodes.some((one) => one.node === number && one.up);
   return groups
-    .filter(({ role, lag }) => {
-      const others = lag.filter((one) => one.node !== node && isUp(one.node) && one.behind <= entriesBehindMax).length;
-      const rest = others + (self === node ? 0 : 1);
-      return role === 'leader' && (self === node || lag.some((one) => one.node === node)) && 2 * rest <= lag.length + 1;
+    .filter(({ role, lag: all }) => {
+      const lag = all.filter(({ learns }) => !learns);
+      const others = lag.filter((one) => !goes(one.node) && isUp(one.node) && one.behind <= entriesBehindMax).length;
+      const rest = others + (goes(self) ? 0 : 1);
+      return role === 'leader' && (goes(self) || lag.some((one) => goes(one.node))) && 2 * rest <= lag.length + 1;
     })
     .map(({ name }) => name);
 }
@@ -68,52 +84,47 @@ export function drainRoutes(context: Context): Route[] {
       'nodes/:node/drain',
       'whether a node is drained, and whether it can be stopped: `safe`, `reasons`',
       answer(null),
-      'monitoring',
     ),
     route(
       'PUT',
       'nodes/:node/drain',
       'drains a node for its maintenance: it hands what it leads to others, and takes nothing back until it is restarted or the drain ends',
       answer(true),
-      'administrator',
     ),
-    route(
-      'DELETE',
-      'nodes/:node/drain',
-      'ends the drain: the node leads its share again',
-      answer(false),
-      'administrator',
-    ),
+    route('DELETE', 'nodes/:node/drain', 'ends the drain: the node leads its share again', answer(false)),
   ];
 }
 
-async function drain({ cluster, options }: Context, { principal }: ApiRequest, name: string, on: boolean | null) {
-  const found = cluster.status().nodes.find((node) => node.name === name || `${node.node}` === name);
+async function drain({ cluster, options, changes }: Context, request: ApiRequest, name: string, on: boolean | null) {
+  const found = statusByNode(cluster.status()).nodes.find((node) => node.name === name || `${node.node}` === name);
   if (found === undefined) throw new BrokerError('not-found', `no node '${name}'`);
-  const { node } = found;
+  const processes = (found.processes ?? [found]).map(({ node }) => node);
   const asking = { milliseconds: options.askMilliseconds };
-  const question: DrainQuestion = { on, user: principal.user };
-  const { answers, missing } = await cluster.ask(drainQuestion, question, { ...asking, nodes: [node] });
-  const state = answers[0]?.value as DrainState | undefined;
-  if (state === undefined) throw new BrokerError('unavailable', unansweredText(found.name, missing[0]!.reason));
-  const reasons = await reasonsAgainst(cluster, { ...found, ...state }, asking);
+  const question: DrainQuestion = { on, user: request.principal.user };
+  const { answers, missing } = await cluster.ask(drainQuestion, question, { ...asking, nodes: processes });
+  const states = answers.map(({ value }) => value as DrainState);
+  if (states.length < processes.length)
+    throw new BrokerError('unavailable', unansweredText(found.name, missing[0]!.reason));
+  const leads = [...new Set(states.flatMap((state) => state.leads))];
+  if (on !== null) changes.record(request, on ? 'drainNode' : 'endDrain', { name: found.name });
+  const reasons = await reasonsAgainst(cluster, { name: found.name, node: found.node, processes, leads }, asking);
   return {
     node: found.name,
-    drained: state.isDrained,
+    drained: states.every(({ isDrained }) => isDrained),
     safe: reasons.length === 0,
     reasons,
-    leads: state.leads,
-    connections: state.connections,
+    leads,
+    connections: states.reduce((sum, { connections }) => sum + connections, 0),
   };
 }
 
-/** Why a stop of the node would hold clients up. */
+/** Returns the reasons why clients would have to wait if the node stopped now. */
 async function reasonsAgainst(
   cluster: Cluster,
-  { name, node, leads }: { readonly name: string; readonly node: number } & DrainState,
+  { name, node, processes, leads }: WithoutQuestion & Pick<DrainState, 'leads'> & { readonly name: string },
   asking: AskOptions,
 ): Promise<string[]> {
-  const { answers, missing } = await cluster.ask(withoutQuestion, { node }, asking);
+  const { answers, missing } = await cluster.ask(withoutQuestion, { node, processes }, asking);
   const { nodes, placements } = cluster.status();
   const dependent = answers.flatMap(({ value }) => value as readonly string[]);
   const leaderless = placements.filter(({ leader }) => leader === 0).map(({ group }) => `shard-${group}`);

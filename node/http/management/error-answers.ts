@@ -7,11 +7,16 @@ import type { Answer } from './routes.ts';
 const temporary = [429, 503];
 const retrySeconds = 1;
 
-/** Rethrows errors that are not answers. */
-export function answerOf(error: unknown): Answer {
+/** Clients in Go compare these words to learn that a thing is not there. `detail` says which thing. */
+const notFound = { error: 'Object Not Found', reason: 'Not Found' };
+
+/** Rethrows errors that are not answers. `method`: of the request. */
+export function answerOf(error: unknown, method = 'POST'): Answer {
   if (!(error instanceof BrokerError)) throw error;
   const { httpStatus: status, detail } = error;
   const headers = temporary.includes(status) ? { 'retry-after': `${retrySeconds}` } : {};
+  // POST requests mostly come from programs that exchange messages. These read `reason`.
+  if (status === 404 && method !== 'POST') return { status, headers, body: { ...notFound, detail } };
   return { status, headers, body: { error: wordOf(error), reason: detail } };
 }
 

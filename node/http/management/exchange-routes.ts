@@ -11,9 +11,9 @@ import { exchangeKind } from './objects.ts';
 import type { ApiRequest } from './requests.ts';
 import { only, visibleVhosts } from './roles.ts';
 import { type Answer, created, done, ok, type Route, route } from './routes.ts';
-import { badRequest, isObject, readArguments, readMessageProperties, shortText } from './values.ts';
+import { badRequest, isObject, readArguments, readBase64, readMessageProperties, shortText } from './values.ts';
 
-/** In one request. */
+/** Maximum of messages in one request. */
 const messagesMax = 1_000;
 
 export function exchangeRoutes(context: Context): Route[] {
@@ -112,14 +112,14 @@ async function publish(context: Context, request: ApiRequest, vhost: string, exc
     throw badRequest(`messages must be a list of at most ${messagesMax} objects`);
   const all = messages.map((message, at) => readMessage(message, exchange, `messages[${at}].`));
   if (alarm !== null) throw alarmed(alarm);
-  // Started together, they stay in order and share log entries.
+  // Publishes that start together stay in order and share log entries.
   const outcomes = await context.as(request, vhost, (client) =>
     Promise.allSettled(all.map((message) => client.publish(message))),
   );
   return ok({ messages: outcomes.map(describeOutcome) });
 }
 
-/** `what`: put before names in errors. */
+/** Reads a message to publish. `what`: put before names in errors. */
 function readMessage(given: { readonly [name: string]: unknown }, exchange: string, what = ''): OutgoingMessage {
   const { routing_key: key, properties, payload, payload_encoding: encoding = 'string' } = given;
   const routingKey = shortText(key, `${what}routing_key`);
@@ -127,7 +127,7 @@ function readMessage(given: { readonly [name: string]: unknown }, exchange: stri
   if (encoding !== 'string' && encoding !== 'base64')
     throw badRequest(`${what}payload_encoding must be string or base64`);
   const fields = readMessageProperties(properties);
-  const body = Buffer.from(payload, encoding === 'string' ? 'utf8' : 'base64');
+  const body = encoding === 'string' ? Buffer.from(payload) : readBase64(payload, `${what}payload`);
   return { exchange, routingKey, mandatory: true, properties: fields, body };
 }
 

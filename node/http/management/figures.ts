@@ -88,14 +88,16 @@ export function queueTotals(
   const sum = (count: (group: GroupCounts) => number) => [...groups.values()].reduce((all, one) => all + count(one), 0);
   const figures = { ready: sum(({ ready }) => ready), unacknowledged: sum(({ unacknowledged }) => unacknowledged) };
   const delayed = sum((group) => group.delayed ?? 0);
+  const departing = sum((group) => group.departing ?? 0);
   const details = (read: Parameters<typeof levelsOver>[3]) =>
     detailsOf(levelsOver(times, samples, shards, read), range);
   return shown(
     [
-      ['messages', messagesIn({ ...figures, delayed }), details(messagesIn)],
+      ['messages', messagesIn({ ...figures, delayed, departing }), details(messagesIn)],
       ['messages_ready', figures.ready, details((sample) => sample.ready)],
       ['messages_unacknowledged', figures.unacknowledged, details((sample) => sample.unacknowledged)],
       ['messages_delayed', delayed, details((sample) => sample.delayed ?? 0)],
+      ['messages_dlx', departing, details((sample) => sample.departing ?? 0)],
     ],
     true,
   );
@@ -151,7 +153,7 @@ export function queueHistory(
       return [time, sum];
     });
   };
-  /** Only the node that leads the queue's shard knows these. */
+  /** A queue's numbers of messages over time, which only the node that leads the queue's shard knows. */
   const levelsAt = (read: (row: HistoryRow) => number): Point[] =>
     nodes
       .flatMap((rows) => rows.filter((row) => row[readyAt]! >= 0).map((row): Point => [row[0]!, read(row)]))

@@ -3,6 +3,7 @@
 // An answer that says "failed" has the findings of the node, as GET /health and GET /api/findings have them.
 
 import { BrokerError } from '../../errors.ts';
+import { figuresByNode, statusByNode } from '../../statistics/nodes.ts';
 import type { Context } from './context.ts';
 import { checkHealth, inService, queuesWithoutLeader, untilExpiry } from './health.ts';
 import { type Answer, ok, type Route, route } from './routes.ts';
@@ -20,7 +21,7 @@ export function healthRoutes(context: Context): Route[] {
     const failed = answer(queues.length === 0 ? null : `${queues.length} queues have no leader`);
     return queues.length === 0 ? failed : { ...failed, body: { ...(failed.body as object), queues } };
   };
-  // The older checks tell of a failure in the body alone.
+  // The older checks report a failure only in the body, with status 200.
   const older = () => answer(inService(cluster) ?? cluster.alarm, 200);
   return [
     route('GET', 'aliveness-test/:vhost', '200 if clients are served, else 503', (_, { vhost }) => {
@@ -29,11 +30,12 @@ export function healthRoutes(context: Context): Route[] {
     }),
     route('GET', 'healthchecks/node', '`status` is `ok`, or `failed` with the reason', older),
     route('GET', 'healthchecks/node/:node', 'the same of one node', async (_, { node }) => {
-      const { nodes, name: self } = cluster.status();
+      const status = cluster.status();
+      const { nodes, name: self } = statusByNode(status);
       const found = nodes.find(({ name }) => name === node) ?? nodes.find(({ name }) => `rabbit@${name}` === node);
       if (found === undefined) throw new BrokerError('not-found', `no node '${node}'`);
       if (found.name === self) return older();
-      const figures = (await statistics.figures()).nodes.get(found.node);
+      const figures = figuresByNode(status, await statistics.figures()).get(found.node);
       if (figures === undefined) return answer(`${found.name} does not answer`, 200);
       const worst = figures.findings.find(({ severity }) => severity === 'critical');
       return worst === undefined
@@ -63,7 +65,6 @@ export function healthRoutes(context: Context): Route[] {
       `${leaderless}/all-vhosts/pattern/:pattern`,
       '503 with a list if queues whose names match have no leader',
       (_, { pattern }) => withoutLeader(null, pattern),
-      'monitoring',
     ),
     route('GET', `${leaderless}/vhost/:vhost/pattern/:pattern`, 'the same in one virtual host', (_, names) =>
       withoutLeader(context.vhost(names.vhost), names.pattern),

@@ -1,18 +1,18 @@
-// What RabbitMQ's health checks ask, as this node sees it. Asks no other node.
+// Answers RabbitMQ's health checks with what this node knows. Asks no other node.
 
 import type { Cluster } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
+import { healthOf } from '../../process/status.ts';
 import type { NodeStatistics } from '../../statistics/node-statistics.ts';
-import { healthOf } from '../../status.ts';
 import type { Context } from './context.ts';
 import { named } from './lists.ts';
-import { describeListener } from './objects.ts';
+import { describeListener } from './nodes.ts';
 import { collect } from './turns.ts';
 import { badRequest } from './values.ts';
 
 const dayMilliseconds = 86_400_000;
 const unitDays: Readonly<Record<string, number>> = { days: 1, weeks: 7, months: 30, years: 365 };
-/** Queues that one answer names. */
+/** The most queues that one answer names. */
 const queuesMax = 1_000;
 
 /** Returns the problem, or null. `words`: the check's name and its argument. Throws for an unknown check. */
@@ -29,7 +29,7 @@ export function checkHealth({ cluster, statistics }: Context, [check = '', about
     case 'node-is-quorum-critical':
       return quorumCritical(cluster);
     case 'node-is-mirror-sync-critical':
-      // There are no mirrored classic queues: the check before says what a stop of the node would cost.
+      // There are no mirrored classic queues, so this check always succeeds. The check above covers all queues.
       return null;
     case 'below-node-connection-limit': {
       const { sockets_used: used, sockets_total: limit } = statistics.own.resources;
@@ -57,7 +57,7 @@ export function inService(cluster: Cluster): string | null {
   return cluster.isFresh ? null : 'the cluster has no majority of its nodes at the moment';
 }
 
-/** Whether shards would lose their majority if this node stopped now. */
+/** Returns a problem if shards would lose their majority when this node stops now; else null. */
 function quorumCritical(cluster: Cluster): string | null {
   const { node, nodes, placements } = cluster.status();
   const isUp = (one: number) => nodes.some((known) => known.node === one && known.up);
@@ -78,7 +78,7 @@ function isListening({ listeners }: NodeStatistics, field: 'port' | 'protocol', 
   return listeners.some((listener) => describeListener('', listener)[field] === value);
 }
 
-/** `ends`: when the certificate does, in milliseconds since 1970; null: there is none. */
+/** `ends`: when the certificate expires, in milliseconds since 1970; null: there is none. */
 export function untilExpiry(ends: number | null, within: string, unit: string): string | null {
   const days = Number(within) * (unitDays[unit] ?? Number.NaN);
   if (!(days >= 0)) throw badRequest(`'${within}/${unit}' is no time: 2/weeks, for example, is`);

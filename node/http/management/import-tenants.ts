@@ -6,16 +6,20 @@ import {
   type ParameterCommand,
   type TenantCommand,
   tenantCommandProblem,
+  userLimits,
+  vhostLimits,
 } from '../../../cluster/index.ts';
-import { limitNamed, limitsOf, readPermission, readUser, userLimits } from './access-routes.ts';
-import { type Given, Unsupported } from './definitions.ts';
+import type { PasswordRules } from '../../access/password-rules.ts';
+import { readPermission, readUser } from './access-routes.ts';
+import { type Given, importedFileParameter } from './definitions.ts';
+import { readLimits } from './limits.ts';
 import { unknownSettings } from './policy-definitions.ts';
 import { parameterProblem, readPolicy } from './policy-routes.ts';
-import { badRequest, isObject, patternText, shortText } from './values.ts';
-import { readVhost, vhostLimits } from './vhost-routes.ts';
+import { badRequest, isObject, patternText, shortText, Unsupported } from './values.ts';
+import { defaultTypeIn, queueTypes, readVhost } from './vhost-routes.ts';
 
-/** Parameters that every RabbitMQ cluster has about itself. */
-const ownParameters: readonly unknown[] = ['internal_cluster_id', 'cluster_name'];
+/** Parameters that describe a cluster. They are not imported into another one. */
+const ownParameters: readonly unknown[] = ['internal_cluster_id', 'cluster_name', importedFileParameter];
 
 export interface TenantChange {
   readonly what: string;
@@ -29,20 +33,27 @@ export class TenantPlan {
   /** Number of items in each section that has any. */
   readonly counts: Record<string, number> = {};
   readonly #metadata: MetadataView;
-  /** Null: for all virtual hosts. */
+  readonly #passwords: PasswordRules;
+  /** The virtual host to import into. Null: all virtual hosts. */
   readonly #vhost: string | null;
   readonly #vhosts = new Set<string>();
   readonly #users = new Set<string>();
   readonly #leaveOut: (problem: string) => void;
 
-  /** `leaveOut` is told what Warren does not have in an item that is taken without it. */
-  constructor(metadata: MetadataView, vhost: string | null, leaveOut: (problem: string) => void) {
+  /** Calls `leaveOut` for each part of an item that Warren does not support, when it imports the item without that part. */
+  constructor(
+    metadata: MetadataView,
+    passwords: PasswordRules,
+    vhost: string | null,
+    leaveOut: (problem: string) => void,
+  ) {
     this.#metadata = metadata;
+    this.#passwords = passwords;
     this.#vhost = vhost;
     this.#leaveOut = leaveOut;
   }
 
-  /** In the order in which the sections must be read. */
+  /** The readers of sections, in the order in which these must be read. */
   static readonly readers: Readonly<Record<string, Reader>> = {
     vhosts: TenantPlan.prototype.readVhost,
     users: TenantPlan.prototype.readUser,
@@ -53,7 +64,7 @@ export class TenantPlan {
     global_parameters: TenantPlan.prototype.readGlobalParameter,
   };
 
-  /** Returns the virtual host of an item, which is there or comes with the import. */
+  /** Returns the virtual host of an item. Throws if it neither exists nor is imported. */
   vhostOf(item: Given, what: string): string {
     const vhost = this.#vhost ?? shortText(item.vhost, `${what}.vhost`);
     if (!this.#vhosts.has(vhost) && !this.#metadata.vhostExists(vhost))
@@ -73,33 +84,28 @@ export class TenantPlan {
   readVhost(item: Given, what: string): TenantCommand[] {
     const name = shortText(item.name, `${what}.name`);
     this.#vhosts.add(name);
-    return [readVhost(name, item), ...this.#limits(name, item.limits, what)];
+    const type = defaultTypeIn(item) ?? null;
+    const types = queueTypes(this.#metadata);
+    const isKnown = type === null || types.includes(type);
+    if (!isKnown) this.#leaveOut(`${what}: default_queue_type cannot be ${type}`);
+    const vhost = readVhost(name, isKnown ? item : { ...item, default_queue_type: 'undefined' }, types);
+    return [vhost, ...this.#limits(name, item.limits, what)];
   }
 
   #limits(vhost: string, value: unknown, what: string): TenantCommand[] {
-    return limitsOf(value, `${what}.limits`).map(([limit, count]) => ({
-      kind: 'setVhostLimit',
-      vhost,
-      name: limitNamed(vhostLimits, limit),
-      value: count,
-    }));
+    const limits = readLimits(this.#metadata, vhostLimits, value, `${what}.limits`);
+    return limits.map((limit) => ({ kind: 'setVhostLimit', vhost, ...limit }));
   }
 
   async readUser(item: Given, what: string): Promise<TenantCommand[]> {
     const name = shortText(item.name, `${what}.name`);
     this.#users.add(name);
-    const { password, tags } = await readUser(item, what);
-    // A user without a hash in the file keeps its present password.
-    const user: TenantCommand = { kind: 'setUser', name, tags, ...(password === null ? {} : { password }) };
-    const limits = limitsOf(item.limits, `${what}.limits`).map(
-      ([limit, value]): TenantCommand => ({
-        kind: 'setUserLimit',
-        user: name,
-        name: limitNamed(userLimits, limit),
-        value,
-      }),
-    );
-    return [user, ...limits];
+    const { password, tags } = await readUser(item, what, this.#passwords);
+    // A user without a password and a hash in the file keeps its present password.
+    const isNamed = item.password !== undefined || item.password_hash !== undefined;
+    const user: TenantCommand = { kind: 'setUser', name, tags, ...(isNamed ? { password } : {}) };
+    const limits = readLimits(this.#metadata, userLimits, item.limits, `${what}.limits`);
+    return [user, ...limits.map((limit): TenantCommand => ({ kind: 'setUserLimit', user: name, ...limit }))];
   }
 
   readPermission(item: Given, what: string): TenantCommand[] {
@@ -118,7 +124,7 @@ export class TenantPlan {
     return [{ kind: 'setPolicy', vhost: this.vhostOf(item, what), name, ...this.#policy(item, false, what) }];
   }
 
-  /** A policy keeps the settings that Warren has: it may name a dead-letter exchange beside a federation. */
+  /** Reads a policy without the settings that Warren does not support: beside those of a federation it may have a dead-letter exchange. */
   #policy(item: Given, isOperator: boolean, what: string): ReturnType<typeof readPolicy> {
     const definition = isObject(item.definition) ? item.definition : {};
     const unknown = unknownSettings(definition);

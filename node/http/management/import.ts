@@ -1,52 +1,32 @@
-// Imports definitions: creates missing queues, exchanges and bindings, and leaves existing ones unchanged.
+// Imports definitions: creates what is missing, overwrites users, permissions, policies and parameters, and leaves existing queues, exchanges and
+// bindings unchanged.
 //
-//   read and check everything ──► anything wrong: 400 with the list, and nothing has changed ──► declare, some at a time
+//   read and check everything (`import-plan.ts`) ──► anything wrong: 400 with the list, and nothing has changed ──► change, many things at a time
 //
-// Unsupported items (shovels, streams, …) are errors too, unless `?skip=unsupported` skips them: items skipped in silence would be missed later, with
-// messages in them.
+// Unsupported items (shovels, streams, …) are errors too, unless `?skip=unsupported` skips them. Otherwise users would notice missing items only
+// later, after they have lost messages.
+//
+// After the check, only a lost majority or simultaneous changes can interrupt an import. The error says how far the import came, and repeating it
+// completes the import.
 
-import { type MetadataView, routingTypeOf } from '../../../cluster/index.ts';
-import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../broker/api.ts';
+import type { TenantCommand } from '../../../cluster/index.ts';
 import type { RequestClient } from '../../broker/client.ts';
-import { withoutLineBreaks } from '../../broker/names.ts';
-import {
-  differentExchange,
-  differentQueue,
-  invalidBinding,
-  invalidExchange,
-  invalidQueue,
-} from '../../broker/topology.ts';
 import { BrokerError } from '../../errors.ts';
-import type { Document, Section } from './body.ts';
+import type { Document } from './body.ts';
 import type { Context } from './context.ts';
-import { type Given, readBinding, readExchange, readQueue, Unsupported } from './definitions.ts';
-import { orderLimits } from './import-limits.ts';
-import { type TenantChange, TenantPlan } from './import-tenants.ts';
+import { ImportPlan, type Item } from './import-plan.ts';
 import type { ApiRequest } from './requests.ts';
-import { badRequest, type Description, isObject } from './values.ts';
-import { queueTypes } from './vhost-routes.ts';
+import { badRequest, type Description } from './values.ts';
 
-/** These fields describe the cluster that wrote the file, so ignoring them loses nothing. */
-const aboutTheExport: ReadonlySet<string> = new Set([
-  'rabbit_version',
-  'rabbitmq_version',
-  'product_name',
-  'product_version',
-  'rabbitmq_definition_format',
-  'original_vhost_name',
-  'original_cluster_name',
-  'explanation',
-]);
-const problemsShownMax = 20;
-/** The check stops after this many problems. */
-const problemsMax = 200;
-/** Items declared together. */
-const itemsAtOnce = 100;
+/** Changes in flight: those of one turn share an entry of the log, which every node works on in one turn, too. */
+const changesAtOnce = 100;
+const lengthAtOnce = 128 * 1024;
 
-interface Item<T> {
-  readonly vhost: string;
+interface Step {
   readonly what: string;
-  readonly wanted: T;
+  /** Length as JSON. */
+  readonly length: number;
+  run(): Promise<unknown>;
 }
 
 export async function importDefinitions(
@@ -55,211 +35,94 @@ export async function importDefinitions(
   document: Document,
   vhost: string | null,
 ): Promise<Description> {
-  const plan = new Plan(context, vhost);
-  await plan.read(document);
   const skips = request.query.get('skip');
   if (skips !== null && skips !== 'unsupported') throw badRequest(`skip must be unsupported, not '${skips}'`);
-  const { metadata } = context.cluster;
-  const order = await orderLimits(metadata, plan.tenants.changes, plan.queues, context.turns);
-  const wrong = [...plan.wrong, ...order.problems];
-  const refused = [...wrong, ...(skips === null ? plan.unsupported : [])];
-  if (refused.length > 0) {
+  const plan = await ImportPlan.read(context, [{ prefix: '', document }], vhost);
+  const refusal = plan.refusal(skips !== null);
+  if (refusal !== null) {
     const hint =
-      skips === null && wrong.length === 0 ? '; ?skip=unsupported takes the rest, without what is listed here' : '';
-    throw badRequest(`nothing was changed: ${shown(refused, plan.isCut)}${hint}`);
+      skips === null && plan.isValid ? '; ?skip=unsupported takes the rest, without what is listed here' : '';
+    throw badRequest(`${refusal}${hint}`);
   }
-  await change(context, request, order.beforeQueues);
-  const imported = {
-    ...plan.tenants.counts,
-    exchanges: await declare(context, request, plan.exchanges, (client, wanted) =>
-      client.ask<unknown>((channel, reply) => channel.declareExchange(wanted, reply)),
-    ),
-    queues: await declare(context, request, plan.queues, (client, wanted) =>
-      client.ask<unknown>((channel, reply) => channel.declareQueue(wanted, reply)),
-    ),
-    bindings: await declare(context, request, plan.bindings, (client, wanted) =>
-      client.ask<unknown>((channel, reply) => channel.bind(wanted, reply)),
-    ),
-  };
-  await change(context, request, order.afterQueues);
-  return { imported, skipped: plan.unsupported };
+  await carryOut(context, request, plan);
+  return { imported: plan.counts, skipped: [...plan.unsupported, ...plan.leftOut] };
 }
 
-async function change(context: Context, request: ApiRequest, changes: readonly TenantChange[]): Promise<void> {
-  for (const { what, command } of changes) {
-    if (context.turns.isOver) await context.turns.next();
-    await context.change(request, command).catch((error: BrokerError) => {
-      throw new BrokerError(error.code, `${what}: ${error.detail}; what stands before it is there`);
-    });
-  }
-}
-
-function shown(problems: readonly string[], isCut: boolean): string {
-  const more = problems.length - problemsShownMax;
-  if (more <= 0) return problems.join('; ');
-  return `${problems.slice(0, problemsShownMax).join('; ')}; and ${more} more${isCut ? ' or above, as not all was looked at' : ''}`;
-}
-
-/** Declares all items. Throws with the failed ones if something else changes the topology meanwhile. */
-async function declare<T>(
+/** `change`: changes the metadata; by default as a request of the API does. */
+export async function carryOut(
   context: Context,
   request: ApiRequest,
-  items: readonly Item<T>[],
-  ask: (client: RequestClient, wanted: T) => Promise<unknown>,
-): Promise<number> {
-  const { turns } = context;
-  for (let at = 0; at < items.length; at += itemsAtOnce) {
-    if (turns.isOver) await turns.next();
-    const outcomes = await Promise.all(
-      items.slice(at, at + itemsAtOnce).map(async ({ vhost, what, wanted }) => {
-        try {
-          await context.as(request, vhost, (client) => ask(client, wanted), true);
-          return null;
-        } catch (error) {
-          if (!(error instanceof BrokerError)) throw error;
-          return { what, error };
-        }
-      }),
-    );
-    const problem = outcomes.find((outcome) => outcome !== null);
-    if (problem !== undefined && problem !== null)
-      throw new BrokerError(
-        problem.error.code,
-        `${problem.what}: ${problem.error.detail}; what stands before it is there`,
-      );
-  }
-  return items.length;
+  plan: ImportPlan,
+  change: (command: TenantCommand) => Promise<void> = (command) => context.change(request, command),
+): Promise<void> {
+  const stepsOf = <T>(items: readonly Item<T>[], declare: (client: RequestClient, wanted: T) => Promise<unknown>) =>
+    items.map(({ vhost, what, wanted }) => ({
+      what,
+      length: JSON.stringify(wanted).length,
+      run: () => context.as(request, vhost, (client) => declare(client, wanted), true),
+    }));
+  const changesOf = (changes: ImportPlan['changes']) =>
+    changes.map(({ what, command }) => ({ what, length: JSON.stringify(command).length, run: () => change(command) }));
+  /** Groups of steps in the order in which they run, because each group needs the ones before it. */
+  const groups: readonly (readonly Step[])[] = [
+    changesOf(plan.changes),
+    stepsOf(plan.exchanges, (client, wanted) =>
+      client.ask<unknown>((channel, reply) => channel.declareExchange(wanted, reply)),
+    ),
+    stepsOf(plan.queues, (client, wanted) =>
+      client.ask<unknown>((channel, reply) => channel.declareQueue(wanted, reply)),
+    ),
+    stepsOf(plan.bindings, (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply))),
+    changesOf(plan.late),
+  ];
+  const total = groups.reduce((sum, steps) => sum + steps.length, 0);
+  let done = 0;
+  for (const steps of groups)
+    for (const some of batchesOf(steps)) {
+      if (context.turns.isOver) await context.turns.next();
+      const problems = await runTogether(some);
+      done += some.length - problems.length;
+      if (problems.length > 0) throw interrupted(problems[0]!, done, total);
+    }
 }
 
-/** The content of a document, and all its problems. */
-class Plan {
-  readonly exchanges: Item<ExchangeDeclaration>[] = [];
-  readonly queues: Item<QueueDeclaration>[] = [];
-  readonly bindings: Item<Binding>[] = [];
-  readonly tenants: TenantPlan;
-  readonly wrong: string[] = [];
-  readonly unsupported: string[] = [];
-  /** The check has stopped early. */
-  isCut = false;
-  readonly #context: Context;
-  readonly #metadata: MetadataView;
-  /** The exchanges and queues that the document declares, by vhost and name. Null: the declaration is invalid. */
-  readonly #exchanges = new Map<string, ExchangeDeclaration | null>();
-  readonly #queues = new Map<string, QueueDeclaration | null>();
-
-  constructor(context: Context, vhost: string | null) {
-    this.#context = context;
-    this.#metadata = context.cluster.metadata;
-    this.tenants = new TenantPlan(this.#metadata, vhost, (problem) => this.unsupported.push(problem));
-  }
-
-  async read(document: Document): Promise<void> {
-    const readers: Record<string, (item: Given, what: string) => unknown> = {};
-    for (const kind of Object.keys(TenantPlan.readers))
-      readers[kind] = (item, what) => this.tenants.read(kind, item, what);
-    Object.assign(readers, { exchanges: this.#readExchange, queues: this.#readQueue, bindings: this.#readBinding });
-    for (const [kind, section] of document) {
-      const isRead = Object.hasOwn(readers, kind);
-      if (section.isEmpty || aboutTheExport.has(kind) || (isRead && section.isList)) continue;
-      if (isRead) this.wrong.push(`${kind} must be a list`);
-      else this.unsupported.push(kind);
+function* batchesOf(steps: readonly Step[]): Generator<readonly Step[]> {
+  let batch: Step[] = [];
+  let length = 0;
+  for (const step of steps) {
+    if (batch.length === changesAtOnce || (batch.length > 0 && length + step.length > lengthAtOnce)) {
+      yield batch;
+      [batch, length] = [[], 0];
     }
-    for (const [kind, reader] of Object.entries(readers)) {
-      const section = document.get(kind);
-      if (section !== undefined) await this.#readEach(kind, section, reader);
-    }
+    batch.push(step);
+    length += step.length;
   }
+  if (batch.length > 0) yield batch;
+}
 
-  async #readEach(kind: string, section: Section, read: (item: Given, what: string) => unknown): Promise<void> {
-    const { turns } = this.#context;
-    let count = 0;
-    for await (const items of section.items())
-      for (const item of items) {
-        if (turns.isOver) await turns.next();
-        if (this.isCut) return;
-        const what = `${kind}[${count++}]`;
-        try {
-          if (!isObject(item)) throw badRequest('must be an object');
-          await read.call(this, item, what);
-        } catch (error) {
-          if (!(error instanceof BrokerError)) throw error;
-          const problems = error instanceof Unsupported ? this.unsupported : this.wrong;
-          problems.push(error.detail.startsWith(what) ? error.detail : `${what}: ${error.detail}`);
-          this.isCut = problems.length >= problemsMax;
-        }
+interface Problem {
+  readonly what: string;
+  readonly error: BrokerError;
+}
+
+/** Starts all steps in one turn. The metadata is changed in their order. */
+async function runTogether(steps: readonly Step[]): Promise<Problem[]> {
+  const outcomes = await Promise.all(
+    steps.map(async ({ what, run }): Promise<Problem | null> => {
+      try {
+        await run();
+        return null;
+      } catch (error) {
+        if (!(error instanceof BrokerError)) throw error;
+        return { what, error };
       }
-  }
-
-  #readExchange(item: Given, what: string): void {
-    const vhost = this.tenants.vhostOf(item, what);
-    const key = keyOf(vhost, item.name);
-    const before = this.#exchanges.get(key);
-    this.#exchanges.set(key, null);
-    const wanted = readExchange(item.name, item, what);
-    const existing =
-      this.#metadata.exchange(vhost, wanted.name) ?? (before ? { ...before, vhost, predeclared: false } : undefined);
-    if (existing === undefined) checkNewName(wanted.name, what);
-    throwIfAny(
-      existing === undefined
-        ? invalidExchange(vhost, wanted, this.#context.options)
-        : differentExchange(existing, wanted),
-    );
-    this.#exchanges.set(key, wanted);
-    this.exchanges.push({ vhost, what, wanted });
-  }
-
-  #readQueue(item: Given, what: string): void {
-    const vhost = this.tenants.vhostOf(item, what);
-    const key = keyOf(vhost, item.name);
-    const before = this.#queues.get(key);
-    this.#queues.set(key, null);
-    const wanted = readQueue(item.name, item, what);
-    const type = wanted.arguments['x-queue-type'];
-    if (typeof type === 'string' && !queueTypes.includes(type))
-      throw new Unsupported(`unsupported queue type '${type}'`);
-    const existing =
-      this.#metadata.queue(vhost, wanted.name) ??
-      (before ? { ...before, vhost, uid: 0, shard: 0, home: null, exclusive: null } : undefined);
-    if (existing === undefined) checkNewName(wanted.name, what);
-    throwIfAny(
-      existing === undefined
-        ? invalidQueue(vhost, wanted.name, wanted, this.#context.options, this.#metadata.machineVersion)
-        : differentQueue(existing, wanted),
-    );
-    this.#queues.set(key, wanted);
-    this.queues.push({ vhost, what, wanted });
-  }
-
-  #readBinding(item: Given, what: string): void {
-    const vhost = this.tenants.vhostOf(item, what);
-    const kind = item.destination_type ?? 'queue';
-    if (kind !== 'queue' && kind !== 'exchange') throw badRequest('destination_type must be queue or exchange');
-    const wanted = readBinding(item.source, { kind, name: item.destination }, item, what);
-    const { source, destination } = wanted;
-    // Each queue is bound to the default exchange by its name; some exports include these bindings.
-    if (source === '' && kind === 'queue' && wanted.routingKey === destination.name) return;
-    if (source === '') throw badRequest('nothing can be bound to the default exchange');
-    const from = this.#metadata.exchange(vhost, source) ?? this.#exchanges.get(keyOf(vhost, source));
-    const to =
-      kind === 'queue'
-        ? (this.#metadata.queue(vhost, destination.name) ?? this.#queues.get(keyOf(vhost, destination.name)))
-        : (this.#metadata.exchange(vhost, destination.name) ?? this.#exchanges.get(keyOf(vhost, destination.name)));
-    if (from === null || to === null) throw new Unsupported(`what it binds is not taken`);
-    if (from === undefined) throw badRequest(`no exchange '${source}' in vhost '${vhost}'`);
-    if (to === undefined) throw badRequest(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
-    throwIfAny(invalidBinding(wanted, routingTypeOf(from.type, from.arguments), this.#context.options));
-    this.bindings.push({ vhost, what, wanted });
-  }
+    }),
+  );
+  return outcomes.filter((outcome) => outcome !== null);
 }
 
-/** Names without line breaks, as the broker stores them. */
-const keyOf = (vhost: string, name: unknown): string => `${vhost}\0${withoutLineBreaks(`${name}`)}`;
-
-function throwIfAny(problem: BrokerError | null): void {
-  if (problem !== null) throw problem;
-}
-
-function checkNewName(name: string, what: string): void {
-  if (name === '') throw badRequest(`${what}.name is empty`);
-  if (name.startsWith('amq.')) throw new Unsupported(`the name '${name}' contains the reserved prefix 'amq.*'`);
-}
+const interrupted = ({ what, error }: Problem, done: number, total: number): BrokerError =>
+  new BrokerError(
+    error.code,
+    `the import was interrupted after ${done} of ${total} changes. ${what}: ${error.detail}. Import the same again to complete it`,
+  );

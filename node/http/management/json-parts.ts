@@ -2,6 +2,7 @@
 //
 // Checks only the text between parts; each part is checked when it is parsed.
 
+import { findJsonProblem, type JsonProblem, searchJson } from './json-problem.ts';
 import type { Turns } from './turns.ts';
 import { badRequest } from './values.ts';
 
@@ -19,6 +20,12 @@ const code = {
 /** Bytes scanned between two looks at the clock. */
 const bytesPerLook = 64 * 1024;
 
+/** Bytes after a part that errors look at. */
+const contextBytes = 64;
+
+/** The text between parts is no JSON. */
+class Malformed extends Error {}
+
 /** A part of a text: bytes[start, end). */
 export interface Part {
   readonly start: number;
@@ -28,31 +35,42 @@ export interface Part {
 export class JsonParts {
   readonly #bytes: Buffer;
   readonly #turns: Turns;
+  readonly #what: string;
 
-  constructor(bytes: Buffer, turns: Turns) {
+  /** `what` names the text in errors. */
+  constructor(bytes: Buffer, turns: Turns, what: string) {
     this.#bytes = bytes;
     this.#turns = turns;
+    this.#what = what;
   }
 
-  /** Returns the fields of the text's object. Throws if the text is not an object. */
-  async fields(): Promise<Map<string, Part>> {
+  /** Returns the fields of the text's object in their order; a name may come twice. Throws if the text is not an object. */
+  async fields(): Promise<readonly (readonly [name: string, value: Part])[]> {
+    try {
+      return await this.#fields();
+    } catch (error) {
+      throw await this.#explained(error);
+    }
+  }
+
+  async #fields(): Promise<readonly (readonly [string, Part])[]> {
     const bytes = this.#bytes;
-    const fields = new Map<string, Part>();
+    const fields: (readonly [string, Part])[] = [];
     let at = this.#afterSpace(0);
-    if (bytes[at] !== code.objectStart) throw badRequest('the body must be an object');
+    if (bytes[at] !== code.objectStart) throw new Malformed();
     at = this.#afterSpace(at + 1);
     if (bytes[at] === code.objectEnd) return this.#ended(at, fields);
     for (;;) {
-      if (bytes[at] !== code.quote) throw this.#malformed(at);
+      if (bytes[at] !== code.quote) throw new Malformed();
       const nameEnd = this.#textEnd(at);
       const name = this.parse({ start: at, end: nameEnd });
       at = this.#afterSpace(nameEnd);
-      if (bytes[at] !== code.colon) throw this.#malformed(at);
+      if (bytes[at] !== code.colon) throw new Malformed();
       const start = this.#afterSpace(at + 1);
       const end = await this.#valueEnd(start);
-      fields.set(`${name}`, { start, end });
+      fields.push([`${name}`, { start, end }]);
       if (bytes[end] === code.objectEnd) return this.#ended(end, fields);
-      if (bytes[end] !== code.comma) throw this.#malformed(end);
+      if (bytes[end] !== code.comma) throw new Malformed();
       at = this.#afterSpace(end + 1);
     }
   }
@@ -66,7 +84,15 @@ export class JsonParts {
   }
 
   /** Yields the items of a list, some at a time. */
-  async *items({ start }: Part, atOnce: number): AsyncGenerator<readonly Part[]> {
+  async *items(list: Part, atOnce: number): AsyncGenerator<readonly Part[]> {
+    try {
+      yield* this.#items(list, atOnce);
+    } catch (error) {
+      throw await this.#explained(error);
+    }
+  }
+
+  async *#items({ start }: Part, atOnce: number): AsyncGenerator<readonly Part[]> {
     const bytes = this.#bytes;
     let at = this.#afterSpace(start + 1);
     if (bytes[at] === code.listEnd) return;
@@ -74,7 +100,7 @@ export class JsonParts {
       const end = await this.#valueEnd(at);
       items.push({ start: at, end });
       const isLast = bytes[end] === code.listEnd;
-      if (!isLast && bytes[end] !== code.comma) throw this.#malformed(end);
+      if (!isLast && bytes[end] !== code.comma) throw new Malformed();
       if (isLast || items.length === atOnce) {
         yield items;
         items = [];
@@ -87,8 +113,16 @@ export class JsonParts {
   parse({ start, end }: Part): unknown {
     try {
       return JSON.parse(this.#bytes.toString('utf8', start, end));
-    } catch (error) {
-      throw badRequest(`the body is no JSON, in line ${this.#lineOf(start)}: ${(error as Error).message}`);
+    } catch {
+      throw this.#problemIn(start, end, 'comma');
+    }
+  }
+
+  parseWhole(): unknown {
+    try {
+      return JSON.parse(this.#bytes.toString('utf8'));
+    } catch {
+      throw this.#problemIn(0, this.#bytes.length, 'end');
     }
   }
 
@@ -120,7 +154,7 @@ export class JsonParts {
       if (this.#turns.isOver) await this.#turns.next();
       lookAt = at + bytesPerLook;
     }
-    throw this.#cutOff();
+    throw new Malformed();
   }
 
   /** Returns the offset after a string's closing quote. */
@@ -130,7 +164,7 @@ export class JsonParts {
       if (bytes[at] === code.backslash) at++;
       else if (bytes[at] === code.quote) return at + 1;
     }
-    throw this.#cutOff();
+    throw new Malformed();
   }
 
   #afterSpace(at: number): number {
@@ -139,25 +173,51 @@ export class JsonParts {
     return at;
   }
 
-  #ended(at: number, fields: Map<string, Part>): Map<string, Part> {
+  #ended<T>(at: number, fields: T): T {
     const end = this.#afterSpace(at + 1);
-    if (end < this.#bytes.length) throw this.#malformed(end);
+    if (end < this.#bytes.length) throw new Malformed();
     return fields;
   }
 
-  #lineOf(at: number): number {
-    let line = 1;
-    for (let end = this.#bytes.indexOf(0x0a); end >= 0 && end < at; end = this.#bytes.indexOf(0x0a, end + 1)) line++;
-    return line;
+  /** Looks for the mistake from the beginning: it may be far before the place where the parts went wrong. */
+  async #explained(error: unknown): Promise<unknown> {
+    if (!(error instanceof Malformed)) return error;
+    const text = this.#bytes.toString('utf8');
+    const search = searchJson(text);
+    for (;;) {
+      const { done, value } = search.next();
+      if (done === true && value === null) return badRequest(`${this.#what} must be an object`);
+      if (done === true) return this.#refusal(0, text, value);
+      if (this.#turns.isOver) await this.#turns.next();
+    }
   }
 
-  #malformed(at: number) {
-    if (at >= this.#bytes.length) return this.#cutOff();
-    const found = this.#bytes.toString('utf8', at, at + 4).slice(0, 1);
-    return badRequest(`the body is no JSON: line ${this.#lineOf(at)} has ${JSON.stringify(found)} where it cannot be`);
+  /** The error of a value that is no JSON. */
+  #problemIn(start: number, end: number, next: 'comma' | 'end') {
+    const from = this.#beforeSpace(start);
+    const text = this.#bytes.toString('utf8', from, end + contextBytes);
+    return this.#refusal(from, text, findJsonProblem(text, start - from, next));
   }
 
-  #cutOff() {
-    return badRequest('the body is no JSON: it ends in the middle');
+  #refusal(from: number, text: string, found: JsonProblem | null) {
+    if (found === null) return badRequest(`${this.#what} is no JSON`);
+    const bytes = this.#bytes;
+    const at = from + Buffer.byteLength(text.slice(0, found.at));
+    let [line, lineStart] = [1, 0];
+    for (let end = bytes.indexOf(0x0a); end >= 0 && end < at; end = bytes.indexOf(0x0a, lineStart)) {
+      lineStart = end + 1;
+      line++;
+    }
+    const column = bytes.toString('utf8', lineStart, at).length + 1;
+    return badRequest(`${this.#what} is no JSON: line ${line}, column ${column} has ${found.text}`);
+  }
+
+  /** Returns the offset of the character before the space before `at`: errors tell whether it is a comma. */
+  #beforeSpace(at: number): number {
+    const bytes = this.#bytes;
+    let before = at - 1;
+    while (bytes[before] === 0x20 || bytes[before] === 0x0a || bytes[before] === 0x0d || bytes[before] === 0x09)
+      before--;
+    return Math.max(0, before);
   }
 }

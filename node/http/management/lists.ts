@@ -11,7 +11,7 @@ import { badRequest, type Description } from './values.ts';
 
 /** The records of a list, and how to describe each of them. */
 export interface Kind<T> {
-  /** Null: the record has no name, and matches no pattern. */
+  /** The record's name. Null: the record has none, and matches no pattern. */
   nameOf(record: T): string | null;
   describe(record: T): Description;
   /** Fields that take longer than `describe`, and a function that gets them for all records at once, one row for each. */
@@ -19,7 +19,7 @@ export interface Kind<T> {
     readonly fields: ReadonlySet<string>;
     describe(records: readonly T[]): Promise<Description[]>;
   };
-  /** Records of a page may have been deleted meanwhile. */
+  /** Tells whether the record still exists. False: it was deleted after the list was made. */
   isThere?(record: T): boolean;
   /** A faster way to the values of a column for sorting; null: this column has none. */
   readonly keysOf?: (column: Column) => Promise<((record: T) => Key) | null>;

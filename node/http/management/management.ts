@@ -1,16 +1,17 @@
 // The management API: the routes of RabbitMQ under /api/ that tools and people use most.
 //
-//   request ──► who is it ──► route ──► handler ──► the cluster's metadata, or the broker by a session of its own (`broker/client.ts`)
+//   request ──► authentication ──► route ──► handler ──► the cluster's metadata, or a session of the broker (`broker/client.ts`)
 //
 // Stateless. A `BrokerError` that a handler throws becomes the answer.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Clock, Cluster } from '../../../cluster/index.ts';
+import type { Cluster } from '../../../cluster/index.ts';
 import type { Changes } from '../../access/changes.ts';
 import type { BrokerApi, Principal } from '../../broker/api.ts';
+import { identityOf } from '../../broker/logins.ts';
 import { BrokerError } from '../../errors.ts';
-import type { Log } from '../../log.ts';
 import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
+import { clientAddress } from '../client-address.ts';
 import { accessRoutes } from './access-routes.ts';
 import { type Authentication, uiHeader, type Visitor } from './authentication.ts';
 import { bindingRoutes } from './binding-routes.ts';
@@ -22,26 +23,28 @@ import { clusterRoutes } from './cluster-routes.ts';
 import { pick, readColumns } from './columns.ts';
 import { Context, type ManagementOptions } from './context.ts';
 import { deadLetterRoutes } from './dead-letter-routes.ts';
-import { importDefinitionsFile } from './definitions-file.ts';
+import { DefinitionsFile, type DefinitionsFileOptions } from './definitions-file.ts';
 import { drainRoutes } from './drain-routes.ts';
 import { answerOf } from './error-answers.ts';
 import { exchangeRoutes } from './exchange-routes.ts';
+import { groupRoutes } from './group-routes.ts';
 import { healthRoutes } from './health-routes.ts';
 import { Rows } from './lists.ts';
 import { openApiOf } from './openapi.ts';
 import { policyRoutes } from './policy-routes.ts';
 import { queueRoutes } from './queue-routes.ts';
 import { type ApiRequest, pathOf } from './requests.ts';
-import { changeableVhosts, checkRole, visibleVhosts } from './roles.ts';
-import { type Answer, ok, type Route, RouteTable, route } from './routes.ts';
+import { changeableVhosts, checkTag, seesAll, visibleVhosts } from './roles.ts';
+import { type Answer, emptyName, ok, type Route, RouteTable, route } from './routes.ts';
 import { statisticsRoutes } from './statistics-routes.ts';
+import { streamRoutes } from './stream-routes.ts';
 import { toolRoutes } from './tool-routes.ts';
 import type { Turns } from './turns.ts';
-import { isObject } from './values.ts';
+import { badRequest, isObject } from './values.ts';
 import { vhostRoutes } from './vhost-routes.ts';
 import { textOf, writeAnswer } from './writing.ts';
 
-/** `more`: routes of other rooms. */
+/** `more`: routes from other folders. */
 export function managementRoutes(context: Context, more: readonly Route[] = []): Route[] {
   const routes = [
     statisticsRoutes,
@@ -52,6 +55,8 @@ export function managementRoutes(context: Context, more: readonly Route[] = []):
     deadLetterRoutes,
     clientRoutes,
     queueRoutes,
+    streamRoutes,
+    groupRoutes,
     exchangeRoutes,
     bindingRoutes,
     vhostRoutes,
@@ -77,7 +82,7 @@ export class Management {
   /** Identifies the users of requests. */
   readonly authentication: Authentication;
 
-  /** `more`: routes of other rooms below /api/. */
+  /** `more`: routes below /api/ from other folders. */
   constructor(
     cluster: Cluster,
     broker: BrokerApi,
@@ -98,9 +103,9 @@ export class Management {
     return this.#context.turns;
   }
 
-  /** See `definitions-file.ts`. */
-  importFile(path: string, clock: Clock, log: Pick<Log, 'info'>): Promise<void> {
-    return importDefinitionsFile(this.#context, path, clock, log);
+  /** Returns the importer for a file with definitions (`definitions-file.ts`). */
+  definitionsFile(options: DefinitionsFileOptions): DefinitionsFile {
+    return new DefinitionsFile(this.#context, options);
   }
 
   /** Answers a request to /api/. Rejects only with errors of Warren itself. `path`: without its query. */
@@ -112,15 +117,35 @@ export class Management {
   ): Promise<void> {
     let answer: Answer;
     try {
-      answer = await this.#dispatch(request, response, pathOf(path.slice('/api'.length)), query);
+      const names = pathOf(path.slice('/api'.length));
+      if (path.endsWith('/')) this.#checkLastName(request.method, names, path);
+      answer = await this.#dispatch(request, response, names, query);
     } catch (error) {
-      answer = answerOf(error);
+      answer = answerOf(error, request.method);
       if (answer.status === 401 && request.headers[uiHeader] === undefined)
         response.setHeader('www-authenticate', 'Basic realm="RabbitMQ Management"');
     }
-    // The unread rest of a body would be taken for the next request.
+    // Close the connection, because the unread rest of the body would be read as the next request.
     if (!request.complete) response.setHeader('connection', 'close');
     await writeAnswer(response, answer, this.#context.turns);
+  }
+
+  /** Users with the same audience get the same answer to a GET request. `path`: with /api/ and its query. */
+  audienceOf(principal: Principal, path: string): string {
+    const { tags } = principal;
+    if (seesAll(principal) && this.#isForAll(path)) return `tags ${[...tags].sort().join(' ')}`;
+    return `user ${identityOf(principal)} ${this.#context.cluster.metadata.access.version}`;
+  }
+
+  /** False if the path requires a permission on a single queue. Users who may see all lists may lack that permission. */
+  #isForAll(path: string): boolean {
+    const [plain = ''] = path.slice('/api'.length).split('?', 1);
+    try {
+      const found = this.#routes.find(pathOf(plain)).find(({ route }) => route.method === 'GET');
+      return found !== undefined && Object.keys(found.route.access.on).length === 0;
+    } catch {
+      return false;
+    }
   }
 
   /** Returns the answer to a GET request of this user, as JSON. `path`: with /api/. Rejects only with errors of Warren itself. */
@@ -155,22 +180,30 @@ export class Management {
     path: readonly string[],
     query: URLSearchParams,
   ): Promise<Answer> {
-    const visitor = await this.authentication.identify(request);
+    const method = request.method === 'HEAD' ? 'GET' : request.method;
+    const found = this.#routes.find(path).find(({ route }) => route.method === method);
+    const visitor = await this.authentication.identify(request, found?.route.access ?? null);
     this.#renew(visitor, request, response);
     const { options, turns } = this.#context;
-    return this.#handle(request.method === 'HEAD' ? 'GET' : request.method, path, {
+    return this.#handle(method, path, {
       query,
       principal: visitor.principal,
-      remoteAddress: request.socket.remoteAddress ?? '',
+      remoteAddress: clientAddress(request),
       onLost: (run) =>
         response.once('close', () => {
           if (!response.writableFinished) run();
         }),
-      bytes: (memory) => receive(request, options.bodyBytesMax, memory),
+      bytes: (memory, bytesMax = options.bodyBytesMax) => receive(request, bytesMax, memory),
       header: (name) => [request.headers[name] ?? []].flat()[0],
       body: () => readObject(request, options, turns),
       document: () => readDocument(request, options, turns),
     });
+  }
+
+  /** Refuses a change whose path lacks its last name: `POST /api/definitions/` would import into all virtual hosts instead of one. */
+  #checkLastName(method: string | undefined, names: readonly string[], path: string): void {
+    const longer = this.#routes.find([...names, '']).some(({ route }) => route.method === method);
+    if (method !== 'GET' && longer) throw badRequest(`the last name in path '${path}' is empty`);
   }
 
   #renew({ session }: Visitor, request: IncomingMessage, response: ServerResponse): void {
@@ -188,7 +221,10 @@ export class Management {
       if (methods === '') throw new BrokerError('not-found', `the management API has no /api/${path.join('/')} here`);
       return { status: 405, body: { error: 'method_not_allowed', reason: `only ${methods}` } };
     }
-    if (found.route.role !== null) checkRole(principal, found.route.role);
+    const empty = emptyName(found.names);
+    if (empty !== null)
+      throw badRequest(`the ${empty} in path '/api/${path.map(encodeURIComponent).join('/')}' is empty`);
+    checkTag(principal, found.route.access);
     this.#checkVhost(principal, method, found.names.vhost);
     const { options } = this.#context;
     const answer = await found.route.handle(request, found.names as never);

@@ -1,22 +1,27 @@
-// Describes queues, exchanges, bindings and nodes in RabbitMQ's words. Reads the cluster; stateless.
+// Describes queues, exchanges and bindings in RabbitMQ's words. Reads the cluster; stateless.
 
 import { createHash } from 'node:crypto';
-import type {
-  AppliedPolicies,
-  Arguments,
-  BindingRecord,
-  Cluster,
-  ClusterStatus,
-  ExchangeRecord,
-  QueueRecord,
-  QueueStatus,
-  RedriveStatus,
+import {
+  type AppliedPolicies,
+  type Arguments,
+  type BindingRecord,
+  type Cluster,
+  type ClusterStatus,
+  type ExchangeRecord,
+  isStream,
+  type JsonObject,
+  type QueueRecord,
+  type QueueStatus,
+  type RedriveStatus,
+  type StreamStatus,
 } from '../../../cluster/index.ts';
-import type { Endpoint } from '../../listener/listener.ts';
-import type { ClusterStatistics, Figures } from '../../statistics/cluster-statistics.ts';
-import { type Depth, messagesIn, type NodeFigures } from '../../statistics/counts.ts';
+import { type QueueArgument, queueArguments } from '../../broker/queue-arguments.ts';
+import { readerSums } from '../../broker/streams/reader-sums.ts';
+import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
+import { type Depth, messagesIn } from '../../statistics/counts.ts';
 import { countedColumn, depthFields, exchangeStats, queueStats } from './figures.ts';
 import type { Kind } from './lists.ts';
+import { describeStream } from './stream-rows.ts';
 import { argumentsAsJson, type Description } from './values.ts';
 
 /** Fields that only a queue's shard knows, here or on other nodes, and the place of that shard. */
@@ -26,6 +31,7 @@ const statusFields: ReadonlySet<string> = new Set([
   'messages_ready',
   'messages_unacknowledged',
   'messages_delayed',
+  'messages_dlx',
   'message_bytes',
   'consumers',
   'node',
@@ -39,6 +45,11 @@ const statusFields: ReadonlySet<string> = new Set([
   'messages_delayed_details',
   'oldest_message_seconds',
   'head_message_timestamp',
+  'first_offset',
+  'next_offset',
+  'first_time',
+  'last_time',
+  'behind',
 ]);
 
 /** Create one for each request: it looks up the places of shards once. */
@@ -55,10 +66,14 @@ export function queueKind(cluster: Cluster, statistics: ClusterStatistics): Kind
         const place = (placeOf ??= placesIn(cluster.status()));
         const { missing } = await statistics.objects();
         const now = Date.now();
+        const streams = queues.flatMap(({ shard, uid }) => (isStream(cluster.metadata, shard) ? [uid] : []));
+        const readers = await readerSums(cluster, streams);
         return Promise.all(
           queues.map(async (queue) => ({
             ...describe(queue),
-            ...describeStatus(await statusOf(cluster, queue)),
+            ...(isStream(cluster.metadata, queue.shard)
+              ? describeStream(await streamStatusOf(cluster, queue), readers.get(queue.uid))
+              : describeStatus(await statusOf(cluster, queue))),
             ...depthFields(statistics.depth(queue), now),
             message_stats: queueStats(statistics.queue(queue.uid), missing.length === 0),
             ...place(queue),
@@ -88,6 +103,7 @@ const depthColumns: Readonly<Record<string, (depth: Depth) => number>> = {
   messages_ready: ({ ready }) => ready,
   messages_unacknowledged: ({ unacknowledged }) => unacknowledged,
   messages_delayed: ({ delayed = 0 }) => delayed,
+  messages_dlx: ({ departing = 0 }) => departing,
   message_bytes: ({ bytes }) => bytes,
   consumers: ({ consumers }) => consumers,
   'messages_details.rate': ({ readyRate, unacknowledgedRate, delayedRate = 0 }) =>
@@ -100,16 +116,28 @@ const depthColumns: Readonly<Record<string, (depth: Depth) => number>> = {
 export const statusOf = (cluster: Cluster, { shard, uid }: QueueRecord): Promise<QueueStatus | undefined> =>
   new Promise((resolve) => cluster.queueStatus(shard, uid, resolve));
 
+export const streamStatusOf = (cluster: Cluster, { shard, uid }: QueueRecord): Promise<StreamStatus | undefined> =>
+  new Promise((resolve) => cluster.streamStatus(shard, uid, resolve));
+
 function describeDeclared({ metadata }: Cluster, queue: QueueRecord): Description {
   const terms = metadata.effectiveArguments(queue.uid) ?? queue.arguments;
+  const { definition, ...policies } = metadata.policies.appliedToQueue(queue.uid);
+  const inForce = isStream(metadata, queue.shard) ? ofStreams(definition) : definition;
   return {
     ...queueDefinition(queue),
     arguments: shownArguments(queue),
     vhost: queue.vhost,
     exclusive: queue.exclusive !== null,
     type: terms['x-queue-type'] ?? 'classic',
-    ...policiesOf(metadata.policies.appliedToQueue(queue.uid)),
+    ...policiesOf({ ...policies, definition: inForce }),
   };
+}
+
+/** Leaves out what a policy for all queues says and streams do not have. */
+function ofStreams(definition: JsonObject): JsonObject {
+  const known: Readonly<Record<string, QueueArgument>> = queueArguments;
+  const entries = Object.entries(definition);
+  return Object.fromEntries(entries.filter(([name]) => known[`x-${name}`]?.of !== undefined));
 }
 
 /** Null without a policy, as in RabbitMQ. */
@@ -121,25 +149,36 @@ const policiesOf = ({ policy, operatorPolicy, definition }: AppliedPolicies): De
 
 function describeStatus(status: QueueStatus | undefined) {
   if (status === undefined) return { state: 'down' };
-  const { ready, unsettled, returning, delayed = 0, consumers, bytes, redrive } = status;
+  const { ready, unsettled, returning, delayed = 0, departing = 0, consumers, bytes, redrive } = status;
   return {
     state: 'running',
-    messages: ready + unsettled + delayed,
+    messages: ready + unsettled + delayed + departing,
     messages_ready: ready + returning,
     messages_unacknowledged: unsettled - returning,
     messages_delayed: delayed,
+    // Dead letters and redriven messages on their way, by RabbitMQ's name.
+    messages_dlx: departing,
     message_bytes: bytes,
     consumers,
     ...(redrive === undefined ? {} : { redrive: describeRedrive(redrive) }),
   };
 }
 
-export const describeRedrive = ({ to, perSecond, state, total, moved, startedAt }: RedriveStatus): Description => ({
+export const describeRedrive = ({
+  to,
+  perSecond,
+  state,
+  total,
+  moved,
+  departing = 0,
+  startedAt,
+}: RedriveStatus): Description => ({
   to,
   per_second: perSecond,
   state,
   total,
   moved,
+  on_their_way: departing,
   started_at: startedAt,
 });
 
@@ -152,14 +191,15 @@ function placesIn({ nodes, placements }: ClusterStatus): (queue: QueueRecord) =>
       const leader = names.get(number) ?? null;
       const members = voters.map((node) => names.get(node));
       const online = voters.filter((node) => isUp.has(node)).map((node) => names.get(node));
-      return [group, { node: leader, leader, members, online }];
+      // Tools take `node` for a text, if it is there.
+      return [group, { ...(leader === null ? {} : { node: leader }), leader, members, online }];
     }),
   );
   return ({ shard, home }) => (home === null ? places.get(shard) : { node: names.get(home.node) }) ?? {};
 }
 
 const shownArguments = ({ arguments: declared }: { readonly arguments: Arguments }) =>
-  argumentsAsJson(declared, 'undefined');
+  argumentsAsJson(declared, 'shown');
 
 /** The queue's definition as declared. */
 export function queueDefinition({ name, durable, autoDelete, arguments: declared }: QueueRecord): Description {
@@ -223,47 +263,3 @@ export function exchangeKind({ metadata }: Cluster, statistics: ClusterStatistic
 }
 
 export const bindingKind: Kind<BindingRecord> = { nameOf: () => null, describe: describeBinding };
-
-/** For records that are descriptions already. */
-export const describedKind: Kind<Description> = { nameOf: ({ name }) => `${name}`, describe: (row) => row };
-
-export function describeNodes(cluster: Cluster, { nodes }: Figures): Description[] {
-  const status = cluster.status();
-  return status.nodes.map(({ node, name, up, pid, state, peer, amqp, http }) => ({
-    name,
-    type: 'disc',
-    running: up,
-    os_pid: `${pid}`,
-    being_drained: state === 'leaving' || isDrained(nodes.get(node)),
-    cluster_links: peer === '' ? [] : [{ peer_addr: peer }],
-    // Warren has no memory alarm like RabbitMQ's: waiting bytes pause publishers long before memory runs out.
-    ...(nodes.has(node) ? { mem_alarm: false, ...nodes.get(node)!.resources } : {}),
-    partitions: [],
-    listeners: listenersOf({ name, amqp, http }, nodes.get(node)),
-  }));
-}
-
-const isDrained = (figures: NodeFigures | undefined): boolean =>
-  figures?.findings.some(({ kind }) => kind === 'node-drained') === true;
-
-/** RabbitMQ's names of the protocols with TLS. */
-const secureNames: Readonly<Record<string, string>> = { amqp: 'amqp/ssl', http: 'https' };
-
-export const describeListener = (node: string, { protocol, host, port, hasTls }: Endpoint) => ({
-  node,
-  protocol: hasTls ? (secureNames[protocol] ?? `${protocol}/ssl`) : protocol,
-  ip_address: host,
-  port,
-});
-
-/** The addresses where clients connect to a node: all of them if the node has answered, otherwise the first of each protocol. */
-export function listenersOf(
-  { name, amqp, http }: Pick<ClusterStatus['nodes'][number], 'name' | 'amqp' | 'http'>,
-  figures: NodeFigures | undefined,
-) {
-  if (figures?.listeners !== undefined) return figures.listeners.map((listener) => describeListener(name, listener));
-  return Object.entries({ amqp, http }).map(([protocol, address]) => {
-    const colon = address.lastIndexOf(':');
-    return { node: name, protocol, ip_address: address.slice(0, colon), port: Number(address.slice(colon + 1)) };
-  });
-}

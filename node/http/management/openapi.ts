@@ -4,9 +4,9 @@ import type { Route } from './routes.ts';
 
 const nameOf = (word: string): string | null => (word.startsWith(':') ? word.slice(1) : null);
 
-const operationOf = ({ words, about, role, method }: Route) => ({
+const operationOf = ({ words, about, access: { who }, method }: Route) => ({
   summary: about,
-  description: role === null ? 'Needs permissions in the virtual host.' : `Needs the tag \`${role}\`.`,
+  description: who === 'user' ? 'Needs permissions in the virtual host.' : `Needs the tag \`${who}\`.`,
   operationId: [method.toLowerCase(), ...words.map((word) => nameOf(word) ?? word)].join('-').replace(/[^\w-]/g, ''),
   parameters: words.flatMap((word) => {
     const name = nameOf(word);

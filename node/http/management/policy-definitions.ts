@@ -1,57 +1,39 @@
-// The keys and values of a policy's definition. Pure.
+// The keys and values of a policy's definition. Most are arguments of queues without their `x-` (`broker/queue-arguments.ts`). Pure.
 
-import { retryTypes } from '../../broker/arguments.ts';
+import { count, text, type ValueRule } from '../../broker/argument-values.ts';
+import { queueArgumentRows } from '../../broker/queue-arguments.ts';
 
-type Check = (value: unknown) => string | null;
-
-const count: Check = (value) =>
-  Number.isSafeInteger(value) && (value as number) >= 0 ? null : 'a whole number from 0 on';
-const text: Check = (value) => (typeof value === 'string' ? null : 'text');
-const oneOf =
-  (...allowed: readonly string[]): Check =>
-  (value) =>
-    allowed.includes(value as string) ? null : `one of ${allowed.join(', ')}`;
-const anything: Check = () => null;
-
-const positive: Check = (value) =>
-  Number.isSafeInteger(value) && (value as number) > 0 ? null : 'a whole number from 1 on';
+const ofQueues = queueArgumentRows.flatMap(([name, { value, policy }]) =>
+  policy === undefined ? [] : [{ key: name.replace(/^x-/, ''), value, isLimit: policy !== 'declared' }],
+);
+const rulesOf = (rows: typeof ofQueues) => Object.fromEntries(rows.map(({ key, value }) => [key, value]));
 
 /** Limits; operator policies may set these too. */
-const limits: Readonly<Record<string, Check>> = {
-  'message-ttl': count,
-  expires: positive,
-  'max-length': count,
-  'max-length-bytes': count,
+const limits: Readonly<Record<string, ValueRule>> = {
+  ...rulesOf(ofQueues.filter(({ isLimit }) => isLimit)),
+  // Hints for RabbitMQ's storage of a queue, without effect here.
   'max-in-memory-length': count,
   'max-in-memory-bytes': count,
-  'delivery-limit': (value) => (Number.isSafeInteger(value) ? null : 'a whole number'),
-  'consumer-timeout': count,
-  overflow: oneOf('drop-head', 'reject-publish', 'reject-publish-dlx'),
   'target-group-size': count,
-  'delayed-retry-type': oneOf(...retryTypes),
-  'delayed-retry-min': positive,
-  'delayed-retry-max': positive,
-  'delayed-retry-multiplier': positive,
 };
 
-const settings: Readonly<Record<string, Check>> = {
+/** The settings that a policy can have, with the rule for their values; null: any value. */
+const settings: Readonly<Record<string, ValueRule | null>> = {
   ...limits,
-  'dead-letter-exchange': text,
-  'dead-letter-routing-key': text,
-  'dead-letter-strategy': oneOf('at-most-once', 'at-least-once'),
+  ...rulesOf(ofQueues),
   'alternate-exchange': text,
   // Hints for RabbitMQ's placement and storage of a queue. Warren replicates every queue, so they have no effect.
-  'queue-mode': anything,
-  'queue-version': anything,
-  'queue-master-locator': anything,
-  'queue-leader-locator': anything,
-  'initial-cluster-size': anything,
-  'ha-mode': anything,
-  'ha-params': anything,
-  'ha-sync-mode': anything,
-  'ha-sync-batch-size': anything,
-  'ha-promote-on-shutdown': anything,
-  'ha-promote-on-failure': anything,
+  'queue-mode': null,
+  'queue-version': null,
+  'queue-master-locator': null,
+  'queue-leader-locator': null,
+  'initial-cluster-size': null,
+  'ha-mode': null,
+  'ha-params': null,
+  'ha-sync-mode': null,
+  'ha-sync-batch-size': null,
+  'ha-promote-on-shutdown': null,
+  'ha-promote-on-failure': null,
 };
 
 /** Returns the names in a definition that Warren does not know, such as those of RabbitMQ's federation. */
@@ -68,11 +50,16 @@ export function definitionProblem(
   if (entries.length === 0) return 'it is empty: a policy needs at least one setting';
   for (const [name, value] of entries) {
     if (!Object.hasOwn(known, name)) return `'${name}' is no setting; there are ${Object.keys(known).join(', ')}`;
-    const allowed = known[name]!(value);
-    if (allowed !== null) return `${name} must be ${allowed}`;
+    const rule = known[name] ?? null;
+    if (rule !== null && !allows(rule, value)) return `${name} must be ${rule.allowed}`;
   }
   return retryProblem(definition);
 }
+
+/** Rules know values that JSON does not have, such as 64-bit integers: an object that looks like one is refused. */
+const allows = ({ check }: ValueRule, value: unknown): boolean =>
+  (typeof value === 'string' || typeof value === 'boolean' || Number.isSafeInteger(value)) &&
+  check(value as string | boolean | number) === null;
 
 function retryProblem({
   'delayed-retry-type': type = 'disabled',

@@ -2,6 +2,7 @@
 
 import type { JsonObject, JsonValue, ParameterRecord, PolicyRecord, PolicyTarget } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
+import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
 import type { Context } from './context.ts';
 import { list } from './lists.ts';
 import { definitionProblem } from './policy-definitions.ts';
@@ -19,7 +20,7 @@ const ownRoutes: ReadonlyMap<string, string> = new Map([
   ['policy', 'policies/VHOST/NAME'],
 ]);
 
-/** Returns the reason why a parameter would be stored without any effect, which nobody would notice; or null. */
+/** Returns why a parameter must be refused, or null. Without this check it would be stored, and silently have no effect. */
 export function parameterProblem(component: string): string | null {
   if (/^(shovel|federation)/.test(component)) return `Warren has no ${component}: its messages would not be moved`;
   const path = ownRoutes.get(component);
@@ -57,8 +58,8 @@ export function readPolicy(given: { readonly [name: string]: unknown }, isOperat
 
 export function policyRoutes(context: Context): Route[] {
   return [
-    ...routesOf(context, 'policies', false, 'policies', 'policymaker'),
-    ...routesOf(context, 'operator-policies', true, 'operator policies', 'administrator'),
+    ...routesOf(context, 'policies', false, 'policies'),
+    ...routesOf(context, 'operator-policies', true, 'operator policies'),
     ...parameterRoutes(context),
   ];
 }
@@ -68,7 +69,6 @@ function routesOf(
   path: 'policies' | 'operator-policies',
   isOperator: boolean,
   what: string,
-  role: 'policymaker' | 'administrator',
 ): Route[] {
   const { cluster, options, turns } = context;
   const { metadata } = cluster;
@@ -102,19 +102,12 @@ function routesOf(
         await context.change(request, { kind: 'setPolicy', vhost, name, ...wanted });
         return isNew ? created : done;
       },
-      role,
     ),
-    route(
-      'DELETE',
-      `${path}/:vhost/:policy`,
-      `deletes one of the ${what}`,
-      async (request, names) => {
-        const { vhost, name } = policy(names.vhost, names.policy);
-        await context.change(request, { kind: 'clearPolicy', vhost, name, isOperator });
-        return done;
-      },
-      role,
-    ),
+    route('DELETE', `${path}/:vhost/:policy`, `deletes one of the ${what}`, async (request, names) => {
+      const { vhost, name } = policy(names.vhost, names.policy);
+      await context.change(request, { kind: 'clearPolicy', vhost, name, isOperator });
+      return done;
+    }),
   ];
 }
 
@@ -130,19 +123,23 @@ function parameterRoutes(context: Context): Route[] {
     if (value === undefined) throw badRequest('value is missing');
     return value as JsonValue;
   };
+  /** Global parameters that each cluster has, as in RabbitMQ. */
+  const ownParameters = (): Description[] => {
+    const status = context.cluster.status();
+    return [
+      { name: clusterNameParameter, value: shownClusterName(metadata, status) },
+      { name: 'internal_cluster_id', value: status.clusterId },
+    ];
+  };
   const shown = (records: Iterable<ParameterRecord>) => [...records].map(describeParameter);
   const visible = ({ principal }: ApiRequest) => {
     const isVisible = visibleVhosts(metadata.access, principal);
     return shown(metadata.parameters.parameters()).filter(({ vhost }) => isVisible(`${vhost}`));
   };
   return [
-    route('GET', 'parameters', 'parameters of all virtual hosts', (request) => ok(visible(request)), 'policymaker'),
-    route(
-      'GET',
-      'parameters/:component',
-      'parameters of a component',
-      (request, { component }) => ok(visible(request).filter((one) => one.component === component)),
-      'policymaker',
+    route('GET', 'parameters', 'parameters of all virtual hosts', (request) => ok(visible(request))),
+    route('GET', 'parameters/:component', 'parameters of a component', (request, { component }) =>
+      ok(visible(request).filter((one) => one.component === component)),
     ),
     route(
       'GET',
@@ -150,14 +147,9 @@ function parameterRoutes(context: Context): Route[] {
       'parameters of a component in a virtual host',
       (_, { component, vhost }) =>
         ok(shown(metadata.parameters.parameters(context.vhost(vhost))).filter((one) => one.component === component)),
-      'policymaker',
     ),
-    route(
-      'GET',
-      'parameters/:component/:vhost/:name',
-      'one parameter',
-      (_, { component, vhost, name }) => ok(describeParameter(parameter(context.vhost(vhost), component, name))),
-      'policymaker',
+    route('GET', 'parameters/:component/:vhost/:name', 'one parameter', (_, { component, vhost, name }) =>
+      ok(describeParameter(parameter(context.vhost(vhost), component, name))),
     ),
     route(
       'PUT',
@@ -177,7 +169,6 @@ function parameterRoutes(context: Context): Route[] {
         });
         return isNew ? created : done;
       },
-      'policymaker',
     ),
     route(
       'DELETE',
@@ -188,44 +179,25 @@ function parameterRoutes(context: Context): Route[] {
         await context.change(request, { kind: 'clearParameter', vhost: of, component, name });
         return done;
       },
-      'policymaker',
     ),
-    route(
-      'GET',
-      'global-parameters',
-      'global parameters',
-      () => ok(shown(metadata.parameters.parameters(null))),
-      'policymaker',
-    ),
-    route(
-      'GET',
-      'global-parameters/:name',
-      'one global parameter',
-      (_, { name }) => ok(describeParameter(parameter(null, '', name))),
-      'policymaker',
-    ),
-    route(
-      'PUT',
-      'global-parameters/:name',
-      'sets a global parameter: `value`',
-      async (request, { name }) => {
-        const isNew = metadata.parameters.parameter(null, '', name) === undefined;
-        const value = await readValue(request);
-        await context.change(request, { kind: 'setParameter', vhost: null, component: '', name, value });
-        return isNew ? created : done;
-      },
-      'administrator',
-    ),
-    route(
-      'DELETE',
-      'global-parameters/:name',
-      'deletes a global parameter',
-      async (request, { name }) => {
-        parameter(null, '', name);
-        await context.change(request, { kind: 'clearParameter', vhost: null, component: '', name });
-        return done;
-      },
-      'administrator',
-    ),
+    route('GET', 'global-parameters', 'global parameters', () => {
+      const given = shown(metadata.parameters.parameters(null));
+      return ok([...ownParameters().filter(({ name }) => !given.some((one) => one.name === name)), ...given]);
+    }),
+    route('GET', 'global-parameters/:name', 'one global parameter', (_, { name }) => {
+      const own = ownParameters().find((one) => one.name === name);
+      return ok(own ?? describeParameter(parameter(null, '', name)));
+    }),
+    route('PUT', 'global-parameters/:name', 'sets a global parameter: `value`', async (request, { name }) => {
+      const isNew = metadata.parameters.parameter(null, '', name) === undefined;
+      const value = await readValue(request);
+      await context.change(request, { kind: 'setParameter', vhost: null, component: '', name, value });
+      return isNew ? created : done;
+    }),
+    route('DELETE', 'global-parameters/:name', 'deletes a global parameter', async (request, { name }) => {
+      parameter(null, '', name);
+      await context.change(request, { kind: 'clearParameter', vhost: null, component: '', name });
+      return done;
+    }),
   ];
 }

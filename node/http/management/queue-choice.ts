@@ -1,29 +1,36 @@
 // Filters lists of queues by their state: `?only=growing`. Uses the reports that nodes exchange every second, so no queue has to be asked.
 
-import type { QueueRecord } from '../../../cluster/index.ts';
+import { isStream, type QueueRecord } from '../../../cluster/index.ts';
+import { keepsGroups } from '../../broker/topics/group-store.ts';
 import { type Depth, messagesIn } from '../../statistics/counts.ts';
 import type { Context } from './context.ts';
 import { badRequest } from './values.ts';
 
-/** Undefined: no node reports the queue. */
+/** Selects queues by their depth. Undefined: no node reports the queue. */
 const choices: Readonly<Record<string, (depth: Depth | undefined) => boolean>> = {
   growing: (depth) => (depth?.growsSince ?? 0) > 0,
-  'no-consumer': (depth) => depth?.consumers === 0 && depth.ready > 0,
-  'not-empty': (depth) => depth !== undefined && messagesIn(depth) > 0,
+  'no-consumer': (depth) => depth?.consumers === 0 && depth.ready > 0 && depth.isStream !== true,
+  'not-empty': (depth) => depth !== undefined && messagesIn(depth) > 0 && depth.isStream !== true,
   unavailable: (depth) => depth === undefined,
 };
 
-/** `only` null: all queues. */
+/** `only` null: all queues, without those that keep consumer groups. */
 export async function choose(
-  { statistics }: Context,
-  queues: Iterable<QueueRecord>,
+  { cluster: { metadata }, statistics }: Context,
+  all: Iterable<QueueRecord>,
   only: string | null,
 ): Promise<Iterable<QueueRecord>> {
+  const queues = pick(all, (queue) => !keepsGroups(queue));
   if (only === null) return queues;
-  if (!Object.hasOwn(choices, only)) throw badRequest(`only must be one of ${Object.keys(choices).join(', ')}`);
+  if (only === 'stream' || only === 'queue')
+    return pick(queues, ({ shard }) => isStream(metadata, shard) === (only === 'stream'));
+  if (!Object.hasOwn(choices, only))
+    throw badRequest(`only must be one of ${Object.keys(choices).join(', ')}, stream, queue`);
   await statistics.objects();
   const fits = choices[only]!;
-  return (function* () {
-    for (const queue of queues) if (fits(statistics.depth(queue))) yield queue;
-  })();
+  return pick(queues, (queue) => fits(statistics.depth(queue)));
+}
+
+function* pick(queues: Iterable<QueueRecord>, fits: (queue: QueueRecord) => boolean): Generator<QueueRecord> {
+  for (const queue of queues) if (fits(queue)) yield queue;
 }

@@ -1,21 +1,23 @@
 // Routes for queues and their messages.
 
-import type { QueueRecord } from '../../../cluster/index.ts';
-import type { Got, LeasedMessage, Peeked, Settlement } from '../../broker/api.ts';
-import { readStored } from '../../message/stored.ts';
+import { isStream, type QueueRecord } from '../../../cluster/index.ts';
+import type { Peeked, Settlement } from '../../broker/api.ts';
+import { identityOf } from '../../broker/logins.ts';
 import { consumersOf } from './client-routes.ts';
 import type { Context } from './context.ts';
 import { readQueue } from './definitions.ts';
 import { queueHistory, rangeOf } from './figures.ts';
 import { list, Rows } from './lists.ts';
-import { queueKind } from './objects.ts';
+import { describeMessage, readExtent } from './message-rows.ts';
+import { queueKind, streamStatusOf } from './objects.ts';
 import { choose } from './queue-choice.ts';
 import type { ApiRequest } from './requests.ts';
 import { seesAll, visibleOf } from './roles.ts';
 import { type Answer, created, done, ok, type Route, route } from './routes.ts';
-import { badRequest, type Description, propertiesAsJson } from './values.ts';
+import { readStream } from './stream-routes.ts';
+import { describeReaders } from './stream-rows.ts';
+import { badRequest, type Description } from './values.ts';
 
-const getMax = 1000;
 const settlements: ReadonlyMap<unknown, Settlement> = new Map<unknown, Settlement>([
   ['ack_requeue_true', 'requeue'],
   ['reject_requeue_true', 'reject'],
@@ -23,7 +25,8 @@ const settlements: ReadonlyMap<unknown, Settlement> = new Map<unknown, Settlemen
   ['reject_requeue_false', 'discard'],
 ]);
 
-const onlyHelp = '`only` takes those that are `growing`, `no-consumer`, `not-empty` or `unavailable`';
+const onlyHelp =
+  '`only` takes those that are `growing`, `no-consumer`, `not-empty`, `unavailable`, a `stream`, or a `queue` and no stream';
 
 function* inVhost(queues: Iterable<QueueRecord>, vhost: string): Generator<QueueRecord> {
   for (const queue of queues) if (queue.vhost === vhost) yield queue;
@@ -36,7 +39,7 @@ export function queueRoutes(context: Context): Route[] {
     route('GET', 'queues', `all queues; ${onlyHelp}`, async ({ query, principal }) => {
       const only = query.get('only');
       const queues = await choose(context, visibleOf(metadata.queues(), metadata.access, principal), only);
-      const viewer = seesAll(principal) ? '' : `user ${principal.user} ${metadata.access.version}`;
+      const viewer = seesAll(principal) ? '' : `user ${identityOf(principal)} ${metadata.access.version}`;
       const pages = queuePages.of(`${only ?? ''} ${viewer}`);
       return ok(await list(queues, queueKind(cluster, statistics), query, options, turns, pages));
     }),
@@ -55,7 +58,9 @@ export function queueRoutes(context: Context): Route[] {
         const [described] = await queueKind(cluster, statistics).more!.describe([queue]);
         // A queue without consumers needs no question to other nodes.
         const consumers = described!.consumers === 0 ? [] : await consumersOf(context, queue.vhost, queue.name);
-        const description = { ...described, consumer_details: consumers } as Description;
+        const status = isStream(metadata, queue.shard) ? await streamStatusOf(cluster, queue) : undefined;
+        const readers = status === undefined ? {} : { readers: describeReaders(status, consumers) };
+        const description = { ...described, consumer_details: consumers, ...readers } as Description;
         const [lengths, rates] = [rangeOf(query, 'lengths'), rangeOf(query, 'msg_rates')];
         if (lengths === null && rates === null) return ok(description);
         const [samples = []] = await statistics.histories([queue.uid]);
@@ -105,7 +110,7 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'GET',
       'queues/:vhost/:queue/messages',
-      'the first ready messages, which stay as they are: `count`, `truncate`, `encoding`',
+      'the first ready messages, which stay as they are: `count`, `truncate`, `encoding`. Of a stream the records from `offset` on, for which it waits `wait_seconds`: [more](streams.md#http)',
       (request, { vhost, queue }) => look(context, request, vhost, queue),
     ),
     route(
@@ -122,7 +127,7 @@ async function get(context: Context, request: ApiRequest, vhost: string, path: s
   const { count = 1, ackmode = 'ack_requeue_true', encoding = 'auto', truncate } = await request.body();
   const settlement = settlements.get(ackmode);
   if (settlement === undefined) throw badRequest(`ackmode must be one of ${[...settlements.keys()].join(', ')}`);
-  const wanted = readExtent(count, encoding, truncate, bodyBytesMax);
+  const wanted = readExtent(count, encoding, truncate);
   const { name: queue } = context.queue(vhost, path);
   const got = await context.as(request, vhost, (client) => client.get(queue, wanted.count, bodyBytesMax, settlement));
   return ok(
@@ -136,8 +141,12 @@ async function look(context: Context, request: ApiRequest, vhost: string, path: 
   const { query } = request;
   const { bodyBytesMax } = context.options;
   const encoding = query.get('encoding') ?? 'auto';
-  const wanted = readExtent(query.get('count') ?? 20, encoding, query.get('truncate'), bodyBytesMax);
-  const { name } = context.queue(vhost, path);
+  const wanted = readExtent(query.get('count') ?? 20, encoding, query.get('truncate'));
+  const queue = context.queue(vhost, path);
+  if (isStream(context.cluster.metadata, queue.shard))
+    return readStream(context, request, queue, wanted, encoding === 'auto');
+  const { name } = queue;
+  if (query.has('offset')) throw badRequest(`queue '${name}' is no stream, so its messages have no offsets`);
   const found = await context.as(request, vhost, (client) =>
     client.ask<readonly Peeked[]>((channel, reply) => channel.peekQueue(name, wanted.count, bodyBytesMax, reply)),
   );
@@ -146,36 +155,4 @@ async function look(context: Context, request: ApiRequest, vhost: string, path: 
       for (const message of found) yield [describeMessage(message, encoding === 'auto', wanted.shownBytes)];
     }),
   );
-}
-
-/** Reads how many messages a request wants, and how much of each payload. */
-export function readExtent(count: unknown, encoding: unknown, truncate: unknown, bytesMax: number) {
-  const messages = Number(count);
-  if (!Number.isInteger(messages) || messages < 1 || messages > getMax)
-    throw badRequest(`count must be a whole number from 1 to ${getMax}`);
-  if (encoding !== 'auto' && encoding !== 'base64') throw badRequest('encoding must be auto or base64');
-  const shownBytes = Math.min(bytesMax, Number(truncate ?? bytesMax));
-  if (!(shownBytes >= 0)) throw badRequest('truncate must be a number of bytes');
-  return { count: messages, shownBytes };
-}
-
-export function describeMessage(
-  got: Got | Peeked | LeasedMessage,
-  mayBeText: boolean,
-  shownBytes: number,
-): Description {
-  const { exchange, routingKey, properties, body } = readStored(got.message);
-  const shown = body.subarray(0, shownBytes);
-  const text = shown.toString('utf8');
-  const isText = mayBeText && Buffer.from(text, 'utf8').equals(shown);
-  return {
-    payload_bytes: body.length,
-    redelivered: got.redelivered,
-    exchange,
-    routing_key: routingKey,
-    ...('remaining' in got ? { message_count: got.remaining } : {}),
-    properties: propertiesAsJson(properties),
-    payload: isText ? text : shown.toString('base64'),
-    payload_encoding: isText ? 'string' : 'base64',
-  };
 }

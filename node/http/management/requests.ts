@@ -10,20 +10,25 @@ export interface ApiRequest {
   readonly remoteAddress: string;
   /** Calls `run` once if the client closes its connection before it has its answer. */
   onLost(run: () => void): void;
-  /** `name`: in lower case. */
+  /** Returns a header of the request. `name`: in lower case. */
   header(name: string): string | undefined;
-  /** Returns the body as it was sent. Rejects if it is too large, or has no place in `memory`. */
-  bytes(memory: BodyMemory): Promise<Buffer>;
+  /** Returns the body as it was sent. Rejects if it is too large, or has no place in `memory`. `bytesMax`: default: as for all bodies. */
+  bytes(memory: BodyMemory, bytesMax?: number): Promise<Buffer>;
   /** Returns an object; {} without a body. Rejects if the body is too large, or not JSON. */
   body(): Promise<{ readonly [name: string]: unknown }>;
   /** Returns definitions. Rejects like `body`, and if there are none. */
   document(): Promise<Document>;
 }
 
-/** Throws for invalid percent-encoding. */
+/**
+ * Splits the path of a request into its names; an empty one stays where it is. Slashes before and after all parts have no meaning. Throws for invalid
+ * percent-encoding.
+ */
 export function pathOf(path: string): string[] {
+  const parts = path.split('/');
+  const start = parts.findIndex((part) => part !== '');
   try {
-    return path.split('/').filter(Boolean).map(decodeURIComponent);
+    return start < 0 ? [] : parts.slice(start, parts.findLastIndex((part) => part !== '') + 1).map(decodeURIComponent);
   } catch {
     throw badRequest(`invalid percent-encoding in path '${path}': write a percent sign as %25`);
   }

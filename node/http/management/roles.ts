@@ -1,26 +1,30 @@
-// Which users may call which routes, by their tags, as in RabbitMQ. The broker checks permissions for single queues and exchanges. Pure.
+// What the tags of users allow, as in RabbitMQ. `access/operations.ts` says which operation takes which tag. Pure.
 
 import type { AccessView } from '../../../cluster/index.ts';
+import type { Access, Tag } from '../../access/operations.ts';
 import type { Principal } from '../../broker/api.ts';
 import { BrokerError } from '../../errors.ts';
 
-/** `management`: sees and changes what its permissions allow. `monitoring`: sees everything. `policymaker`: also policies and parameters. */
-export type Role = 'management' | 'monitoring' | 'policymaker' | 'administrator';
-
-/** The other tags that include a role. */
-const included: Readonly<Record<Role, readonly string[]>> = {
+/** The other tags that include a tag. */
+const included: Readonly<Record<Tag, readonly string[]>> = {
   management: ['monitoring', 'policymaker', 'administrator'],
   monitoring: ['administrator'],
   policymaker: ['administrator'],
   administrator: [],
 };
 
-export const hasRole = ({ tags }: Principal, role: Role): boolean =>
-  tags.includes(role) || included[role].some((tag) => tags.includes(tag));
+export const hasTag = ({ tags }: Principal, tag: Tag): boolean =>
+  tags.includes(tag) || included[tag].some((other) => tags.includes(other));
 
-export function checkRole(principal: Principal, role: Role): void {
-  if (hasRole(principal, role)) return;
-  const text = `user '${principal.user}' needs the tag ${[role, ...included[role]].join(' or ')} for this`;
+/** Whether a logged-in user has the tag that an operation takes. */
+export const mayDo = (principal: Principal, { who }: Access): boolean =>
+  who === 'anybody' || who === 'user' || hasTag(principal, who);
+
+/** Throws unless the user has the tag that an operation takes. */
+export function checkTag(principal: Principal, access: Access): void {
+  const { who } = access;
+  if (who === 'anybody' || who === 'user' || mayDo(principal, access)) return;
+  const text = `user '${principal.user}' needs the tag ${[who, ...included[who]].join(' or ')} for this`;
   throw new BrokerError('not-authorised', text);
 }
 
@@ -38,7 +42,7 @@ function* inVhosts<T extends { readonly vhost: string }>(
   for (const record of records) if (isVisible(record.vhost)) yield record;
 }
 
-export const seesAll = (principal: Principal): boolean => principal.uid === null || hasRole(principal, 'monitoring');
+export const seesAll = (principal: Principal): boolean => principal.uid === null || hasTag(principal, 'monitoring');
 
 /** Returns the virtual hosts that a user may see. */
 export const visibleVhosts = (access: AccessView, principal: Principal): ((vhost: string) => boolean) =>
@@ -46,12 +50,12 @@ export const visibleVhosts = (access: AccessView, principal: Principal): ((vhost
 
 /** Returns the virtual hosts in which a user may change something: `monitoring` shows everything, and changes nothing. */
 export const changeableVhosts = (access: AccessView, principal: Principal): ((vhost: string) => boolean) =>
-  principal.uid === null || hasRole(principal, 'administrator') ? () => true : usableVhosts(access, principal);
+  principal.uid === null || hasTag(principal, 'administrator') ? () => true : usableVhosts(access, principal);
 
 const usableVhosts =
-  (access: AccessView, { user }: Principal) =>
+  (access: AccessView, { user, grant }: Principal) =>
   (vhost: string): boolean =>
-    access.permission(user, vhost) !== undefined;
+    grant?.entersVhost(vhost) ?? access.permission(user, vhost) !== undefined;
 
-/** Just this virtual host. */
+/** Returns a filter that accepts this virtual host alone. */
 export const only = (name: string) => (vhost: string) => vhost === name;

@@ -1,9 +1,9 @@
-// How a route is declared and found. Pure.
+// Declares and finds routes. `access/operations.ts` says who may call them. Pure.
 //
 //   route('GET', 'queues/:vhost/:queue', 'one queue', (request, { vhost, queue }) => …)
 
+import { type Access, accessOf } from '../../access/operations.ts';
 import type { ApiRequest } from './requests.ts';
-import type { Role } from './roles.ts';
 
 /** `body` omitted: an answer without a body. A `Buffer` is sent as it is; everything else as JSON. */
 export interface Answer {
@@ -31,8 +31,8 @@ export interface Route {
   readonly words: readonly string[];
   /** Description for the manual, in Markdown. */
   readonly about: string;
-  /** The role that the user needs; null: none, the broker checks the permissions. */
-  readonly role: Role | null;
+  /** The route's row in the table of rights. */
+  readonly access: Access;
   readonly handle: (request: ApiRequest, names: never) => Answer | Promise<Answer>;
 }
 
@@ -41,9 +41,14 @@ export function route<Pattern extends string>(
   pattern: Pattern,
   about: string,
   handle: (request: ApiRequest, names: Readonly<Record<NamesIn<Pattern>, string>>) => Answer | Promise<Answer>,
-  role: Role | null = 'management',
 ): Route {
-  return { method, words: pattern.split('/'), about, handle, role };
+  return {
+    method,
+    words: pattern.split('/'),
+    about,
+    handle,
+    access: accessOf(`${method} ${pattern}`, 'api', 'messages'),
+  };
 }
 
 /** Returns the parts of the path where the route has names; null: the path belongs to another route. */
@@ -54,6 +59,13 @@ export function namesOf({ words }: Route, path: readonly string[]): Readonly<Rec
   for (let i = 0; i < words.length; i++) if (words[i]!.startsWith(':')) names[words[i]!.slice(1)] = path[i]!;
   return names;
 }
+
+/** The default exchange has no name, and RabbitMQ's own tools leave it out: `POST /api/exchanges/%2F//publish`. */
+const mayBeEmpty = ['exchange', 'source'];
+
+/** Returns the first name that is empty by mistake, as an unset variable of a script leaves it; null: none. */
+export const emptyName = (names: Readonly<Record<string, string>>): string | null =>
+  Object.keys(names).find((name) => names[name] === '' && !mayBeEmpty.includes(name)) ?? null;
 
 /** Finds the routes of a path by its first word, which is never a name, and its length. */
 export class RouteTable {

@@ -1,10 +1,13 @@
-// Routes about the cluster's figures: the overview, and what is wrong.
+// Routes for the cluster's statistics: the overview, and the findings.
 
 import { exchangeTypes } from '../../broker/names.ts';
-import { findingOfQueue, isSuspicious, mergeFindings } from '../../statistics/findings.ts';
+import { findingOfQueue, findingOfStuck, isStuck, isSuspicious, mergeFindings } from '../../statistics/findings.ts';
+import { figuresByNode, statusByNode } from '../../statistics/nodes.ts';
+import { releaseFindings } from '../../statistics/releases.ts';
+import { shownClusterName } from '../cluster-name.ts';
 import type { Context } from './context.ts';
 import { clusterSums, queueTotals, rangeOf } from './figures.ts';
-import { listenersOf } from './objects.ts';
+import { listenersOf, ratesMode } from './nodes.ts';
 import { visibleVhosts } from './roles.ts';
 import { ok, type Route, route } from './routes.ts';
 import type { Description } from './values.ts';
@@ -37,7 +40,9 @@ async function overview(context: Context, query: URLSearchParams): Promise<Descr
   const rates = rangeOf(query, 'msg_rates');
   const lengths = rangeOf(query, 'lengths');
   const figures = await statistics.figures();
-  const { clusterName, name, nodes, placements } = cluster.status();
+  const status = cluster.status();
+  const { name, nodes } = statusByNode(status);
+  const byNode = figuresByNode(status, figures);
   const isComplete = figures.missing.length === 0;
   const total = (count: 'connections' | 'channels' | 'consumers'): Description => {
     const sum = [...figures.nodes.values()].reduce((all, one) => all + one[count], 0);
@@ -48,32 +53,36 @@ async function overview(context: Context, query: URLSearchParams): Promise<Descr
     rabbitmq_version: version,
     product_name: product,
     product_version: version,
-    rates_mode: 'basic',
+    rates_mode: ratesMode,
     exchange_types: [...exchangeTypes].sort().map((type) => ({ name: type, enabled: true })),
-    cluster_name: clusterName,
+    cluster_name: shownClusterName(cluster.metadata, status),
     node: name,
     ...clusterSums(figures, statistics, rates),
-    queue_totals: queueTotals(figures, statistics, placements.length, lengths),
+    queue_totals: queueTotals(figures, statistics, cluster.metadata.firstShards, lengths),
     object_totals: {
       ...total('channels'),
       ...total('connections'),
       ...total('consumers'),
       ...(await context.objectCounts()),
     },
-    listeners: nodes.flatMap((node) => listenersOf(node, figures.nodes.get(node.node))),
+    listeners: nodes.flatMap((node) => listenersOf(node, byNode.get(node.node))),
     missing_nodes: figures.missing,
   };
 }
 
 async function findingsOf({ cluster, statistics, options }: Context) {
-  const { nodes, missing } = await statistics.objects();
+  const figures = await statistics.objects();
+  const { nodes, missing } = figures;
   const now = Date.now();
   const found = [...nodes.values()].flatMap(({ findings }) => findings);
   for (const depth of statistics.depths()) {
-    if (!isSuspicious(depth, now, options)) continue;
-    const queue = cluster.metadata.queueByUid(depth.uid);
-    const finding = queue === undefined ? null : findingOfQueue(queue, depth, statistics.queue(depth.uid));
+    const [areStuck, isWaiting] = [isStuck(depth, now, options), isSuspicious(depth, now, options)];
+    const queue = areStuck || isWaiting ? cluster.metadata.queueByUid(depth.uid) : undefined;
+    if (queue === undefined) continue;
+    if (areStuck) found.push(findingOfStuck(queue, depth));
+    const finding = isWaiting ? findingOfQueue(queue, depth, statistics.queue(depth.uid)) : null;
     if (finding !== null) found.push(finding);
   }
+  found.push(...releaseFindings(cluster.status().clusterName, figures, now));
   return { findings: mergeFindings(found), missing };
 }

@@ -1,22 +1,34 @@
-// Routes that tools for RabbitMQ ask beside the useful ones: feature flags, extensions, counts of logins.
+// Routes that exist only because tools for RabbitMQ call them: feature flags, extensions, counts of logins.
 
 import { isInForce, type Novelty, notYetInForce } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
+import { figuresByNode } from '../../statistics/nodes.ts';
 import type { Context } from './context.ts';
 import { done, ok, type Route, route } from './routes.ts';
 import { badRequest } from './values.ts';
 
-/** What users see of a new version once every node runs it. */
+/** Features that become available once every node runs a release that has them, by their names in `since`. */
 const features = {
   modulusHash: 'exchanges of the type x-modulus-hash',
   consistentHash: 'exchanges of the type x-consistent-hash',
   longExpirations: 'expirations of 50 days and longer',
   tenants: 'virtual hosts, users, permissions, policies and parameters',
   workFeatures: 'deduplication, delayed messages and groups in queues',
+  exchangeDelays: 'exchanges of the type x-delayed-message keep their messages until these are due',
 } as const satisfies Partial<Record<Novelty, string>>;
 type Feature = keyof typeof features;
 
-/** As RabbitMQ writes the names of its own. */
+/** Lists that tools request, and that are always empty in Warren. */
+const emptyLists = [
+  ['shovels', 'Warren has no shovels'],
+  ['shovels/:vhost', 'likewise'],
+  ['federation-links', 'Warren has no federation'],
+  ['federation-links/:vhost', 'likewise'],
+  ['deprecated-features', 'Warren deprecates nothing'],
+  ['deprecated-features/used', 'likewise'],
+] as const;
+
+/** Converts a name to RabbitMQ's style: `modulusHash` to `modulus_hash`. */
 const flagOf = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
 export function toolRoutes({ cluster, statistics }: Context): Route[] {
@@ -42,19 +54,19 @@ export function toolRoutes({ cluster, statistics }: Context): Route[] {
       (_, { name: flag }) => {
         const feature = names.find((name) => flagOf(name) === flag);
         if (feature === undefined) throw new BrokerError('not-found', `no feature flag '${flag}'`);
-        if (!isOn(feature)) throw badRequest(notYetInForce(feature, flag));
+        if (!isOn(feature)) throw badRequest(notYetInForce(feature, flag, cluster.metadata));
         return done;
       },
-      'administrator',
     ),
+    ...emptyLists.map(([path, about]) => route('GET', path, `an empty list: ${about}`, () => ok([]))),
     route('GET', 'extensions', 'an empty list: the web UI has no plugins', () => ok([])),
-    route('POST', 'rebalance/queues', 'nothing to do: leaders are spread by themselves', () => done, 'administrator'),
+    route('POST', 'rebalance/queues', 'nothing to do: leaders are spread by themselves', () => done),
     route(
       'GET',
       'auth/attempts/:node',
       'logins by protocol since the start of a node, and how many failed',
       async (_, { node }) => {
-        const found = [...(await statistics.figures()).nodes.values()].find(
+        const found = [...figuresByNode(cluster.status(), await statistics.figures()).values()].find(
           ({ name }) => name === node || `rabbit@${name}` === node,
         );
         if (found?.logins === undefined) throw new BrokerError('not-found', `no node '${node}' answers`);
@@ -67,7 +79,6 @@ export function toolRoutes({ cluster, statistics }: Context): Route[] {
           })),
         );
       },
-      'monitoring',
     ),
   ];
 }

@@ -9,6 +9,13 @@ const shortStringBytesMax = 255;
 
 export const badRequest = (detail: string): BrokerError => new BrokerError('precondition-failed', detail);
 
+/** Refuses a value that other brokers accept and Warren does not support. An import can skip it on request. */
+export class Unsupported extends BrokerError {
+  constructor(detail: string) {
+    super('precondition-failed', detail);
+  }
+}
+
 /** An object in a request or an answer. */
 export type Description = { readonly [name: string]: unknown };
 
@@ -27,11 +34,20 @@ export function shortText(value: unknown, what: string): string {
   return value;
 }
 
+/** Reads bytes that a request gives as base64, with or without padding and line breaks. Node.js alone would skip what is no base64. */
+export function readBase64(value: unknown, what: string): Buffer {
+  const text = typeof value === 'string' ? value.replace(/[\r\n\t ]+/g, '').replace(/={1,2}$/, '') : null;
+  const bytes = Buffer.from(text ?? '', 'base64');
+  if (text === null || text.length % 4 === 1 || bytes.length !== Math.floor((text.length * 3) / 4))
+    throw badRequest(`${what} is no base64`);
+  return bytes;
+}
+
 /** Reads a valid pattern. */
 export function patternText(value: unknown, what: string): string {
   if (typeof value !== 'string') throw badRequest(`${what} must be a regular expression`);
   const pattern = createPattern(value);
-  if (typeof pattern === 'string') throw badRequest(`${what}: ${pattern}`);
+  if (typeof pattern === 'string') throw new Unsupported(`${what}: ${pattern}`);
   return value;
 }
 
@@ -61,27 +77,48 @@ export function readArguments(value: unknown, what: string, depth = 1): Argument
 function argumentOf(value: unknown, what: string, depth: number): ArgumentValue {
   if (depth > tableDepthMax) throw badRequest(`${what} is nested too deep`);
   if (Array.isArray(value)) return value.map((item, i) => argumentOf(item, `${what}[${i}]`, depth + 1));
+  if (Number.isInteger(value) && !Number.isSafeInteger(value)) return largeInteger(value as number);
   return isObject(value) ? { table: readArguments(value, what, depth) } : (value as ArgumentValue);
 }
 
-/**
- * Converts to JSON, which cannot distinguish all types. `nothing`: the value for a field without one. RabbitMQ writes "undefined"; definitions use
- * null, so that an import restores the same.
- */
-export function argumentsAsJson(table: Arguments, nothing: null | 'undefined' = null): Description {
-  return Object.fromEntries(Object.entries(table).map(([name, value]) => [name, asJson(value, nothing)]));
+const int64Max = 2n ** 63n - 1n;
+
+/** Reads a large integer. JSON has only the nearest double, which for the largest 64-bit integer is greater by one. */
+function largeInteger(value: number): ArgumentValue {
+  if (Math.abs(value) > Number(int64Max)) return value;
+  const exact = BigInt(value);
+  return { int64: `${exact > int64Max ? int64Max : exact}` };
 }
 
-function asJson(value: ArgumentValue, nothing: null | 'undefined'): unknown {
-  if (value === null) return nothing;
+/**
+ * Converts to JSON, which cannot distinguish all types. A field without a value is "undefined", as in RabbitMQ, which refuses definitions with null.
+ * Large integers are texts where people and programs read them, and numbers in definitions, where RabbitMQ needs these.
+ */
+export function argumentsAsJson(table: Arguments, use: 'shown' | 'defined' = 'defined'): Description {
+  return Object.fromEntries(Object.entries(table).map(([name, value]) => [name, asJson(value, use)]));
+}
+
+function asJson(value: ArgumentValue, use: 'shown' | 'defined'): unknown {
+  if (value === null) return 'undefined';
   if (typeof value !== 'object') return value;
-  if (isList(value)) return value.map((item) => asJson(item, nothing));
-  if ('table' in value) return argumentsAsJson(value.table, nothing);
-  if ('int64' in value) return value.int64;
+  if (isList(value)) return value.map((item) => asJson(item, use));
+  if ('table' in value) return argumentsAsJson(value.table, use);
+  if ('int64' in value) return use === 'defined' ? Number(value.int64) : value.int64;
   if ('double' in value) return value.double;
   if ('timestamp' in value) return value.timestamp;
   if ('decimal' in value) return value.decimal[1] / 10 ** value.decimal[0];
   return Buffer.from(value.bytes, 'base64').toString('latin1');
+}
+
+/** Arguments of definitions, with the fields that have no value (see `argumentsAsJson`). */
+export const restoredArguments = (given: Arguments): Arguments =>
+  Object.fromEntries(Object.entries(given).map(([name, value]) => [name, restoredValue(value)]));
+
+function restoredValue(value: ArgumentValue): ArgumentValue {
+  if (value === 'undefined') return null;
+  if (typeof value !== 'object' || value === null) return value;
+  if (isList(value)) return value.map(restoredValue);
+  return 'table' in value ? { table: restoredArguments(value.table) } : value;
 }
 
 /** JSON names of the properties: `content_type` for `contentType`. */
@@ -121,7 +158,7 @@ export function propertiesAsJson(properties: MessageProperties): Description {
   for (const [name, field] of jsonNames) {
     const value = properties[field];
     if (value === undefined) continue;
-    values[name] = typeof value === 'object' ? argumentsAsJson(value, 'undefined') : value;
+    values[name] = typeof value === 'object' ? argumentsAsJson(value, 'shown') : value;
   }
   return values;
 }

@@ -3,7 +3,7 @@
 import type { Arguments } from '../../../cluster/index.ts';
 import { delayHeader, groupHeader, repeatHeader } from '../../message/extras.ts';
 import type { MessageProperties } from '../../message/fields.ts';
-import { badRequest, isObject, readMessageProperties, shortText } from '../management/values.ts';
+import { badRequest, isObject, readBase64, readMessageProperties, shortText } from '../management/values.ts';
 
 /** A message for a queue. */
 export interface Incoming {
@@ -83,10 +83,5 @@ function bodyOf(payload: unknown, encoding: unknown, what: string): Buffer {
   if (payload === undefined) throw badRequest(`${what}.payload is missing`);
   if (encoding === 'string') return Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload));
   if (encoding !== 'base64') throw badRequest(`${what}.payload_encoding must be string or base64`);
-  const text = typeof payload === 'string' ? payload.replace(/=+$/, '') : '';
-  const body = Buffer.from(text, 'base64');
-  // Node.js skips what is no base64.
-  if (typeof payload !== 'string' || body.length !== Math.floor((text.length * 3) / 4))
-    throw badRequest(`${what}.payload is no base64`);
-  return body;
+  return readBase64(payload, `${what}.payload`);
 }

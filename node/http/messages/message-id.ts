@@ -1,4 +1,4 @@
-// How programs name a message: by its place in the log, which is unique in its queue and the same at each delivery. Pure.
+// The ids of messages for programs. An id is the message's place in the log: unique in its queue, and the same at each delivery. Pure.
 
 import type { Place } from '../../broker/api.ts';
 

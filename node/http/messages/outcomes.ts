@@ -1,12 +1,12 @@
-// Answers requests that ask for several things at once, with an outcome for each, in order. Pure.
+// Answers requests for several operations, with an outcome for each, in order. Pure.
 
 import { answerOf } from '../management/error-answers.ts';
 import { type Answer, ok } from '../management/routes.ts';
 import type { Description } from '../management/values.ts';
 
 /**
- * Runs all at the same time. `name`: of the list in the answer. The status is 200 only if everything was done; else that of the first thing that
- * was not: a program that looks at the status alone must not take a part for the whole.
+ * Runs all operations at the same time. `name`: of the list in the answer. The status is 200 only if all succeeded, else that of the first failure: a
+ * program that checks only the status must not miss a failure.
  */
 export async function answerAll<T>(
   name: string,

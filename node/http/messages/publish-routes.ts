@@ -1,9 +1,12 @@
 // Publishes to queues by HTTP. A request is answered when its messages are on the disks of a majority.
 //
-// State owned: the memory that bodies take until then.
+// State owned: the number of bytes that bodies of running requests take.
 
+import { isInForce, type MetadataView, notYetInForce } from '../../../cluster/index.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
 import { BrokerError } from '../../errors.ts';
+import { wishesIn } from '../../message/extras.ts';
+import type { MessageProperties } from '../../message/fields.ts';
 import { BodyMemory, parseItems } from '../management/body.ts';
 import type { Context } from '../management/context.ts';
 import type { ApiRequest } from '../management/requests.ts';
@@ -15,10 +18,12 @@ import { answerAll } from './outcomes.ts';
 import { queueName } from './queue-name.ts';
 
 export interface PublishLimits {
-  /** Bytes of bodies in memory, of all requests together. */
+  /** The most bytes that the bodies of all running requests may take. */
   readonly publishBytesMax: number;
-  /** Messages in one request. */
+  /** The most messages in one request. */
   readonly batchMessagesMax: number;
+  /** Largest body of a message that `warren migrate` brings from another broker. */
+  readonly messageBytesMax: number;
 }
 
 export function publishRoutes(context: Context, clients: SharedClients, limits: PublishLimits): Route[] {
@@ -39,7 +44,6 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
           memory.free(body.length);
         }
       },
-      null,
     ),
   ];
 }
@@ -61,7 +65,7 @@ async function readBatch(context: Context, body: Buffer, { batchMessagesMax }: P
   return messages;
 }
 
-/** Resolves when the message is on the disks of a majority. Its id is unique in its queue; a repeat has that of the first message. */
+/** Resolves when the message is on the disks of a majority. Returns its id; a repeated publish gets the id of the first one. */
 async function publish(
   context: Context,
   clients: SharedClients,
@@ -71,8 +75,18 @@ async function publish(
   { properties, body }: Incoming,
 ): Promise<Description> {
   const queue = queueName(context, vhost, path);
+  const refusal = delayRefusal(context.cluster.metadata, properties);
+  if (refusal !== null) throw refusal;
   const message = { routingKey: queue, properties, body };
   const { isRouted, place } = await clients.publish(principal, vhost, message);
   if (!isRouted) throw new BrokerError('not-found', `no queue '${queue}' in vhost '${vhost}'`);
   return place === null ? { id: null, repeat: false } : { id: idOf(place), repeat: place.isRepeat };
+}
+
+/** Returns the error for a delay that the queue would not keep, or null. */
+function delayRefusal(metadata: MetadataView, { headers }: MessageProperties): BrokerError | null {
+  const wishes = headers === undefined ? null : wishesIn(headers);
+  if (wishes === null || wishes instanceof BrokerError) return wishes;
+  if (wishes.delay === 0 || isInForce('workFeatures', metadata.machineVersion)) return wishes.delayProblem;
+  return new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a delay', metadata));
 }

@@ -1,4 +1,4 @@
-// Finds the queue that a path means.
+// Finds the name of a queue from a path.
 
 import { withoutLineBreaks } from '../../broker/names.ts';
 import type { Context } from '../management/context.ts';

@@ -10,7 +10,7 @@ import { BrokerError } from '../../errors.ts';
 import { bodyBytesOf, readStored } from '../../message/stored.ts';
 import type { Context } from '../management/context.ts';
 import { Rows } from '../management/lists.ts';
-import { describeMessage } from '../management/queue-routes.ts';
+import { describeMessage } from '../management/message-rows.ts';
 import type { ApiRequest } from '../management/requests.ts';
 import { type Answer, done, ok, type Route, route } from '../management/routes.ts';
 import { badRequest, type Description, propertiesAsJson } from '../management/values.ts';
@@ -47,7 +47,6 @@ export function receiveRoutes(context: Context, clients: SharedClients): Route[]
       'queues/:vhost/:queue/receive',
       'leases messages: `count`, `wait_seconds`, `lease_seconds`, `encoding`. [More](http-messages.md)',
       (request, { vhost, queue }) => receive(context, clients, request, vhost, queue),
-      null,
     ),
     route(
       'POST',
@@ -57,11 +56,10 @@ export function receiveRoutes(context: Context, clients: SharedClients): Route[]
         const { handles } = await request.body();
         return settle(request, vhost, queue, handles, async (client, lease) => {
           const outcome = await client.settleLease(lease, 'accept');
-          // An earlier request may have done it, whose answer was lost.
+          // An earlier request may have settled the message, and its answer was lost.
           return outcome === 'gone' ? 'done' : outcome;
         });
       },
-      null,
     ),
     route(
       'POST',
@@ -79,7 +77,6 @@ export function receiveRoutes(context: Context, clients: SharedClients): Route[]
           milliseconds > 0 ? client.extendLease(lease, milliseconds) : client.settleLease(lease, settlement),
         );
       },
-      null,
     ),
     route(
       'POST',
@@ -90,7 +87,6 @@ export function receiveRoutes(context: Context, clients: SharedClients): Route[]
         const milliseconds = readSeconds(lease, 'lease_seconds', 1, leaseMillisecondsMax);
         return settle(request, vhost, queue, handles, (client, name) => client.extendLease(name, milliseconds));
       },
-      null,
     ),
   ];
 }
@@ -171,7 +167,7 @@ function rawAnswer({ handle, place, message, redelivered, failures, receives }: 
     body,
     headers: {
       'content-type': /^[\x20-\x7e]+$/.test(contentType) ? contentType : 'application/octet-stream',
-      // No browser may run what a publisher wrote.
+      // Browsers must not run scripts in a message.
       'content-security-policy': 'sandbox',
       'x-content-type-options': 'nosniff',
       'warren-handle': handle,

@@ -1,26 +1,28 @@
-// Receives from FIFO queues that their clients named by a ReceiveRequestAttemptId. A client that lost the answer asks again with the same id, and gets the
-// same messages.
+// Remembers the answers to receives with a ReceiveRequestAttemptId, from FIFO queues. A client that lost the answer repeats the request with the same
+// id, and gets the same messages.
 //
-// Every node is told before the client gets its answer, so the retry can go to any node, though the first one died. Nothing of it is replicated: a node
-// that was down or slow meanwhile takes the retry for a new request. Then the groups stay hidden until the visibility timeout, and their order is kept.
+// This node reports the attempt to every other node before it answers the client. So the client can retry at any node, even if this one has died.
+// Attempts are not replicated: a node that was down or slow treats the retry as a new request. Then the groups stay hidden until the visibility
+// timeout, in order.
 //
 // State owned: the attempts of the last five minutes, at most `attemptsMax`.
 
 import type { Cluster } from '../../../cluster/index.ts';
 
 export interface Attempt {
-  /** Queue and id. */
+  /** The queue's name and the client's id for this attempt. */
   readonly key: string;
   /** Handles of the received messages, in order. */
   readonly handles: readonly string[];
-  /** What the client asked for: most messages, and milliseconds. */
+  /** The largest number of messages that the client wanted. */
   readonly count: number;
+  /** How long the messages are hidden from other clients. */
   readonly leaseMilliseconds: number;
 }
 
 const question = 'sqs attempt';
 const keptMilliseconds = 300_000;
-/** Some 10 MB. */
+/** Maximum of remembered attempts, which take some 10 MB. */
 const attemptsMax = 10_000;
 /** Longest wait for the other nodes. */
 const tellMilliseconds = 200;
@@ -28,7 +30,7 @@ const tellMilliseconds = 200;
 export class Attempts {
   readonly #cluster: Pick<Cluster, 'ask' | 'answer'>;
   readonly #wall: () => number;
-  /** Oldest first. */
+  /** Remembered attempts, the oldest first. */
   readonly #attempts = new Map<string, { readonly attempt: Attempt; readonly until: number }>();
 
   constructor(cluster: Pick<Cluster, 'ask' | 'answer'>, wall: () => number) {
@@ -46,7 +48,7 @@ export class Attempts {
     this.#attempts.delete(key);
   }
 
-  /** Resolves when the nodes know of it, this one included. Those that do not answer in time may not. */
+  /** Resolves when the nodes know of the attempt, this one included. Nodes that do not answer in time may not know of it. */
   async tell(attempt: Attempt): Promise<void> {
     await this.#cluster.ask(question, attempt, { milliseconds: tellMilliseconds });
   }

@@ -1,36 +1,46 @@
-// What the operations of SQS work with. Types only.
+// The context that operations of SQS get. Types only.
 
 import type { Cluster } from '../../../cluster/index.ts';
 import type { Principal } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
+import type { Turns } from '../management/turns.ts';
 import type { Attempts } from './attempts.ts';
+import type { FirstReceives } from './first-receives.ts';
 import type { Input, Output } from './protocol.ts';
-import type { Queues } from './queues.ts';
+import type { QueueName, Queues } from './queues.ts';
+import type { QueueRights } from './rights.ts';
 
 export interface Caller {
   readonly principal: Principal;
   readonly remoteAddress: string;
-  /** As signed; it appears in ARNs. */
+  /** The region in the signatures of requests; it appears in ARNs. */
   readonly region: string;
   /** The beginning of queue URLs: the address at which the client has reached this node. */
   readonly origin: string;
   /** The virtual host for requests that name no queue. */
   readonly vhost: string;
   readonly signal: AbortSignal;
+  /** The answer is XML, which has no control characters. */
+  readonly isXml: boolean;
 }
 
 export interface SqsContext {
   readonly cluster: Cluster;
   readonly clients: SharedClients;
   readonly queues: Queues;
+  readonly rights: QueueRights;
   readonly attempts: Attempts;
+  readonly firstReceives: FirstReceives;
+  /** Shares the event loop, for work that takes more than one turn of it. */
+  readonly turns: Turns;
   /** Milliseconds since 1970. */
   wall(): number;
   /** Runs an operation as a client of the virtual host. When it resolves, every node sees the result. */
   as<T>(caller: Caller, vhost: string, act: (client: RequestClient) => Promise<T>): Promise<T>;
   /** Stores what SQS knows of a queue. */
-  note(caller: Caller, vhost: string, name: string, value: unknown): Promise<void>;
+  note(caller: Caller, queue: QueueName, value: unknown): Promise<void>;
 }
 
-export type Operation = (context: SqsContext, caller: Caller, input: Input) => Promise<Output>;
+/** `queue`: the one that the request names, on which the caller has the right of `rights.ts`. It may not exist. */
+export type Operation = (context: SqsContext, caller: Caller, input: Input, queue: QueueName) => Promise<Output>;

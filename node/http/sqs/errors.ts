@@ -1,6 +1,8 @@
 // The errors of Amazon SQS: each has a shape for the JSON protocol, a code for the older Query protocol, and a status. SDKs make their exceptions from
 // them. PURE.
 
+import type { BrokerError } from '../../errors.ts';
+
 const prefixed = (name: string) => `AWS.SimpleQueueService.${name}`;
 
 /** Code and status by shape. */
@@ -20,6 +22,8 @@ const shapes = {
   ReceiptHandleIsInvalid: ['ReceiptHandleIsInvalid', 404],
   ResourceNotFoundException: ['ResourceNotFoundException', 404],
   OverLimit: ['OverLimit', 403],
+  /** SDKs wait and try again. */
+  RequestThrottled: ['RequestThrottled', 429],
   InvalidParameterValueException: ['InvalidParameterValue', 400],
   MissingRequiredParameterException: ['MissingParameter', 400],
   SerializationException: ['MalformedInput', 400],
@@ -32,7 +36,7 @@ const shapes = {
 } as const satisfies Record<string, readonly [code: string, status: number]>;
 export type Shape = keyof typeof shapes;
 
-/** These shapes are not in the model of SQS but in that of all services; their text is in `Message`. */
+/** Error types that are common to all of Amazon's services. Their text is in the field `Message`. */
 const common: ReadonlySet<Shape> = new Set<Shape>([
   'InvalidParameterValueException',
   'MissingRequiredParameterException',
@@ -62,7 +66,7 @@ export class SqsError extends Error {
   get isSenders(): boolean {
     return this.status < 500;
   }
-  /** As the JSON protocol writes it. */
+  /** The error as an answer of the JSON protocol. */
   get body(): object {
     if (common.has(this.shape)) return { __type: `com.amazon.coral.service#${this.shape}`, Message: this.message };
     return { __type: `com.amazonaws.sqs#${this.shape}`, message: this.message };
@@ -72,3 +76,23 @@ export class SqsError extends Error {
 export const invalid = (message: string): SqsError => new SqsError('InvalidParameterValueException', message);
 export const missing = (name: string): SqsError =>
   new SqsError('MissingRequiredParameterException', `The request must contain the parameter ${name}.`);
+
+/** Converts an error of the broker to one of SQS. Clients retry after status 503. */
+export function toSqsError(error: SqsError | BrokerError): SqsError {
+  if (error instanceof SqsError) return error;
+  switch (error.code) {
+    case 'not-found':
+      return new SqsError('QueueDoesNotExist', 'The specified queue does not exist.');
+    case 'access-refused':
+    case 'not-allowed':
+      return new SqsError('AccessDeniedException', error.detail);
+    case 'too-many-requests':
+      return new SqsError('RequestThrottled', error.detail);
+    case 'unavailable':
+    case 'resource-error':
+    case 'connection-forced':
+      return new SqsError('ServiceUnavailable', error.detail);
+    default:
+      return invalid(error.detail);
+  }
+}

@@ -1,7 +1,12 @@
-// The attributes of messages as Amazon SQS has them: rules, checksums, and how they are stored as headers, where clients of other protocols see them. PURE.
+// The attributes of messages as Amazon SQS has them: rules, checksums, and how they are stored as headers, where clients of other protocols see them.
+// PURE.
 //
 //   String → a text header   Number → the same, with its type noted   Binary → a header with bytes
-//   `x-sqs-types` notes the types that a header does not tell: Number, and types with a label such as `String.url`
+//   `x-sqs-types` notes the types that a header does not tell: Number, and types with a label such as `String.url`; and which headers `x-…` are
+//   attributes, as brokers and AMQP clients add others
+//   `x-sqs-attributes` has the attributes whose names are headers with a meaning to brokers, such as `x-delay`: as headers they would act
+//
+// Names come from users and may be any, `__proto__` and `constructor` included: no object with a prototype is asked for them.
 
 import { createHash } from 'node:crypto';
 import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
@@ -16,9 +21,18 @@ export interface MessageAttribute {
 }
 export type MessageAttributes = { readonly [name: string]: MessageAttribute };
 
+/** Characters that cannot be written as XML. */
+export const forbidden = /[^\t\n\r\u0020-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/u;
 const attributesMax = 10;
 const namePattern = /^(?!AWS\.|Amazon\.)[A-Za-z0-9_.-]{1,256}$/i;
 const typesHeader = 'x-sqs-types';
+const attributesHeader = 'x-sqs-attributes';
+/** When SQS took the message, in milliseconds since 1970. */
+export const sentHeader = 'x-sqs-sent';
+/** Headers that brokers act on, write or hide. */
+const brokerHeader =
+  /^(CC|BCC|x-(delay|deduplicat.*|group-id|delivery-count|acquired-count|(first-|last-)?death.*|sqs-.*|warren-.*))$/;
+const headerNameBytesMax = 255;
 
 export function readMessageAttributes(given: Input): MessageAttributes {
   const names = Object.keys(given);
@@ -27,22 +41,30 @@ export function readMessageAttributes(given: Input): MessageAttributes {
   return Object.fromEntries(names.map((name) => [name, readAttribute(name, given[name])]));
 }
 
+/** The errors have the words of the service, by which some tools recognise them. */
 function readAttribute(name: string, given: unknown): MessageAttribute {
-  const refuse = (reason: string) => invalid(`The message attribute '${name}' is invalid: ${reason}.`);
+  if (!/^[A-Za-z0-9_.-]*$/.test(name))
+    throw invalid(
+      `The message attribute name '${name}' is invalid. Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters.`,
+    );
+  const refuse = (reason: string) => invalid(`The message attribute '${name}' ${reason}.`);
   if (!namePattern.test(name))
-    throw refuse('its name may have letters, digits, _, - and ., and must not begin with AWS. or Amazon.');
-  if (typeof given !== 'object' || given === null) throw refuse('it must be an object');
+    throw refuse('must have a name of 1 to 256 characters that does not begin with AWS or Amazon');
+  if (typeof given !== 'object' || given === null) throw refuse('must be an object');
   const { DataType, StringValue, BinaryValue } = given as { readonly [field: string]: unknown };
-  if (typeof DataType !== 'string' || DataType === '') throw refuse('it needs a DataType');
-  const [kind] = DataType.split('.');
-  if (kind === 'Binary') {
-    if (typeof BinaryValue !== 'string' || BinaryValue === '') throw refuse('it needs a BinaryValue');
-    return { DataType, BinaryValue };
-  }
-  if (kind !== 'String' && kind !== 'Number') throw refuse('its type must begin with String, Number or Binary');
-  if (typeof StringValue !== 'string' || StringValue === '') throw refuse('it needs a StringValue');
-  if (kind === 'Number' && !Number.isFinite(Number(StringValue))) throw refuse(`'${StringValue}' is not a number`);
-  return { DataType, StringValue };
+  if (typeof DataType !== 'string' || DataType === '') throw refuse('must contain non-empty message attribute type');
+  const [kind = ''] = DataType.split('.');
+  if (!['String', 'Number', 'Binary'].includes(kind))
+    throw refuse(
+      'has an invalid message attribute type, the set of supported type prefixes is Binary, Number, and String',
+    );
+  const value = kind === 'Binary' ? BinaryValue : StringValue;
+  if (typeof value !== 'string' || value === '')
+    throw invalid(`Message (user) attribute '${name}' must contain a non-empty value of type '${kind}'.`);
+  if (kind === 'Binary') return { DataType, BinaryValue: value };
+  if (forbidden.test(value)) throw refuse('has characters that are not allowed');
+  if (kind === 'Number' && !Number.isFinite(Number(value))) throw refuse(`must be a number, and not '${value}'`);
+  return { DataType, StringValue: value };
 }
 
 /** Bytes that count toward the size of a message. */
@@ -76,32 +98,57 @@ export function attributesMd5(attributes: MessageAttributes): string {
 }
 
 export function toHeaders(attributes: MessageAttributes): Arguments {
-  const headers: Record<string, ArgumentValue> = {};
-  const types: Record<string, string> = {};
-  for (const [name, { DataType, StringValue, BinaryValue }] of Object.entries(attributes)) {
-    headers[name] = BinaryValue === undefined ? StringValue! : { bytes: BinaryValue };
-    if (DataType !== 'String' && DataType !== 'Binary') types[name] = DataType;
+  const headers: [string, ArgumentValue][] = [];
+  const types: [string, string][] = [];
+  const apart: [string, MessageAttribute][] = [];
+  for (const [name, attribute] of Object.entries(attributes)) {
+    const { DataType, StringValue, BinaryValue } = attribute;
+    if (brokerHeader.test(name) || name.length > headerNameBytesMax) apart.push([name, attribute]);
+    else {
+      headers.push([name, BinaryValue === undefined ? StringValue! : { bytes: BinaryValue }]);
+      const isTold = (DataType === 'String' || DataType === 'Binary') && !name.startsWith('x-');
+      if (!isTold) types.push([name, DataType]);
+    }
   }
-  return Object.keys(types).length === 0 ? headers : { ...headers, [typesHeader]: JSON.stringify(types) };
+  if (types.length > 0) headers.push([typesHeader, JSON.stringify(Object.fromEntries(types))]);
+  if (apart.length > 0) headers.push([attributesHeader, JSON.stringify(Object.fromEntries(apart))]);
+  return Object.fromEntries(headers);
 }
 
 /** The headers of any message as attributes; those of brokers, and those of types that SQS does not have, are left out. */
 export function fromHeaders(headers: Arguments): MessageAttributes {
-  const types = typesIn(headers[typesHeader]);
-  const attributes: Record<string, MessageAttribute> = {};
+  const types = new Map(Object.entries(objectIn(headers[typesHeader])));
+  const attributes: [string, MessageAttribute][] = [];
   for (const [name, value] of Object.entries(headers)) {
-    if (name.startsWith('x-') || !namePattern.test(name) || Object.keys(attributes).length === attributesMax) continue;
-    const DataType = types[name];
-    if (typeof value === 'string' && value !== '')
-      attributes[name] = { DataType: DataType ?? 'String', StringValue: value };
-    else if (typeof value === 'number') attributes[name] = { DataType: 'Number', StringValue: `${value}` };
-    else if (typeof value === 'object' && value !== null && 'bytes' in value && value.bytes !== '')
-      attributes[name] = { DataType: DataType ?? 'Binary', BinaryValue: value.bytes };
+    if (brokerHeader.test(name) || (name.startsWith('x-') && !types.has(name)) || !namePattern.test(name)) continue;
+    const attribute = attributeOf(value, types.get(name));
+    if (attribute !== null) attributes.push([name, attribute]);
   }
-  return attributes;
+  for (const entry of Object.entries(objectIn(headers[attributesHeader])))
+    if (isAttribute(entry)) attributes.push(entry);
+  return Object.fromEntries(attributes.slice(0, attributesMax));
 }
 
-function typesIn(value: ArgumentValue | undefined): { readonly [name: string]: string | undefined } {
+/** False for what an AMQP client may have put into the header. */
+function isAttribute(entry: [string, unknown]): entry is [string, MessageAttribute] {
+  const { DataType, StringValue, BinaryValue } = Object(entry[1]) as { readonly [field: string]: unknown };
+  const values = [StringValue, BinaryValue].filter((value) => value !== undefined);
+  return typeof DataType === 'string' && values.length === 1 && typeof values[0] === 'string';
+}
+
+/** `type`: as noted. Null: SQS has no such values. */
+function attributeOf(value: ArgumentValue, type: unknown): MessageAttribute | null {
+  const noted = typeof type === 'string' ? type : null;
+  if (typeof value === 'string') return value === '' ? null : { DataType: noted ?? 'String', StringValue: value };
+  if (typeof value === 'number') return { DataType: 'Number', StringValue: `${value}` };
+  if (typeof value !== 'object' || value === null) return null;
+  if ('bytes' in value) return value.bytes === '' ? null : { DataType: noted ?? 'Binary', BinaryValue: value.bytes };
+  if ('double' in value) return { DataType: 'Number', StringValue: `${value.double}` };
+  return 'int64' in value ? { DataType: 'Number', StringValue: value.int64 } : null;
+}
+
+/** An object in a header's JSON; {} if there is none. */
+function objectIn(value: ArgumentValue | undefined): object {
   if (typeof value !== 'string') return {};
   try {
     return Object(JSON.parse(value));
@@ -110,13 +157,14 @@ function typesIn(value: ArgumentValue | undefined): { readonly [name: string]: s
   }
 }
 
-/** Only the wanted attributes: by name, by a prefix with `.*`, or all. */
+/** Returns the wanted attributes: by name, by a prefix with `.*`, or all. */
 export function wantedOf(attributes: MessageAttributes, names: readonly string[]): MessageAttributes {
   const isWanted = (name: string) =>
     names.some(
       (wanted) =>
         wanted === 'All' ||
         wanted === '.*' ||
+        wanted === '*' ||
         wanted === name ||
         (wanted.endsWith('.*') && name.startsWith(wanted.slice(0, -2))),
     );

@@ -6,33 +6,35 @@ import type { Operation, SqsContext } from './context.ts';
 import { invalid, SqsError } from './errors.ts';
 import type { Output } from './protocol.ts';
 import { isSourceOf } from './queue-operations.ts';
-import type { SqsQueue } from './queues.ts';
+import type { QueueName, SqsQueue } from './queues.ts';
 import { numberIn, textIn, textOrNone } from './values.ts';
 
 const perSecondMax = 500;
 const states = { running: 'RUNNING', done: 'COMPLETED', cancelled: 'CANCELLED', failed: 'FAILED' } as const;
 
 export const moveOperations: { readonly [name: string]: Operation } = {
-  async StartMessageMoveTask(context, caller, input) {
-    const queue = sourceOf(context, textIn(input, 'SourceArn'));
+  async StartMessageMoveTask(context, caller, input, named) {
+    const queue = existing(context, named, 'SourceArn');
     const { vhost, name } = queue.record;
     if (![...context.queues.list(vhost, '')].some((other) => isSourceOf(context, other, queue)))
       throw invalid('Source queue must be configured as a Dead Letter Queue.');
     const target = textOrNone(input, 'DestinationArn');
-    const to = target === null ? null : context.queues.byArn(target).record.name;
+    const to = target === null ? null : existing(context, context.queues.nameInArn(target), 'DestinationArn').record;
+    if (to !== null && to.vhost !== vhost)
+      throw invalid(`Value ${target} for parameter DestinationArn is invalid. Reason: Must be of the same account.`);
     const perSecond = numberIn(input, 'MaxNumberOfMessagesPerSecond', 1, perSecondMax) ?? perSecondMax;
     await context.as(caller, vhost, (client) =>
-      client.ask<void>((channel, reply) => channel.redriveQueue(name, to, perSecond, reply)),
+      client.ask<void>((channel, reply) => channel.redriveQueue(name, to?.name ?? null, perSecond, reply)),
     );
     const task = await redriveOf(context, queue);
     if (task === null) throw new SqsError('ServiceUnavailable', 'The task has begun, and its queue does not answer.');
     return { TaskHandle: handleOf(queue, task) };
   },
 
-  async ListMessageMoveTasks(context, _caller, input) {
+  async ListMessageMoveTasks(context, _caller, input, named) {
     const arn = textIn(input, 'SourceArn');
     numberIn(input, 'MaxResults', 1, 10);
-    const queue = sourceOf(context, arn);
+    const queue = existing(context, named, 'SourceArn');
     const task = await redriveOf(context, queue);
     if (task === null) return { Results: [] };
     const { state, to, perSecond, total, moved, startedAt } = task;
@@ -41,7 +43,8 @@ export const moveOperations: { readonly [name: string]: Operation } = {
       Status: states[state],
       SourceArn: arn,
       ...(to === null ? {} : { DestinationArn: arn.replace(/[^:]*$/, to) }),
-      MaxNumberOfMessagesPerSecond: perSecond,
+      // The highest rate also stands for a request without a rate.
+      ...(perSecond === perSecondMax ? {} : { MaxNumberOfMessagesPerSecond: perSecond }),
       ApproximateNumberOfMessagesMoved: moved,
       ApproximateNumberOfMessagesToMove: total,
       ...(state === 'failed' ? { FailureReason: 'CouldNotDetermineMessageSource' } : {}),
@@ -52,7 +55,9 @@ export const moveOperations: { readonly [name: string]: Operation } = {
 
   async CancelMessageMoveTask(context, caller, input) {
     const [uid, startedAt] = Buffer.from(textIn(input, 'TaskHandle'), 'base64url').toString().split(' ').map(Number);
-    const record = context.cluster.metadata.queueByUid(uid ?? 0);
+    if (!Number.isSafeInteger(uid) || !Number.isSafeInteger(startedAt))
+      throw invalid('Value for parameter TaskHandle is invalid.');
+    const record = context.cluster.metadata.queueByUid(uid!);
     const queue = record === undefined ? null : context.queues.describe(record);
     const task = queue === null ? null : await redriveOf(context, queue);
     if (queue === null || task?.state !== 'running' || task.startedAt !== startedAt)
@@ -65,13 +70,13 @@ export const moveOperations: { readonly [name: string]: Operation } = {
   },
 };
 
-function sourceOf(context: SqsContext, arn: string): SqsQueue {
+function existing(context: SqsContext, named: QueueName, parameter: string): SqsQueue {
   try {
-    return context.queues.byArn(arn);
+    return context.queues.find(named);
   } catch {
     throw new SqsError(
       'ResourceNotFoundException',
-      "The resource that you specified for the SourceArn parameter doesn't exist.",
+      `The resource that you specified for the ${parameter} parameter doesn't exist.`,
     );
   }
 }

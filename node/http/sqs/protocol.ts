@@ -2,6 +2,7 @@
 // protocol writes it; results and errors become answers. PURE.
 
 import type { IncomingMessage } from 'node:http';
+import { LongText } from '../management/long-text.ts';
 import { SqsError } from './errors.ts';
 
 export type Input = { readonly [name: string]: unknown };
@@ -10,20 +11,27 @@ export type Output = { readonly [name: string]: unknown };
 export interface Call {
   readonly operation: string;
   readonly input: Input;
+  /** Texts of the answer must have no characters that XML does not know. */
+  readonly isXml: boolean;
   /** Writes an answer: its type and text. */
   readonly write: (output: Output, requestId: string) => Answer;
-  readonly writeError: (error: SqsError, requestId: string) => Answer;
+  readonly writeError: (error: SqsError, requestId: string) => ErrorAnswer;
 }
 
 export interface Answer {
   readonly status: number;
   readonly headers: { readonly [name: string]: string };
+  /** The text of the answer, in pieces if it has long texts, which take more than a turn of the event loop. */
+  readonly body: string | Iterable<string>;
+}
+
+export interface ErrorAnswer extends Answer {
   readonly body: string;
 }
 
 export interface RawRequest {
   readonly method: string;
-  /** As sent, with the query. */
+  /** The URL as the client sent it, with the query. */
   readonly url: string;
   readonly header: (name: string) => string | undefined;
   readonly body: Buffer;
@@ -44,8 +52,8 @@ export function readCall(request: RawRequest): Call {
   return target === undefined ? readQuery(request) : readJson(target, request.body);
 }
 
-/** For an error before the request was understood. */
-export const writeAnyError = (request: RawRequest, error: SqsError, requestId: string): Answer =>
+/** Writes an error that occurred before the request was understood. */
+export const writeAnyError = (request: RawRequest, error: SqsError, requestId: string): ErrorAnswer =>
   request.header('x-amz-target') === undefined ? xmlError(error, requestId) : jsonError(error, requestId);
 
 // -- JSON --
@@ -65,8 +73,13 @@ function readJson(target: string, body: Buffer): Call {
   return {
     operation: target.slice(targetPrefix.length),
     input: input as Input,
+    isXml: false,
     write: (output, requestId) => {
-      const body = isEmpty(output) ? '' : JSON.stringify(withoutEmpty(output));
+      const body = isEmpty(output)
+        ? ''
+        : hasLongText(output)
+          ? jsonOf(withoutEmpty(output))
+          : JSON.stringify(withoutEmpty(output));
       return { status: 200, headers: jsonHeaders(requestId), body };
     },
     writeError: jsonError,
@@ -75,7 +88,7 @@ function readJson(target: string, body: Buffer): Call {
 
 const jsonHeaders = (requestId: string) => ({ 'content-type': jsonType, 'x-amzn-requestid': requestId });
 
-const jsonError = (error: SqsError, requestId: string): Answer => ({
+const jsonError = (error: SqsError, requestId: string): ErrorAnswer => ({
   status: error.status,
   headers: {
     ...jsonHeaders(requestId),
@@ -83,6 +96,28 @@ const jsonError = (error: SqsError, requestId: string): Answer => ({
   },
   body: JSON.stringify(error.body),
 });
+
+/** True if the body of a message is a `LongText`, which no other text of an answer can be. */
+const hasLongText = ({ Messages }: Output): boolean =>
+  Array.isArray(Messages) && Messages.some(({ Body }: Output) => Body instanceof LongText);
+
+/** Yields JSON piece by piece. */
+function* jsonOf(value: unknown): Generator<string> {
+  if (value instanceof LongText) {
+    yield '"';
+    for (const piece of value.pieces()) yield JSON.stringify(piece).slice(1, -1);
+    yield '"';
+  } else if (typeof value === 'object' && value !== null) {
+    const isList = Array.isArray(value);
+    let before = isList ? '[' : '{';
+    for (const [name, item] of Object.entries(value)) {
+      yield isList ? before : `${before}${JSON.stringify(name)}:`;
+      yield* jsonOf(item);
+      before = ',';
+    }
+    yield isList ? ']' : '}';
+  } else yield JSON.stringify(value);
+}
 
 /** Empty lists and objects are left out, as by the service. */
 const withoutEmpty = (output: Output): Output =>
@@ -115,18 +150,36 @@ interface Node {
   readonly children: Map<string, Node>;
 }
 
+/** A batch of ten messages with ten attributes each has some 450 fields. */
+const fieldsMax = 2_000;
+const nameLengthMax = 400;
+/** `SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringValue` has six parts. */
+const depthMax = 8;
+
+/** Reads the fields of a form. Counts them first: a name and a place for each take many times the bytes of the form. */
+function readForm(text: string): URLSearchParams {
+  let fields = 1;
+  for (let at = text.indexOf('&'); at >= 0; at = text.indexOf('&', at + 1))
+    if (++fields > fieldsMax)
+      throw new SqsError('SerializationException', `The request has more than ${fieldsMax} parameters.`);
+  return new URLSearchParams(text);
+}
+
 function readQuery({ method, url, header, body }: RawRequest): Call {
-  const form = new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?') + 1) : '');
+  const form = readForm(url.includes('?') ? url.slice(url.indexOf('?') + 1) : '');
   if (method === 'POST' && header('content-type')?.startsWith('application/x-www-form-urlencoded') === true)
-    for (const [name, value] of new URLSearchParams(body.toString('utf8'))) form.append(name, value);
+    for (const [name, value] of readForm(body.toString('utf8'))) form.append(name, value);
   const operation = form.get('Action');
   if (operation === null)
     throw new SqsError('UnknownOperationException', 'The request names no operation: set X-Amz-Target or Action.');
   const root: Node = { children: new Map() };
   for (const [name, value] of form) {
     if (name === 'Action' || name === 'Version' || name.startsWith('X-Amz-')) continue;
+    const parts = name.length > nameLengthMax ? [] : name.split('.', depthMax + 1);
+    if (parts.length === 0 || parts.length > depthMax)
+      throw new SqsError('SerializationException', `The parameter ${name.slice(0, 50)}… has no name of SQS.`);
     let node = root;
-    for (const part of name.split('.')) {
+    for (const part of parts) {
       let next = node.children.get(part);
       if (next === undefined) node.children.set(part, (next = { children: new Map() }));
       node = next;
@@ -138,6 +191,7 @@ function readQuery({ method, url, header, body }: RawRequest): Call {
   const queueUrl = input.QueueUrl ?? (path.split('/').filter(Boolean).length === 2 ? path : undefined);
   return {
     operation,
+    isXml: true,
     input: queueUrl === undefined ? input : { ...input, QueueUrl: queueUrl },
     write: (output, requestId) => xmlAnswer(operation, output, requestId),
     writeError: xmlError,
@@ -145,14 +199,15 @@ function readQuery({ method, url, header, body }: RawRequest): Call {
 }
 
 function objectOf({ children }: Node): Input {
-  const object: Record<string, unknown> = {};
-  for (const [name, node] of children) {
-    const list = lists[name];
-    if (list === undefined) object[name] = node.children.size > 0 ? objectOf(node) : (node.text ?? '');
-    else if (list.kind === 'map') object[list.name] = mapOf(node);
-    else object[list.name] = inOrder(node).map((item) => (list.kind === 'texts' ? (item.text ?? '') : objectOf(item)));
-  }
-  return object;
+  // A name may be `__proto__`: it is set as any other.
+  return Object.fromEntries(
+    [...children].map(([name, node]) => {
+      const list = Object.hasOwn(lists, name) ? lists[name] : undefined;
+      if (list === undefined) return [name, node.children.size > 0 ? objectOf(node) : (node.text ?? '')];
+      if (list.kind === 'map') return [list.name, mapOf(node)];
+      return [list.name, inOrder(node).map((item) => (list.kind === 'texts' ? (item.text ?? '') : objectOf(item)))];
+    }),
+  );
 }
 
 const inOrder = ({ children }: Node): Node[] =>
@@ -186,37 +241,42 @@ const maps: { readonly [member: string]: readonly [element: string, key: string]
 };
 
 function xmlAnswer(operation: string, output: Output, requestId: string): Answer {
-  const result =
-    Object.keys(output).length === 0 ? '' : `<${operation}Result>${xmlOf(output, operation)}</${operation}Result>`;
-  const metadata = `<ResponseMetadata><RequestId>${requestId}</RequestId></ResponseMetadata>`;
-  const open = `<${operation}Response xmlns="http://queue.amazonaws.com/doc/2012-11-05/">`;
-  const body = `<?xml version="1.0"?>${open}${result}${metadata}</${operation}Response>`;
+  const pieces = xmlPieces(operation, output, requestId);
+  const body = hasLongText(output) ? pieces : [...pieces].join('');
   return { status: 200, headers: xmlHeaders(requestId), body };
 }
 
-function xmlOf(output: Output, operation: string): string {
-  return Object.entries(output)
-    .map(([member, value]): string => {
-      const map = maps[member];
-      if (map !== undefined)
-        return Object.entries(value as Input)
-          .map(
-            ([key, item]) =>
-              `<${map[0]}><${map[1]}>${escaped(key)}</${map[1]}>${xmlValue('Value', item, operation)}</${map[0]}>`,
-          )
-          .join('');
-      const element = member === 'Successful' ? `${operation}ResultEntry` : (elements[member] ?? member);
-      return Array.isArray(value)
-        ? value.map((item) => xmlValue(element, item, operation)).join('')
-        : xmlValue(element, value, operation);
-    })
-    .join('');
+function* xmlPieces(operation: string, output: Output, requestId: string): Generator<string> {
+  yield `<?xml version="1.0"?><${operation}Response xmlns="http://queue.amazonaws.com/doc/2012-11-05/">`;
+  if (!isEmpty(output)) yield* element(`${operation}Result`, output, operation);
+  yield `<ResponseMetadata><RequestId>${requestId}</RequestId></ResponseMetadata></${operation}Response>`;
 }
 
-const xmlValue = (element: string, value: unknown, operation: string): string =>
-  `<${element}>${typeof value === 'object' && value !== null ? xmlOf(value as Output, operation) : escaped(`${value}`)}</${element}>`;
+function* xmlOf(output: Output, operation: string): Generator<string> {
+  for (const [member, value] of Object.entries(output)) {
+    const map = maps[member];
+    if (map !== undefined) {
+      for (const [key, item] of Object.entries(value as Input)) {
+        yield `<${map[0]}><${map[1]}>${escaped(key)}</${map[1]}>`;
+        yield* element('Value', item, operation);
+        yield `</${map[0]}>`;
+      }
+      continue;
+    }
+    const name = member === 'Successful' ? `${operation}ResultEntry` : (elements[member] ?? member);
+    for (const item of Array.isArray(value) ? value : [value]) yield* element(name, item, operation);
+  }
+}
 
-const xmlError = (error: SqsError, requestId: string): Answer => ({
+function* element(name: string, value: unknown, operation: string): Generator<string> {
+  yield `<${name}>`;
+  if (value instanceof LongText) for (const piece of value.pieces()) yield escaped(piece);
+  else if (typeof value === 'object' && value !== null) yield* xmlOf(value as Output, operation);
+  else yield escaped(`${value}`);
+  yield `</${name}>`;
+}
+
+const xmlError = (error: SqsError, requestId: string): ErrorAnswer => ({
   status: error.status,
   headers: xmlHeaders(requestId),
   body: `<?xml version="1.0"?><ErrorResponse xmlns="http://queue.amazonaws.com/doc/2012-11-05/"><Error><Type>${

@@ -7,13 +7,15 @@ import type { Input } from './protocol.ts';
 export type QueueAttributes = { readonly [name: string]: string };
 
 interface Rule {
-  /** Undefined: has no value until it is set. */
+  /** The default value. Undefined: the attribute has no value until it is set. */
   readonly usual?: string;
   readonly isFifoOnly?: boolean;
-  /** An empty text removes it. */
+  /** An empty text removes the attribute. */
   readonly isRemovable?: boolean;
-  /** Null: the value is good. */
+  /** Returns what is wrong with a value; null: the value is good. */
   readonly problem: (value: string) => string | null;
+  /** Capitals do not count: Python writes True. */
+  readonly isTruth?: boolean;
 }
 
 const whole =
@@ -26,6 +28,7 @@ const oneOf =
   (...values: readonly string[]) =>
   (value: string): string | null =>
     values.includes(value) ? null : `it must be ${values.join(' or ')}`;
+const truth = { isTruth: true, problem: oneOf('true', 'false') };
 const json = (value: string): string | null => {
   try {
     return typeof JSON.parse(value) === 'object' ? null : 'it must be a JSON object';
@@ -40,14 +43,14 @@ const rules: { readonly [name: string]: Rule } = {
   ReceiveMessageWaitTimeSeconds: { usual: '0', problem: whole(0, 20) },
   MessageRetentionPeriod: { usual: '345600', problem: whole(60, 1_209_600) },
   MaximumMessageSize: { usual: '1048576', problem: whole(1024, 1_048_576) },
-  SqsManagedSseEnabled: { usual: 'true', problem: oneOf('true', 'false') },
+  SqsManagedSseEnabled: { usual: 'true', ...truth },
   KmsMasterKeyId: { isRemovable: true, problem: () => null },
   KmsDataKeyReusePeriodSeconds: { problem: whole(60, 86_400) },
   Policy: { isRemovable: true, problem: json },
   RedrivePolicy: { isRemovable: true, problem: json },
   RedriveAllowPolicy: { isRemovable: true, problem: json },
-  FifoQueue: { isFifoOnly: true, problem: oneOf('true') },
-  ContentBasedDeduplication: { usual: 'false', isFifoOnly: true, problem: oneOf('true', 'false') },
+  FifoQueue: { isFifoOnly: true, isTruth: true, problem: oneOf('true') },
+  ContentBasedDeduplication: { usual: 'false', isFifoOnly: true, ...truth },
   DeduplicationScope: { usual: 'queue', isFifoOnly: true, problem: oneOf('queue', 'messageGroup') },
   FifoThroughputLimit: { usual: 'perQueue', isFifoOnly: true, problem: oneOf('perQueue', 'perMessageGroupId') },
 };
@@ -61,20 +64,21 @@ const readOnly = [
   'ApproximateNumberOfMessagesDelayed',
 ];
 
-/** Reads attributes to set. An empty text stands for one that is removed. */
-export function readAttributes(given: Input, isFifo: boolean): QueueAttributes {
+/** Reads attributes to set. An empty text stands for one that is removed. `before`: those that the queue has. */
+export function readAttributes(given: Input, isFifo: boolean, before: QueueAttributes = {}): QueueAttributes {
   const read: Record<string, string> = {};
   for (const [name, value] of Object.entries(given)) {
     const rule = Object.hasOwn(rules, name) ? rules[name]! : undefined;
     if (rule === undefined || (rule.isFifoOnly === true && !isFifo))
       throw new SqsError('InvalidAttributeName', `Unknown Attribute ${name}.`);
-    const text = `${value}`;
+    const text = rule.isTruth === true ? `${value}`.toLowerCase() : `${value}`;
     const problem = text === '' && rule.isRemovable === true ? null : rule.problem(text);
     if (problem !== null)
       throw new SqsError('InvalidAttributeValue', `Invalid value for the parameter ${name}. Reason: ${problem}.`);
     read[name] = text;
   }
-  if (read.FifoThroughputLimit === 'perMessageGroupId' && read.DeduplicationScope !== 'messageGroup')
+  const after = { ...before, ...read };
+  if (after.FifoThroughputLimit === 'perMessageGroupId' && after.DeduplicationScope !== 'messageGroup')
     throw new SqsError(
       'InvalidAttributeValue',
       'Invalid value for the parameter FifoThroughputLimit. Reason: perMessageGroupId needs DeduplicationScope messageGroup.',
@@ -87,7 +91,7 @@ export function withAttributes(before: QueueAttributes, changes: QueueAttributes
   return Object.fromEntries(Object.entries({ ...before, ...changes }).filter(([, value]) => value !== ''));
 }
 
-/** Null: it has no value. */
+/** Returns the value of an attribute; null: it has none. */
 export const attributeOf = (attributes: QueueAttributes, name: string): string | null =>
   attributes[name] ?? rules[name]?.usual ?? null;
 
@@ -121,7 +125,7 @@ export interface RedrivePolicy {
   readonly maxReceiveCount: number;
 }
 
-/** Null: the queue has none. */
+/** Returns the queue's redrive policy; null: there is none. */
 export function redrivePolicyOf(attributes: QueueAttributes): RedrivePolicy | null {
   const text = attributes.RedrivePolicy;
   return text === undefined ? null : (JSON.parse(text) as RedrivePolicy);
@@ -137,4 +141,42 @@ export function readRedrivePolicy(text: string): RedrivePolicy {
       `Value ${text} for parameter RedrivePolicy is invalid. Reason: it needs deadLetterTargetArn, and a maxReceiveCount from 1 to 1000.`,
     );
   return { deadLetterTargetArn, maxReceiveCount: count };
+}
+
+const allowPermissions = ['allowAll', 'denyAll', 'byQueue'];
+const allowedSourcesMax = 10;
+
+interface RedriveAllowPolicy {
+  readonly redrivePermission: string;
+  readonly sourceQueueArns: readonly string[];
+}
+
+/** Reads which queues may send their dead letters to this one. Throws if the policy is none. */
+export function readRedriveAllowPolicy(text: string): RedriveAllowPolicy {
+  const refuse = (reason: string) =>
+    new SqsError(
+      'InvalidParameterValueException',
+      `Value ${text} for parameter RedriveAllowPolicy is invalid. Reason: ${reason}.`,
+    );
+  const given = JSON.parse(text) as { readonly [name: string]: unknown } | null;
+  const { redrivePermission = 'allowAll', sourceQueueArns = [] } = given ?? {};
+  if (typeof redrivePermission !== 'string' || !allowPermissions.includes(redrivePermission))
+    throw refuse(`redrivePermission must be ${allowPermissions.join(', ')}`);
+  if (!Array.isArray(sourceQueueArns) || !sourceQueueArns.every((arn) => typeof arn === 'string'))
+    throw refuse('sourceQueueArns must be a list of ARNs');
+  const isByQueue = redrivePermission === 'byQueue';
+  if (
+    isByQueue ? sourceQueueArns.length === 0 || sourceQueueArns.length > allowedSourcesMax : sourceQueueArns.length > 0
+  )
+    throw refuse(`byQueue, and nothing else, needs sourceQueueArns, 1 to ${allowedSourcesMax}`);
+  return { redrivePermission, sourceQueueArns };
+}
+
+/** True if a queue with these attributes takes the dead letters of a source. */
+export function allowsSource(attributes: QueueAttributes, account: string, source: string): boolean {
+  const text = attributes.RedriveAllowPolicy;
+  if (text === undefined) return true;
+  const { redrivePermission = 'allowAll', sourceQueueArns = [] } = JSON.parse(text) as Partial<RedriveAllowPolicy>;
+  if (redrivePermission === 'byQueue') return sourceQueueArns.some((arn) => arn.endsWith(`:${account}:${source}`));
+  return redrivePermission !== 'denyAll';
 }

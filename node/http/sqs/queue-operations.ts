@@ -1,20 +1,22 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
 import { statusOf } from '../management/objects.ts';
-import type { Operation, SqsContext } from './context.ts';
-import { invalid, SqsError } from './errors.ts';
+import type { Caller, Operation, SqsContext } from './context.ts';
+import { invalid, missing, SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
 import {
+  allowsSource,
   attributeOf,
   describeAttributes,
   type QueueAttributes,
   readAttributes,
+  readRedriveAllowPolicy,
   readRedrivePolicy,
   redrivePolicyOf,
   wantedAttributes,
   withAttributes,
 } from './queue-attributes.ts';
-import { notesArgument, type QueueNotes, type SqsQueue } from './queues.ts';
+import { notesArgument, type QueueName, type QueueNotes, type SqsQueue } from './queues.ts';
 import { numberIn, objectIn, textIn, textOrNone, textsIn } from './values.ts';
 
 const namePattern = /^[A-Za-z0-9_-]{1,80}$/;
@@ -22,18 +24,18 @@ const tagsMax = 50;
 const listedMax = 1000;
 
 export const queueOperations: { readonly [name: string]: Operation } = {
-  async CreateQueue(context, caller, input) {
-    const name = textIn(input, 'QueueName');
+  async CreateQueue(context, caller, input, named) {
+    const { vhost, name } = named;
     const given = objectIn(input, 'Attributes');
     const isFifo = name.endsWith('.fifo');
     if (!namePattern.test(isFifo ? name.slice(0, -5) : name) || name.length > 80)
-      throw invalid('Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length.');
-    if (isFifo !== 'FifoQueue' in given && (isFifo || `${given.FifoQueue}` === 'true'))
+      throw invalid('Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length');
+    const wantsFifo = `${given.FifoQueue ?? 'false'}`.toLowerCase() === 'true';
+    if (isFifo !== wantsFifo)
       throw invalid(
         'The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix, and needs the attribute FifoQueue.',
       );
-    const attributes = checked(context, name, readAttributes(given, isFifo));
-    const { vhost } = caller;
+    const attributes = withPolicies(context, caller, named, readAttributes(given, isFifo));
     const existing = context.cluster.metadata.queue(vhost, name);
     if (existing !== undefined) {
       const queue = context.queues.describe(existing);
@@ -43,7 +45,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
       if (differing !== undefined)
         throw new SqsError(
           'QueueNameExists',
-          `A queue already exists with the same name and a different value for attribute ${differing}.`,
+          `A queue already exists with the same name and a different value for attribute ${differing}`,
         );
       return { QueueUrl: caller.origin + context.queues.pathOf(queue) };
     }
@@ -64,20 +66,19 @@ export const queueOperations: { readonly [name: string]: Operation } = {
     await context.as(caller, vhost, (client) =>
       client.ask((channel, reply) => channel.declareQueue(declaration, reply)),
     );
-    return { QueueUrl: caller.origin + context.queues.pathOf(context.queues.byName(vhost, name)) };
+    return { QueueUrl: caller.origin + context.queues.pathOf(context.queues.find(named)) };
   },
 
-  async GetQueueUrl(context, caller, input) {
-    const account = textOrNone(input, 'QueueOwnerAWSAccountId');
-    const name = textIn(input, 'QueueName');
-    const queue = context.queues.byUrl(account === null ? `/${name}` : `/${account}/${name}`, caller.vhost);
-    return { QueueUrl: caller.origin + context.queues.pathOf(queue) };
+  async GetQueueUrl(context, caller, _input, named) {
+    return { QueueUrl: caller.origin + context.queues.pathOf(context.queues.find(named)) };
   },
 
   async ListQueues(context, caller, input) {
     const most = numberIn(input, 'MaxResults', 1, listedMax);
     const after = textOrNone(input, 'NextToken');
-    const found = [...context.queues.list(caller.vhost, textOrNone(input, 'QueueNamePrefix') ?? '')];
+    const found = [...context.queues.list(caller.vhost, textOrNone(input, 'QueueNamePrefix') ?? '')].filter(
+      ({ record }) => context.rights.has(caller.principal, 'any', record),
+    );
     found.sort((a, b) => (a.record.name < b.record.name ? -1 : 1));
     const from = after === null ? 0 : found.findIndex(({ record }) => record.name > after);
     const page = from < 0 ? [] : found.slice(from, from + (most ?? listedMax));
@@ -86,30 +87,32 @@ export const queueOperations: { readonly [name: string]: Operation } = {
     return isCut ? { QueueUrls, NextToken: page.at(-1)!.record.name } : { QueueUrls };
   },
 
-  async ListDeadLetterSourceQueues(context, caller, input) {
-    const target = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost);
+  async ListDeadLetterSourceQueues(context, caller, _input, named) {
+    const target = context.queues.find(named);
     const queueUrls = [...context.queues.list(target.record.vhost, '')]
-      .filter((queue) => isSourceOf(context, queue, target))
+      .filter(
+        (queue) => isSourceOf(context, queue, target) && context.rights.has(caller.principal, 'any', queue.record),
+      )
       .map((queue) => caller.origin + context.queues.pathOf(queue));
     return { queueUrls };
   },
 
-  async DeleteQueue(context, caller, input) {
-    const { vhost, name } = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost).record;
+  async DeleteQueue(context, caller, _input, named) {
+    const { vhost, name } = context.queues.find(named).record;
     await context.as(caller, vhost, (client) =>
       client.ask((channel, reply) => channel.deleteQueue(name, false, false, reply)),
     );
     return {};
   },
 
-  async PurgeQueue(context, caller, input) {
-    const { vhost, name } = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost).record;
+  async PurgeQueue(context, caller, _input, named) {
+    const { vhost, name } = context.queues.find(named).record;
     await context.as(caller, vhost, (client) => client.ask((channel, reply) => channel.purgeQueue(name, reply, true)));
     return {};
   },
 
-  async GetQueueAttributes(context, caller, input) {
-    const queue = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost);
+  async GetQueueAttributes(context, caller, input, named) {
+    const queue = context.queues.find(named);
     const wanted = wantedAttributes(textsIn(input, 'AttributeNames'));
     const { notes, record, isFifo } = queue;
     const all: Record<string, string> = {
@@ -127,46 +130,55 @@ export const queueOperations: { readonly [name: string]: Operation } = {
     return { Attributes: { ...own, ...describeAttributes(notes.attributes, isFifo, wanted) } };
   },
 
-  async SetQueueAttributes(context, caller, input) {
-    const queue = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost);
-    const changes = checked(context, queue.record.name, readAttributes(objectIn(input, 'Attributes'), queue.isFifo));
-    if (changes.FifoQueue !== undefined && !queue.isFifo)
+  async SetQueueAttributes(context, caller, input, named) {
+    const queue = context.queues.find(named);
+    const given = readAttributes(objectIn(input, 'Attributes'), queue.isFifo, queue.notes.attributes);
+    if (given.FifoQueue !== undefined && !queue.isFifo)
       throw new SqsError('InvalidAttributeName', 'A standard queue cannot become a FIFO queue.');
+    const changes = withPolicies(context, caller, named, given);
     await change(context, caller, queue, { attributes: withAttributes(queue.notes.attributes, changes) });
     return {};
   },
 
-  async TagQueue(context, caller, input) {
-    const queue = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost);
-    const tags = { ...queue.notes.tags, ...textMap(objectIn(input, 'Tags')) };
-    if (Object.keys(tags).length > tagsMax) throw invalid(`Too many tags: a queue can have ${tagsMax}.`);
+  async TagQueue(context, caller, input, named) {
+    const queue = context.queues.find(named);
+    const given = textMap(objectIn(input, 'Tags'));
+    if (Object.keys(given).length === 0) throw missing('Tags');
+    const tags = { ...queue.notes.tags, ...given };
+    if (Object.keys(tags).length > tagsMax) throw invalid(`Too many tags added for queue ${queue.record.name}.`);
     await change(context, caller, queue, { tags });
     return {};
   },
 
-  async UntagQueue(context, caller, input) {
-    const queue = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost);
+  async UntagQueue(context, caller, input, named) {
+    const queue = context.queues.find(named);
     const keys = textsIn(input, 'TagKeys');
+    if (keys.length === 0) throw invalid('Tag keys must be between 1 and 128 characters in length.');
     const tags = Object.fromEntries(Object.entries(queue.notes.tags).filter(([key]) => !keys.includes(key)));
     await change(context, caller, queue, { tags });
     return {};
   },
 
-  async ListQueueTags(context, caller, input) {
-    return { Tags: context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost).notes.tags };
+  async ListQueueTags(context, _caller, _input, named) {
+    return { Tags: context.queues.find(named).notes.tags };
   },
 
-  async AddPermission(context, caller, input) {
-    const queue = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost);
+  async AddPermission(context, caller, input, named) {
+    const queue = context.queues.find(named);
     const Sid = textIn(input, 'Label');
     const accounts = textsIn(input, 'AWSAccountIds');
     const actions = textsIn(input, 'Actions');
-    if (actions.length > 7) throw new SqsError('OverLimit', 'At most 7 actions can be given at a time.');
+    if (actions.length === 0) throw missing('Actions');
+    if (accounts.length === 0)
+      throw invalid('Value [] for parameter PrincipalId is invalid. Reason: Unable to verify.');
+    if (actions.length > 7)
+      throw new SqsError('OverLimit', `${actions.length} Actions were found, maximum allowed is 7.`);
+    const one = <T>(list: readonly T[]) => (list.length === 1 ? list[0] : list);
     const statement = {
       Sid,
       Effect: 'Allow',
-      Principal: { AWS: accounts.map((account) => `arn:aws:iam::${account}:root`) },
-      Action: actions.map((action) => `SQS:${action}`),
+      Principal: { AWS: one(accounts.map((account) => `arn:aws:iam::${account}:root`)) },
+      Action: one(actions.map((action) => `SQS:${action}`)),
       Resource: context.queues.arnOf(queue, caller.region),
     };
     const policy = policyOf(queue);
@@ -176,8 +188,8 @@ export const queueOperations: { readonly [name: string]: Operation } = {
     return {};
   },
 
-  async RemovePermission(context, caller, input) {
-    const queue = context.queues.byUrl(textIn(input, 'QueueUrl'), caller.vhost);
+  async RemovePermission(context, caller, input, named) {
+    const queue = context.queues.find(named);
     const label = textIn(input, 'Label');
     const { Statement } = policyOf(queue);
     if (!Statement.some(({ Sid }) => Sid === label))
@@ -194,13 +206,10 @@ export const queueOperations: { readonly [name: string]: Operation } = {
 
 /** True if the queue sends its dead letters to `target`. */
 export function isSourceOf(context: SqsContext, queue: SqsQueue, target: SqsQueue): boolean {
-  const arn = redrivePolicyOf(queue.notes.attributes)?.deadLetterTargetArn;
-  if (arn === undefined) return false;
-  try {
-    return context.queues.byArn(arn).record.uid === target.record.uid;
-  } catch {
-    return false;
-  }
+  const policy = redrivePolicyOf(queue.notes.attributes);
+  if (policy === null) return false;
+  const { vhost, name } = context.queues.nameInArn(policy.deadLetterTargetArn);
+  return vhost === target.record.vhost && name === target.record.name;
 }
 
 interface Policy {
@@ -210,58 +219,61 @@ interface Policy {
 
 function policyOf({ notes }: SqsQueue): Policy {
   const text = notes.attributes.Policy;
-  return text === undefined ? { Version: '2012-10-17', Statement: [] } : (JSON.parse(text) as Policy);
+  const { Statement = [], ...policy } = text === undefined ? {} : (JSON.parse(text) as Partial<Policy>);
+  return { Version: '2008-10-17', ...policy, Statement: Array.isArray(Statement) ? Statement : [Statement] };
 }
 
 async function setPolicy(
   context: SqsContext,
-  caller: Parameters<Operation>[1],
+  caller: Caller,
   queue: SqsQueue,
   Statement: Policy['Statement'],
 ): Promise<void> {
-  const Policy = Statement.length === 0 ? '' : JSON.stringify({ ...policyOf(queue), Statement });
+  const { Version, ...policy } = policyOf(queue);
+  const Id = `${context.queues.arnOf(queue, caller.region)}/SQSDefaultPolicy`;
+  const Policy = Statement.length === 0 ? '' : JSON.stringify({ Version, Id, ...policy, Statement });
   await change(context, caller, queue, { attributes: withAttributes(queue.notes.attributes, { Policy }) });
 }
 
 function change(
   context: SqsContext,
-  caller: Parameters<Operation>[1],
+  caller: Caller,
   { record, notes }: SqsQueue,
   changes: Partial<QueueNotes>,
 ): Promise<void> {
   const changedAt = Math.floor(context.wall() / 1000);
   const value = { uid: record.uid, notes: { ...notes, ...changes, changedAt } };
-  return context.note(caller, record.vhost, record.name, value);
+  return context.note(caller, record, value);
 }
 
-/** Throws if the dead-letter queue of a redrive policy does not exist, or does not allow it. Writes the policy as the service does. */
-function checked(context: SqsContext, name: string, attributes: QueueAttributes): QueueAttributes {
-  const text = attributes.RedrivePolicy;
+/**
+ * Checks the policies among these attributes, and writes them as the service does. A redrive policy moves messages from one queue to another, so its user
+ * must be allowed to do that: as for the dead-letter exchange of a declaration.
+ */
+function withPolicies(
+  context: SqsContext,
+  { principal }: Caller,
+  source: QueueName,
+  attributes: QueueAttributes,
+): QueueAttributes {
+  const { RedriveAllowPolicy: allowed, RedrivePolicy: text } = attributes;
+  if (allowed !== undefined && allowed !== '') readRedriveAllowPolicy(allowed);
   if (text === undefined || text === '') return attributes;
   const policy = readRedrivePolicy(text);
   const refuse = (reason: string) =>
     invalid(`Value ${text} for parameter RedrivePolicy is invalid. Reason: ${reason}.`);
-  let target: SqsQueue;
-  try {
-    target = context.queues.byArn(policy.deadLetterTargetArn);
-  } catch {
-    throw refuse('Dead letter target does not exist');
-  }
-  if (target.isFifo !== name.endsWith('.fifo'))
+  const named = context.queues.nameInArn(policy.deadLetterTargetArn);
+  context.rights.check(principal, 'read', source);
+  context.rights.check(principal, 'write', named);
+  const record = context.cluster.metadata.queue(named.vhost, named.name);
+  if (record === undefined) throw refuse('Dead letter target does not exist');
+  const target = context.queues.describe(record);
+  if (target.isFifo !== source.name.endsWith('.fifo'))
     throw refuse('Dead-letter queue must be same type of queue as the source');
-  if (!allows(target, name)) throw refuse('the dead-letter queue does not allow this source');
+  const account = context.queues.accountOf(source.vhost);
+  if (!allowsSource(target.notes.attributes, account, source.name))
+    throw refuse('the dead-letter queue does not allow this source');
   return { ...attributes, RedrivePolicy: JSON.stringify(policy) };
-}
-
-function allows({ notes }: SqsQueue, source: string): boolean {
-  const text = notes.attributes.RedriveAllowPolicy;
-  if (text === undefined) return true;
-  const { redrivePermission = 'allowAll', sourceQueueArns = [] } = JSON.parse(text) as {
-    readonly redrivePermission?: string;
-    readonly sourceQueueArns?: readonly string[];
-  };
-  if (redrivePermission === 'byQueue') return sourceQueueArns.some((arn) => arn.endsWith(`:${source}`));
-  return redrivePermission !== 'denyAll';
 }
 
 const textMap = (given: Input): { readonly [key: string]: string } =>

@@ -1,18 +1,30 @@
-// Queues as Amazon SQS knows them: by URL or ARN, with attributes and tags. A queue made here is a queue like any other, and any other can be used here.
+// Queues as Amazon SQS names them: by URL or ARN, with attributes and tags. They are ordinary queues, and SQS clients can use all other queues, too.
 //
-// What SQS knows of a queue beyond its declaration stands in its argument `x-sqs`; later changes are a parameter of the component `sqs`.
+// The argument `x-sqs` of a queue has the attributes and tags that only SQS uses. Later changes are stored in a parameter of the component `sqs`.
 
 import type { Arguments, Cluster, QueueRecord } from '../../../cluster/index.ts';
+import { keepsGroups } from '../../broker/topics/group-store.ts';
 import { SqsError } from './errors.ts';
+import type { Input } from './protocol.ts';
 import type { QueueAttributes } from './queue-attributes.ts';
+import { textIn, textOrNone } from './values.ts';
 
 /** What is stored for a queue. */
 export interface QueueNotes {
   readonly attributes: QueueAttributes;
   readonly tags: { readonly [key: string]: string };
-  /** Seconds since 1970; 0: it was not made by SQS. */
+  /** Seconds since 1970; 0: the queue was not made through SQS. */
   readonly createdAt: number;
   readonly changedAt: number;
+}
+
+/** How an operation names its queue. */
+export type QueueField = 'QueueUrl' | 'QueueName' | 'SourceArn';
+
+/** Names a queue, which may not exist. */
+export interface QueueName {
+  readonly vhost: string;
+  readonly name: string;
 }
 
 export interface SqsQueue {
@@ -25,34 +37,46 @@ export const notesArgument = 'x-sqs';
 export const notesComponent = 'sqs';
 const noNotes: QueueNotes = { attributes: {}, tags: {}, createdAt: 0, changedAt: 0 };
 
-/** The account in URLs and ARNs stands for the virtual host: zeros for '/', else its uid. */
+/** Digits of the account in URLs and ARNs. The account is the virtual host: zeros for '/', else its uid. */
 const accountDigits = 12;
 const firstVhost = '/';
 
 export class Queues {
   readonly #cluster: Pick<Cluster, 'metadata'>;
+  /** The notes in the arguments of queues. */
+  readonly #declared = new WeakMap<Arguments, QueueNotes>();
 
   constructor(cluster: Pick<Cluster, 'metadata'>) {
     this.#cluster = cluster;
   }
 
-  /** Reads a queue's URL, of which host and a trailing slash do not count, or its bare name. Throws if there is no such queue. */
-  byUrl(url: string, usualVhost: string): SqsQueue {
+  /** The queue that a request names in this field. */
+  named(field: QueueField, input: Input, usualVhost: string): QueueName {
+    const text = textIn(input, field);
+    if (field === 'QueueUrl') return this.nameInUrl(text, usualVhost);
+    if (field === 'SourceArn') return this.nameInArn(text);
+    const account = textOrNone(input, 'QueueOwnerAWSAccountId');
+    return { vhost: account === null ? usualVhost : this.vhostOf(account), name: text };
+  }
+
+  /** Reads a queue's URL, of which host and a trailing slash do not count, or its bare name. */
+  nameInUrl(url: string, usualVhost: string): QueueName {
     const path = url.replace(/^[a-z]+:\/\/[^/]*/i, '').replace(/\/+$/, '');
     const parts = path.split('/').filter(Boolean).map(decode);
     if (parts.length === 0 || parts.length > 2) throw noQueue();
-    const vhost = parts.length === 2 ? this.#vhostOf(parts[0]!) : usualVhost;
-    return this.byName(vhost, parts.at(-1)!);
+    const vhost = parts.length === 2 ? this.vhostOf(parts[0]!) : usualVhost;
+    return { vhost, name: parts.at(-1)! };
   }
 
-  byArn(arn: string): SqsQueue {
+  nameInArn(arn: string): QueueName {
     const [, , service, , account = '', ...name] = arn.split(':');
     if (service !== 'sqs' || name.length === 0) throw noQueue();
-    return this.byName(this.#vhostOf(account), name.join(':'));
+    return { vhost: this.vhostOf(account), name: name.join(':') };
   }
 
-  byName(vhost: string | null, name: string): SqsQueue {
-    const record = vhost === null ? undefined : this.#cluster.metadata.queue(vhost, name);
+  /** Throws if there is no such queue. */
+  find({ vhost, name }: QueueName): SqsQueue {
+    const record = this.#cluster.metadata.queue(vhost, name);
     if (record === undefined) throw noQueue();
     return this.describe(record);
   }
@@ -63,7 +87,7 @@ export class Queues {
 
   *list(vhost: string, prefix: string): Generator<SqsQueue> {
     for (const record of this.#cluster.metadata.queues())
-      if (record.vhost === vhost && record.exclusive === null && record.name.startsWith(prefix))
+      if (record.vhost === vhost && record.exclusive === null && record.name.startsWith(prefix) && !keepsGroups(record))
         yield this.describe(record);
   }
 
@@ -80,9 +104,9 @@ export class Queues {
     return `${uid}`.padStart(accountDigits, '0');
   }
 
-  /** Null: there is no such virtual host. */
-  #vhostOf(account: string): string | null {
-    if (!/^\d{1,12}$/.test(account)) return null;
+  /** Throws if the text is no account. */
+  vhostOf(account: string): string {
+    if (!/^\d{1,12}$/.test(account)) throw noQueue();
     const uid = Number(account);
     if (uid === 0) return firstVhost;
     for (const name of this.#cluster.metadata.vhosts())
@@ -96,7 +120,9 @@ export class Queues {
     // An earlier queue of this name may have left its notes.
     if (typeof changed === 'object' && changed !== null && 'uid' in changed && changed.uid === uid)
       return (changed as unknown as { readonly notes: QueueNotes }).notes;
-    return notesIn(declared);
+    let notes = this.#declared.get(declared);
+    if (notes === undefined) this.#declared.set(declared, (notes = notesIn(declared)));
+    return notes;
   }
 }
 

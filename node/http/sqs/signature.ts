@@ -23,13 +23,18 @@ const clockMilliseconds = 5 * 60_000;
 /** Longest time for which a signature in a query is good. */
 const expiresSecondsMax = 604_800;
 
-/** Null: the request is not signed. */
+/** Parts of the header `Authorization`. */
+const credentialPart = /Credential=([^,\s]+)/;
+const headersPart = /SignedHeaders=([^,\s]+)/;
+const signaturePart = /Signature=([^,\s]+)/;
+
+/** Reads the signature of a request. Null: the request is not signed. */
 export function readSignature({ url, header }: RawRequest): Signature | null {
   const authorization = header('authorization');
   if (authorization?.startsWith(algorithm)) {
-    const part = (name: string) => new RegExp(`${name}=([^,\\s]+)`).exec(authorization)?.[1] ?? '';
+    const part = (pattern: RegExp) => pattern.exec(authorization)?.[1] ?? '';
     const time = header('x-amz-date') ?? basicTime(header('date') ?? '');
-    return signatureOf(part('Credential'), part('SignedHeaders'), part('Signature'), time, false);
+    return signatureOf(part(credentialPart), part(headersPart), part(signaturePart), time, false);
   }
   const query = queryOf(url);
   if (query.get('X-Amz-Algorithm') !== algorithm) return null;
@@ -53,33 +58,41 @@ export function signingKey(secret: string, scope: string): Buffer {
   return key;
 }
 
-/** Throws unless the request was signed with this key, and lately. */
-export function checkSignature(request: RawRequest, signature: Signature, key: Buffer, now: number): void {
+/** Returns what is wrong with a signature. Null: the request was signed with this key, and lately. */
+export function signatureProblem(request: RawRequest, signature: Signature, key: Buffer, now: number): string | null {
   const { time, scope, isInQuery } = signature;
   const signedAt = timeOf(time);
   const lasts = isInQuery ? Math.min(expiresSecondsMax, Number(queryOf(request.url).get('X-Amz-Expires') ?? 0)) : 0;
   const isLate = Number.isNaN(signedAt) || now > signedAt + lasts * 1000 + clockMilliseconds;
   if (isLate || signedAt > now + clockMilliseconds)
-    throw new SqsError('InvalidSignatureException', `Signature expired: ${time} is not now (${basicTimeOf(now)})`);
+    return `Signature expired: ${time} is not now (${basicTimeOf(now)})`;
   const hash = createHash('sha256').update(canonicalText(request, signature)).digest('hex');
   const text = [algorithm, time, scope, hash].join('\n');
   const expected = hmac(key, text);
   const given = Buffer.from(signature.value, 'hex');
-  if (given.length !== expected.length || !timingSafeEqual(given, expected))
-    throw new SqsError(
-      'InvalidSignatureException',
-      'The request signature we calculated does not match the signature you provided. Check your secret access key.',
-    );
+  if (given.length === expected.length && timingSafeEqual(given, expected)) return null;
+  return 'The request signature we calculated does not match the signature you provided. Check your secret access key.';
 }
 
+/** The text that the signature covers. */
 function canonicalText({ method, url, header, body }: RawRequest, { signedHeaders, isInQuery }: Signature): string {
-  const [path = '/'] = url.split('?');
-  const pairs = [...queryOf(url)].filter(([name]) => !isInQuery || name !== 'X-Amz-Signature');
-  const query = pairs.map(([name, value]) => `${encode(name)}=${encode(value)}`).sort();
-  const headers = signedHeaders.map((name) => `${name}:${(header(name) ?? '').trim().replace(/ +/g, ' ')}\n`);
+  const queryAt = url.indexOf('?');
+  const path = queryAt < 0 ? url : url.slice(0, queryAt);
+  // Most requests have no query.
+  const query = queryAt < 0 ? '' : canonicalQuery(url, isInQuery);
+  let headers = '';
+  for (const name of signedHeaders) headers += `${name}:${withSingleSpaces((header(name) ?? '').trim())}\n`;
   const hash = createHash('sha256').update(body).digest('hex');
-  return [method, path, query.join('&'), headers.join(''), signedHeaders.join(';'), hash].join('\n');
+  return `${method}\n${path}\n${query}\n${headers}\n${signedHeaders.join(';')}\n${hash}`;
 }
+
+function canonicalQuery(url: string, isInQuery: boolean): string {
+  const pairs = [...queryOf(url)].filter(([name]) => !isInQuery || name !== 'X-Amz-Signature');
+  const encoded = pairs.map(([name, value]) => `${encode(name)}=${encode(value)}`);
+  return encoded.sort().join('&');
+}
+
+const withSingleSpaces = (text: string): string => (text.includes('  ') ? text.replace(/ +/g, ' ') : text);
 
 const queryOf = (url: string): URLSearchParams =>
   new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '');

@@ -15,7 +15,7 @@ export class SigningKeys {
     this.#sealer = sealer;
   }
 
-  /** `scope`: of a signature. Null: the secret was sealed with another `cluster.secret`. */
+  /** Returns the key for signatures of a scope. Null: the secret was sealed with another `cluster.secret`. */
   keyOf(accessKey: AccessKey, scope: string): Buffer | null {
     return this.#keys.get(`${accessKey.id} ${accessKey.sealed} ${scope}`, () => {
       const secret = this.#sealer.open(accessKey);

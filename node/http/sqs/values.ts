@@ -22,10 +22,14 @@ export function numberIn(input: Input, name: string, least: number, most: number
   const number = typeof value === 'string' && /^-?\d{1,15}$/.test(value) ? Number(value) : value;
   if (typeof number !== 'number' || !Number.isInteger(number) || number < least || number > most)
     throw invalid(
-      `Value ${JSON.stringify(value)} for parameter ${name} is invalid. Reason: Must be between ${least} and ${most}.`,
+      `Value ${value} for parameter ${name} is invalid. Reason: Must be ${rangeOf(least, most)}, if provided.`,
     );
   return number;
 }
+
+/** Describes a range with Amazon's words, because some tools search for them. */
+const rangeOf = (least: number, most: number): string =>
+  least === 0 ? `>= 0 and <= ${most}` : `between ${least} and ${most}`;
 
 export function textsIn(input: Input, name: string): readonly string[] {
   const value = input[name] ?? [];

@@ -1,7 +1,7 @@
 // The files of the web UI, as a browser gets them: the page, its modules and styles, and the modules of npm packages that they import.
 //
 //   /                    the page, never cached
-//   /ui/HASH/FILE        everything else, cached for good: HASH changes with any byte of it
+//   /ui/HASH/FILE        everything else, cached for ever: HASH changes with every change of a file
 //
 // State owned: the files, read once when a browser first asks for one. Invariant: a path is looked up among names known in advance, never in a
 // folder, so nothing else can be read through it.
@@ -17,13 +17,13 @@ import { gzipSync } from 'node:zlib';
 export interface Asset {
   readonly headers: OutgoingHttpHeaders;
   readonly bytes: Buffer;
-  /** The same, compressed. */
+  /** The file compressed with gzip. */
   readonly gzipped: Buffer;
 }
 
 export interface Assets {
   readonly page: Asset;
-  /** By path below /ui/. */
+  /** The files by their path below /ui/. */
   readonly files: ReadonlyMap<string, Asset>;
 }
 
@@ -39,7 +39,7 @@ const types = {
   html: 'text/html; charset=utf-8',
 } as const;
 
-/** What the UI imports by the names of packages. */
+/** Modules that the UI imports by the names of their packages. */
 function packageModules(): ReadonlyMap<string, string> {
   const { resolve } = createRequire(import.meta.url);
   return new Map([
@@ -132,7 +132,7 @@ function asset(bytes: Buffer, type: string, headers: OutgoingHttpHeaders): Asset
   return { headers: { 'content-type': type, ...shared, ...headers }, bytes, gzipped: gzipSync(bytes) };
 }
 
-/** The maps are not served, and browsers would ask for them. */
+/** Removes the link to the source map, because maps are not served and browsers would request them. */
 function withoutSourceMap(bytes: Buffer): Buffer {
   return Buffer.from(bytes.toString('utf8').replace(/\n\/\/# sourceMappingURL=.*\s*$/, '\n'));
 }

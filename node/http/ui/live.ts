@@ -1,9 +1,10 @@
 // Live figures for the web UI: one event stream a tab, with the answers to the GET requests that its page shows, whenever they change.
 //
-//   viewers ──► views, one for each path and kind of user ──► the management API, once a second for all viewers of a view
+//   viewers ──► views, one for each path and audience ──► the management API, once a second for all viewers of a view
 //
 // State owned: streams and views. Invariants: a view has one request under way at most, and a slow one delays no other; a stream whose client does
-// not read gets no further answers until it does, and then the newest. Streams are bounded for the node and for each login.
+// not read gets no further answers until it does, and then the newest; when the rights of users change, each stream gets the views of its user as of now.
+// Streams are bounded for the node and for each login.
 
 import type { ServerResponse } from 'node:http';
 import type { Principal } from '../../broker/api.ts';
@@ -15,30 +16,38 @@ export interface LiveOptions {
 }
 
 export interface LiveSources {
-  /** As JSON with its status; rejects with errors of our own only. */
+  /** Returns the API's answer as JSON, also if it is an error. Rejects only if Warren itself fails. */
   read(principal: Principal, path: string): Promise<{ readonly status: number; readonly json: string }>;
+  /** Users with the same audience get the same answer. */
+  audienceOf(principal: Principal, path: string): string;
   failed(path: string, error: unknown): void;
 }
 
-export interface Watcher {
+export interface Viewer {
   readonly principal: Principal;
-  /** Streams of one login count together. */
-  readonly login: string;
-  /** Users with the same see the same. */
-  readonly view: string;
-  /** Asked each time before anything is sent. */
-  isSignedIn(): boolean;
+  /** The version of the users and their rights. */
+  readonly version: number;
 }
 
-/** What one page may show at once. */
+export interface Watcher {
+  /** Streams of one login count together. */
+  readonly login: string;
+  /** The user as of now; null: signed out, or not allowed to watch any more. */
+  viewer(): Viewer | null;
+}
+
+/** The most paths that one page can watch at a time. */
 export const pathsMax = 12;
 
 interface Stream {
   readonly response: ServerResponse;
   readonly watcher: Watcher;
-  readonly views: readonly View[];
-  /** By view: the answer that was sent last. */
-  readonly sent: Map<View, string>;
+  readonly paths: readonly string[];
+  /** Version of the rights that `views` follow. */
+  version: number;
+  views: readonly View[];
+  /** The last answer that was sent for each view. */
+  readonly sent: WeakMap<View, string>;
 }
 
 interface View {
@@ -64,14 +73,19 @@ export class Live {
     this.#sources = sources;
   }
 
-  /** False: there are as many streams as there may be; nothing was written. */
-  open(response: ServerResponse, watcher: Watcher, paths: readonly string[]): boolean {
+  /** Opens a stream. `viewer`: the user behind `watcher`. False: there are too many streams already, and nothing was written. */
+  open(response: ServerResponse, watcher: Watcher, viewer: Viewer, paths: readonly string[]): boolean {
     const ofLogin = [...this.#streams].filter((stream) => stream.watcher.login === watcher.login).length;
     if (this.#streams.size >= this.#options.streamsMax || ofLogin >= this.#options.streamsOfLoginMax) return false;
-    const views = [...new Set(paths)].map((path) => this.#viewOf(watcher, path));
-    const stream: Stream = { response, watcher, views, sent: new Map() };
+    const stream: Stream = {
+      response,
+      watcher,
+      paths: [...new Set(paths)],
+      version: 0,
+      views: [],
+      sent: new WeakMap(),
+    };
     this.#streams.add(stream);
-    for (const view of views) view.streams.add(stream);
     response.on('close', () => this.#close(stream));
     response.writeHead(200, {
       'content-type': 'text/event-stream',
@@ -81,15 +95,30 @@ export class Live {
       'x-accel-buffering': 'no',
     });
     response.write(':\n\n');
-    for (const view of views)
-      if (performance.now() - view.readAt < this.#options.milliseconds) this.#send(stream, view);
-      else this.#read(view);
+    this.#show(stream, viewer);
     this.#timer ??= setInterval(() => this.#tick(), this.#options.milliseconds).unref();
     return true;
   }
 
-  #viewOf({ principal, view: kind }: Watcher, path: string): View {
-    const key = `${kind}\n${path}`;
+  /** Gives a stream the views of its user. */
+  #show(stream: Stream, viewer: Viewer): void {
+    const earlier = stream.views;
+    stream.version = viewer.version;
+    stream.views = stream.paths.map((path) => this.#viewOf(viewer, path));
+    for (const view of stream.views) view.streams.add(stream);
+    for (const view of earlier) if (!stream.views.includes(view)) this.#leave(stream, view);
+    for (const view of stream.views)
+      if (performance.now() - view.readAt < this.#options.milliseconds) this.#send(stream, view);
+      else this.#read(view);
+  }
+
+  #leave(stream: Stream, view: View): void {
+    view.streams.delete(stream);
+    if (view.streams.size === 0) this.#views.delete(view.key);
+  }
+
+  #viewOf({ principal }: Viewer, path: string): View {
+    const key = `${this.#sources.audienceOf(principal, path)}\n${path}`;
     const known = this.#views.get(key);
     if (known !== undefined) return known;
     const view = { key, path, principal, streams: new Set<Stream>(), isReading: false, event: '', readAt: -Infinity };
@@ -99,10 +128,15 @@ export class Live {
 
   #tick(): void {
     for (const stream of this.#streams) {
-      if (stream.watcher.isSignedIn()) {
-        // Tells both sides whether the other one is still there.
-        if (!stream.response.writableNeedDrain) stream.response.write(':\n\n');
-      } else stream.response.end('event: signed-out\ndata: {}\n\n');
+      const viewer = stream.watcher.viewer();
+      if (viewer === null) {
+        stream.response.end('event: signed-out\ndata: {}\n\n');
+        this.#close(stream);
+        continue;
+      }
+      // An empty comment shows both sides that the connection still works.
+      if (!stream.response.writableNeedDrain) stream.response.write(':\n\n');
+      if (viewer.version !== stream.version) this.#show(stream, viewer);
     }
     for (const view of this.#views.values()) this.#read(view);
   }
@@ -134,10 +168,7 @@ export class Live {
 
   #close(stream: Stream): void {
     this.#streams.delete(stream);
-    for (const view of stream.views) {
-      view.streams.delete(stream);
-      if (view.streams.size === 0) this.#views.delete(view.key);
-    }
+    for (const view of stream.views) this.#leave(stream, view);
     if (this.#streams.size > 0 || this.#timer === null) return;
     clearInterval(this.#timer);
     this.#timer = null;

@@ -4,6 +4,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
+import { hostname } from 'node:os';
 
 type Headers = IncomingMessage['headers'];
 
@@ -17,7 +18,7 @@ export function senderOf(headers: Headers): Sender {
     return site === 'same-origin' || site === 'none' ? 'own page' : 'other page';
   }
   if (site !== undefined) return site === 'same-origin' ? 'own page' : 'other page';
-  // Browsers leave that header out for plain HTTP. A proxy may tell the host that the browser knows; pages of elsewhere cannot add headers.
+  // Browsers leave out `sec-fetch-site` for plain HTTP. A proxy may tell the host that the browser knows; pages of elsewhere cannot add headers.
   const hosts = [headers.host, headers['x-forwarded-host']];
   return hosts.some((host) => host !== undefined && host === hostOf(origin)) ? 'own page' : 'other page';
 }
@@ -25,10 +26,13 @@ export function senderOf(headers: Headers): Sender {
 const hostOf = (origin: string): string | null => (URL.canParse(origin) ? new URL(origin).host : null);
 
 /**
- * The browser came by an address or as localhost, not by a name that DNS gives. The owner of a domain can point it at 127.0.0.1, and his pages would
- * then pass as this node's own, on the machine of a visitor.
+ * The client came by an address, as localhost, or by the machine's name: not by a name that DNS gives. The owner of a domain can point it at 127.0.0.1,
+ * and his pages would then pass as this node's own, on the machine of a visitor.
  */
 export function isLocalName({ host = '' }: Headers): boolean {
-  const name = host.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
-  return isIP(name) !== 0 || name === 'localhost' || name.endsWith('.localhost');
+  const name = host
+    .toLowerCase()
+    .replace(/:\d+$/, '')
+    .replace(/^\[(.*)\]$/, '$1');
+  return isIP(name) !== 0 || name === 'localhost' || name.endsWith('.localhost') || name === hostname().toLowerCase();
 }

@@ -1,20 +1,23 @@
-// The web UI's side of the HTTP port: its page and files, signing in and out, and live figures. All else it asks of the management API.
+// The routes of the web UI on the HTTP port: its page and files, signing in and out, and live figures. Its pages use the management API for everything else.
 //
 //   GET /                    the page
 //   GET /ui/HASH/FILE        its files
 //   GET|POST|DELETE /ui/session    who is signed in and where; sign in; sign out
+//   GET /ui/provider         sign in at the OAuth 2 provider (`provider-login.ts`), and the way back
 //   GET /ui/live?path=…      event stream of what these paths of the API answer
 //
 // State owned: the live streams.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { accessOf } from '../../access/operations.ts';
 import { BrokerError } from '../../errors.ts';
-import type { Health } from '../../status.ts';
+import type { Health } from '../../process/status.ts';
 import type { Management } from '../management/management.ts';
-import { hasRole } from '../management/roles.ts';
+import { checkTag, mayDo } from '../management/roles.ts';
 import { type Asset, assets } from './assets.ts';
 import { Live, type LiveOptions, pathsMax } from './live.ts';
 import { senderOf } from './origin.ts';
+import { callbackPath } from './provider-login.ts';
 import type { Session } from './sessions.ts';
 
 export interface UiOptions extends LiveOptions {
@@ -23,18 +26,21 @@ export interface UiOptions extends LiveOptions {
 }
 
 export interface UiSources {
-  /** Null while clients are not served. */
+  /** The management API; null while clients are not served. */
   management(): Management | null;
   health(): Health;
-  /** As /cluster answers; null: there is no cluster yet. */
-  status(): object | null;
+  /** The answer of `GET /cluster`; null: there is no cluster yet. */
+  /** The cluster by nodes; null while there is none. */
+  view(): Promise<object | null>;
   failed(path: string, error: unknown): void;
 }
 
 const credentialsBytesMax = 4096;
-/** Lists that belong to one user, or answers that are no figures, are not for streams. */
+/** The permission that a user needs for the web UI. */
+const watching = accessOf('GET /ui/live', 'http');
+/** The paths that streams may watch. */
 const livePath =
-  /^\/(cluster|api\/(overview|findings|nodes|queues|exchanges|bindings|connections|channels|consumers|vhosts)([/?].*)?)$/;
+  /^\/(cluster|api\/(overview|findings|nodes|queues|exchanges|bindings|connections|channels|consumers|consumer-groups|vhosts)([/?].*)?)$/;
 
 export class Ui {
   readonly #options: UiOptions;
@@ -46,13 +52,19 @@ export class Ui {
     this.#sources = sources;
     this.#live = new Live(options, {
       read: (principal, path) => this.#read(principal, path),
+      audienceOf: (principal, path) =>
+        path === '/cluster' ? '' : (sources.management()?.audienceOf(principal, path) ?? `user ${principal.user}`),
       failed: sources.failed,
     });
   }
 
-  /** Whether a request is for the UI. */
+  /** True if the request is for the UI. */
   isFor({ headers }: IncomingMessage, path: string): boolean {
-    return path.startsWith('/ui/') || (path === '/' && headers.accept?.includes('text/html') === true);
+    return (
+      path.startsWith('/ui/') ||
+      path === callbackPath ||
+      (path === '/' && headers.accept?.includes('text/html') === true)
+    );
   }
 
   async answer(request: IncomingMessage, response: ServerResponse, path: string, query: string): Promise<void> {
@@ -62,14 +74,20 @@ export class Ui {
     if (file !== undefined && isRead) return sendAsset(request, response, file);
     try {
       if (path === '/ui/live' && isRead) this.#open(request, response, new URLSearchParams(query));
+      else if (path === '/ui/provider' && isRead)
+        await this.#beginAtProvider(request, response, new URLSearchParams(query));
+      else if (path === callbackPath && isRead)
+        await this.#finishAtProvider(request, response, new URLSearchParams(query));
       else if (path !== '/ui/session') throw new BrokerError('not-found', `the web UI has no ${path}`);
-      else if (isRead) reply(response, 200, this.#describe(request, this.#sessionOf(request)));
+      else if (isRead) reply(response, 200, await this.#describe(request, this.#sessionOf(request)));
       else if (method === 'POST') await this.#signIn(request, response);
       else if (method === 'DELETE') this.#signOut(request, response);
       else reply(response, 405, { error: 'method_not_allowed', reason: 'only GET, POST, DELETE' });
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
       if (!request.complete) response.setHeader('connection', 'close');
+      // A person reads these.
+      if (path === callbackPath || path === '/ui/provider') return replyPage(response, error, path);
       reply(response, error.httpStatus, { error: error.code, reason: error.detail });
     }
   }
@@ -78,9 +96,9 @@ export class Ui {
     return this.#sources.management()?.authentication.session(request) ?? null;
   }
 
-  /** What the login page and the frame around all pages show. */
-  #describe({ socket }: IncomingMessage, session: Session | null): object {
-    const status = (this.#sources.status() ?? {}) as { readonly clusterName?: string; readonly name?: string };
+  /** Returns the data that the login page and the frame around all pages show. */
+  async #describe({ socket }: IncomingMessage, session: Session | null): Promise<object> {
+    const status = ((await this.#sources.view()) ?? {}) as { readonly clusterName?: string; readonly name?: string };
     const { status: health, reasons } = this.#sources.health();
     return {
       cluster: status.clusterName ?? null,
@@ -90,6 +108,8 @@ export class Ui {
       address: `${socket.localAddress}:${socket.localPort}`,
       user: session?.principal.user ?? null,
       tags: session?.principal.tags ?? [],
+      provider: this.#sources.management()?.authentication.hasProvider ?? false,
+      passwords: this.#sources.management()?.authentication.sessions.takesUsers ?? true,
     };
   }
 
@@ -105,11 +125,31 @@ export class Ui {
     const { authentication } = this.#management();
     const { user, password } = await readCredentials(request);
     const principal = await authentication.login(user, password, request);
-    if (!hasRole(principal, 'management'))
+    if (!mayDo(principal, watching))
       throw new BrokerError('access-refused', `user '${user}' needs the tag management for this`);
     const token = authentication.sessions.open(principal);
     response.setHeader('set-cookie', authentication.cookieFor(request, token));
-    reply(response, 200, this.#describe(request, authentication.sessions.read(token)));
+    reply(response, 200, await this.#describe(request, authentication.sessions.read(token)));
+  }
+
+  async #beginAtProvider(request: IncomingMessage, response: ServerResponse, query: URLSearchParams): Promise<void> {
+    const { authentication } = this.#management();
+    const { login, cookie } = authentication.atProvider();
+    const begun = await login.begin(query.get('page') ?? '', request, cookie);
+    response
+      .writeHead(303, { location: begun.location, 'set-cookie': begun.cookie, 'cache-control': 'no-store' })
+      .end();
+  }
+
+  async #finishAtProvider(request: IncomingMessage, response: ServerResponse, query: URLSearchParams): Promise<void> {
+    const { authentication } = this.#management();
+    const { login, cookie } = authentication.atProvider();
+    const { token, hash } = await login.finish(query, request, cookie);
+    const principal = await authentication.loginByToken(token, request);
+    checkTag(principal, watching);
+    const session = authentication.cookieFor(request, authentication.sessions.open(principal));
+    const cookies = [session, `${cookie}=; Path=/; Max-Age=0; HttpOnly; SameSite=Lax`];
+    response.writeHead(303, { location: `../../${hash}`, 'set-cookie': cookies, 'cache-control': 'no-store' }).end();
   }
 
   #signOut(request: IncomingMessage, response: ServerResponse): void {
@@ -126,21 +166,24 @@ export class Ui {
     const { authentication } = this.#management();
     const session = authentication.session(request);
     if (session === null) throw new BrokerError('login-refused', 'sign in first');
+    authentication.checkPlace(session.principal, request);
+    checkTag(session.principal, watching);
     const paths = query.getAll('path');
     if (paths.length === 0 || paths.length > pathsMax)
       throw new BrokerError('precondition-failed', `a stream has 1 to ${pathsMax} paths, not ${paths.length}`);
     const wrong = paths.find((path) => !livePath.test(path));
     if (wrong !== undefined) throw new BrokerError('precondition-failed', `${wrong} cannot be watched`);
-    const { principal, id } = session;
-    const seesAll = hasRole(principal, 'monitoring');
-    const view = seesAll ? `tags ${[...principal.tags].sort().join(' ')}` : `user ${principal.user}`;
-    const isSignedIn = () => authentication.session(request) !== null;
-    if (this.#live.open(response, { principal, login: id, view, isSignedIn }, paths)) return;
+    const viewerOf = ({ principal }: Session) => ({ principal, version: authentication.sessions.accessVersion });
+    const viewer = () => {
+      const known = authentication.session(request);
+      return known === null || !mayDo(known.principal, watching) ? null : viewerOf(known);
+    };
+    if (this.#live.open(response, { login: session.id, viewer }, viewerOf(session), paths)) return;
     reply(response, 429, { error: 'too-many-streams', reason: 'ask every few seconds instead' });
   }
 
   async #read(principal: Session['principal'], path: string) {
-    if (path === '/cluster') return { status: 200, json: JSON.stringify(this.#sources.status()) };
+    if (path === '/cluster') return { status: 200, json: JSON.stringify(await this.#sources.view()) };
     const url = new URL(path, 'http://localhost');
     return this.#management().read(principal, url.pathname, url.searchParams, this.#options.answerLengthMax);
   }
@@ -176,6 +219,25 @@ function sendAsset({ headers, method }: IncomingMessage, response: ServerRespons
     ...(isGzip ? { 'content-encoding': 'gzip' } : {}),
   });
   response.end(method === 'HEAD' ? undefined : bytes);
+}
+
+const escapes: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
+
+/** A page with the reason why a sign-in at the provider failed. */
+function replyPage(response: ServerResponse, { detail, httpStatus }: BrokerError, path: string): void {
+  const text = detail.replace(/[&<>"]/g, (character) => escapes[character]!);
+  const back = path === callbackPath ? '../../' : '../';
+  const bytes = Buffer.from(
+    `<!doctype html><meta charset="utf-8"><title>Sign in</title><p>You are not signed in: ${text}.</p><p><a href="${back}">Back</a></p>`,
+  );
+  response.writeHead(httpStatus, {
+    'content-type': 'text/html; charset=utf-8',
+    'content-length': bytes.length,
+    'content-security-policy': "default-src 'none'",
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+  });
+  response.end(bytes);
 }
 
 function reply(response: ServerResponse, status: number, value: object): void {

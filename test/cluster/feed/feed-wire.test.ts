@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import * as wire from '../../../cluster/feed/feed-wire.ts';
 import type { ResultCode } from '../../../cluster/machine/commands.ts';
 import type { MessageView } from '../../../cluster/machine/message-view.ts';
+import { newLease } from '../../support/new-message.ts';
 
 const big = 2 ** 40 + 5;
 
@@ -18,7 +19,8 @@ function recorder() {
   const visitor: wire.FeedVisitor = {
     batchApplied: tell('applied'),
     result: tell('result'),
-    lease: tell('lease'),
+    // The reader reuses the lease.
+    lease: (lease) => tell('lease')({ ...lease }),
     consumerCancelled: tell('cancelled'),
     fenced: tell('fenced'),
     opened: tell('opened'),
@@ -70,11 +72,20 @@ describe('feeds', () => {
 
   test('events keep their order; a writer is empty after each frame', () => {
     const writer = new wire.FeedWriter();
+    const returned = {
+      consumer: 3,
+      leaseOrdinal: big,
+      entryIndex: big + 3,
+      ordinal: 65_535,
+      redelivered: true,
+      deliveryCount: 12,
+      acquiredCount: 15,
+    };
     const tell = (visitor: Omit<wire.FeedVisitor, 'opened'>) => {
       visitor.batchApplied(big);
       visitor.result(big, 65_000, 6 as ResultCode, big + 1, big + 2);
-      visitor.lease(3, big, big + 3, 65_535, true, 12, 15);
-      visitor.lease(4, 1, 2, 0, false, 0, 0);
+      visitor.lease(returned);
+      visitor.lease(newLease({ consumer: 4, leaseOrdinal: 1, entryIndex: 2 }));
       visitor.consumerCancelled(3);
       visitor.fenced();
     };
@@ -98,8 +109,10 @@ describe('feeds', () => {
   test('a lease without acquired deliveries has the bytes that nodes of machine version 4 know', () => {
     const writer = new wire.FeedWriter();
     const head = { feed: 1, group: 2, number: 3, applied: 4 };
+    const place = { consumer: 3, leaseOrdinal: 1, entryIndex: 2, ordinal: 5 };
+    const lease = newLease({ ...place, redelivered: true, deliveryCount: 4 });
     const bytesOf = (acquired: number) => {
-      writer.lease(3, 1, 2, 5, true, 4, acquired);
+      writer.lease({ ...lease, acquiredCount: acquired });
       return writer.take(head).toString('hex', 24);
     };
     const numbers = '01 03000000 0100000000000000 0200000000000000 05000000 04000000'.replaceAll(' ', '');
@@ -109,7 +122,7 @@ describe('feeds', () => {
 
   test('a frame that is cut, or has an unknown event, is refused', () => {
     const writer = new wire.FeedWriter();
-    writer.lease(3, 1, 2, 3, true, 4, 0);
+    writer.lease(newLease({ consumer: 3, leaseOrdinal: 1, entryIndex: 2, ordinal: 3, redelivered: true }));
     writer.opened(1, false, [1, 2]);
     const frame = writer.take({ feed: 1, group: 2, number: 3, applied: 4 });
     const whole = new Set([24, 54, frame.length]);

@@ -10,6 +10,7 @@ import type { PipeId, PipeSink } from '../../../cluster/machine/machine.ts';
 import { defaultLimits } from '../../../cluster/options.ts';
 import type { Pipe } from '../../../cluster/origin/pipe.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
+import { newLease } from '../../support/new-message.ts';
 
 const group = 3;
 const origin = 9;
@@ -17,6 +18,8 @@ const limits = defaultLimits.feed;
 
 /** A group's log for one pipe: each entry leases one message to consumer 1, or applies one batch. */
 type Entry = { readonly lease: number } | { readonly batch: number };
+
+const leaseOf = (leaseOrdinal: number, entryIndex: number) => newLease({ consumer: 1, leaseOrdinal, entryIndex });
 
 /** One replica's machine, at its own position in the shared log. */
 class Replica {
@@ -37,14 +40,14 @@ class Replica {
   applyTo(index: number): void {
     while (this.appliedIndex < index) {
       const entry = this.#log[this.appliedIndex++]!;
-      if ('lease' in entry) this.sink?.lease(1, entry.lease, this.appliedIndex, 0, false, 0, 0);
+      if ('lease' in entry) this.sink?.lease(leaseOf(entry.lease, this.appliedIndex));
       else this.sink?.batchApplied(entry.batch);
     }
   }
   resume(_pipe: PipeId, nextLease: (consumer: number) => number): void {
     const from = Math.max(this.settledTo + 1, nextLease(1));
     for (const [i, entry] of this.#log.slice(0, this.appliedIndex).entries())
-      if ('lease' in entry && entry.lease >= from) this.sink?.lease(1, entry.lease, i + 1, 0, false, 0, 0);
+      if ('lease' in entry && entry.lease >= from) this.sink?.lease(leaseOf(entry.lease, i + 1));
   }
   lastSequence(): number {
     let last = 0;
@@ -63,13 +66,17 @@ class World {
   now = 0;
   readonly log: Entry[] = [];
   readonly replicas = new Map([1, 2, 3].map((node) => [node, new Replica(this.log)]));
-  /** In the order in which they are asked; other replicas are not reachable. */
+  /** The reachable replicas, in the order in which they are asked. */
   reachable = [1, 2, 3];
   halted = new Set<number>();
-  /** Servers whose lanes are full, or whose frames are lost. */
+  /** Servers whose lanes are full. */
   full = new Set<number>();
+  /** Servers whose frames are lost. */
   lossy = new Set<number>();
   unappliedMilliseconds = 0;
+  /** Payloads of entries in memory at the servers, and the entries that were sent before leases. */
+  readonly payloads = new Map<number, Buffer>();
+  readonly entries: number[] = [];
   readonly leases: number[] = [];
   readonly opens: number[] = [];
   readonly reconciled: boolean[][] = [];
@@ -84,7 +91,7 @@ class World {
     this.remote = this.#remote();
   }
 
-  /** Advances the time by `milliseconds`: frames arrive in the next one. */
+  /** Advances the time by `milliseconds`. Frames arrive in the next millisecond. */
   run(milliseconds: number): void {
     for (let i = 0; i < milliseconds; i++) {
       this.now++;
@@ -130,13 +137,19 @@ class World {
         const close = decodeFeedClose(encodeFeedClose({ feed, group: of, byServer: true }))!;
         this.#send(() => this.remote.closed(node, close));
       },
+      payload: (_group, entry) => this.payloads.get(entry) ?? null,
+      sendEntry: (to, [head, payload]) => {
+        const entry = Number(head!.readBigUInt64LE(4));
+        expect([to, payload]).toEqual([origin, this.payloads.get(entry)]);
+        this.#send(() => this.entries.push(entry));
+      },
       schedule: () => {},
     });
   }
 
   #remote(): RemoteFeeds {
     const sessions: Partial<Feed> = {
-      lease: (_group, _consumer, ordinal) => this.leases.push(ordinal),
+      lease: (_group, { leaseOrdinal }) => this.leases.push(leaseOrdinal),
       nextLease: () => (this.leases.at(-1) ?? 0) + 1,
       consumersOf: () => [
         { consumer: 1, nextLease: (this.leases.at(-1) ?? 0) + 1 },
@@ -177,9 +190,34 @@ class World {
   }
 }
 
+/** A batch that only says how many commands it has. */
+function batchOf(commands: number, bytes = 64): Buffer {
+  const payload = Buffer.alloc(bytes);
+  payload.writeUInt32LE(commands, 44);
+  return payload;
+}
+
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
 
 describe('a feed', () => {
+  test('sends small entries ahead of their leases, once the origin gets enough of their messages', () => {
+    const world = new World();
+    world.remote.want(group, 0);
+    world.run(5);
+    const lease = (ordinal: number, payload: Buffer | null) => {
+      if (payload !== null) world.payloads.set(world.log.length + 1, payload);
+      world.append({ lease: ordinal }, 1);
+      world.run(2);
+    };
+    lease(1, batchOf(8));
+    lease(2, batchOf(1));
+    lease(3, null);
+    lease(4, batchOf(1, 2 * limits.frameBytes + 1));
+    lease(5, batchOf(100));
+    lease(6, batchOf(1));
+    expect([world.leases, world.entries]).toEqual([upTo(6), [2, 5]]);
+  });
+
   test('reports the state, then the events, from the replica that is asked first', () => {
     const world = new World();
     world.append({ lease: 1 }, 1, 2, 3);

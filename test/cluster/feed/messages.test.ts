@@ -7,6 +7,7 @@ import { OriginKind } from '../../../cluster/machine/batch.ts';
 import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
 import { PartFlag, PublishFlag } from '../../../cluster/machine/commands.ts';
 import type { Machine } from '../../../cluster/machine/machine.ts';
+import { newMessage } from '../../support/new-message.ts';
 
 const origin = { kind: OriginKind.node, id: 1, incarnation: 1 } as const;
 const limits = { bytesAtOnce: 200, restMilliseconds: 3 };
@@ -15,7 +16,7 @@ const isBusy = () => false;
 
 function payloadOf(flags = 0): Buffer {
   const builder = new BatchBuilder();
-  builder.addPublish([7], flags, 0, 0xffff_ffff, Buffer.from([0, 0]), Buffer.alloc(2), [Buffer.from('x')], 1);
+  builder.addPublish([7], newMessage(Buffer.from('x'), { flags, key: Buffer.alloc(2) }));
   return builder.seal(origin, 1, 1, 0);
 }
 

@@ -36,7 +36,7 @@ class World {
     [1, [message('a'), null, message('b')]],
     [2, [message('a'), null, message('b')]],
   ]);
-  /** The same for the replica at the asking node. */
+  /** The content of entry 5 in the asking node's own replica; null: the replica does not know it. */
   own: MessageViews | null = null;
   readonly silent = new Set<number>();
   readonly asked: number[] = [];

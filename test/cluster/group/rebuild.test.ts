@@ -194,7 +194,7 @@ describe('a replica that is rebuilt', () => {
     const bodies: number[] = [];
     for (const lease of leases().slice(61)) bodies.push(Number((await readMessage(cluster, victim, lease)).body));
     expect(bodies).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
-    // And again: a replica may be rebuilt any number of times, even if it is healthy.
+    // Rebuild the replica again: this is possible any number of times, even if it is healthy.
     const second = rebuild(victim, queue.shard);
     expect(await cluster.until(() => second() !== undefined && isWell(victim, queue.shard), 10_000)).toBe(true);
     await cluster.clock.run(500);
@@ -241,7 +241,7 @@ describe('a replica that is rebuilt', () => {
     expect(groupOf(victim, queue.shard).repairing).toBe(true);
     await cluster.restart(leader.node);
     expect(await cluster.until(() => isWell(victim, queue.shard), 10_000)).toBe(true);
-    // Now its vote counts again.
+    // The rebuilt replica's vote counts again.
     const led = cluster.leaderOf(queue.shard)!;
     const gone = led === victim ? other : led;
     expect(await cluster.until(() => cluster.nodes.every((row) => row.cluster.isReady), 10_000)).toBe(true);

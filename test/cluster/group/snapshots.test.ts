@@ -39,7 +39,7 @@ test('a stream has every live entry up to its snapshot, whenever it is opened wh
   } as unknown as Raft<EntryData>;
   const machine = {
     snapshot: () => pieces(Buffer.from(`state at ${applied}`)),
-    // All of them live.
+    // All entries are live.
     liveEntries: (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, i) => first + i),
   } as unknown as Machine;
   const host: SnapshotsHost = {

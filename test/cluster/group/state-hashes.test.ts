@@ -13,6 +13,7 @@ import { declareQueue, Publisher } from '../../support/messages.ts';
 const manyEntries = {
   batchBytesMax: 64,
   batchesInFlightMax: 4_000,
+  largeInFlightBytes: 0,
   windowBytes: 1 << 24,
   deadlineMilliseconds: 15_000,
   resendMilliseconds: 1_000,
@@ -60,7 +61,7 @@ describe('a replica that has diverged', () => {
     const machine = machineOf(victim!, shard);
     const apply = machine.apply.bind(machine);
     let from = 0;
-    // One entry has another effect there than elsewhere.
+    // One entry has another effect on the victim than on the other nodes.
     machine.apply = (entry: AppliedEntry) => {
       const isFirst = from === 0 && readBatchHeader(entry.payload).kind === OriginKind.node;
       if (isFirst) from = entry.index;
@@ -84,7 +85,7 @@ describe('a replica that has diverged', () => {
     const halted = victim!.cluster.status().groups.filter((group) => group.halted !== null);
     expect(halted.map(({ group }) => group)).toEqual([shard]);
     expect(victim!.fatal).toBeNull();
-    // Its node still takes part in everything else, and its clients reach the shard through other replicas.
+    // The victim still takes part in everything else, and its clients reach the shard through other replicas.
     expect(victim!.cluster.isReady).toBe(true);
     publisher.publish(victim!, queue);
     expect(await cluster.until(() => publisher.confirmedTags.size === 1_201, 5_000)).toBe(true);

@@ -11,7 +11,7 @@ const tickMilliseconds = 50;
 /** A group led here, whose machine did this much with its last entry and has more to do from `due` on. */
 function led(state: { work: number; due: number }) {
   const clock = createMemoryClock();
-  /** The time at which each of its ticks was appended. */
+  /** The times at which ticks were appended. */
   const ticks: number[] = [];
   const group = {
     id: 1,

@@ -5,15 +5,17 @@ import { initialConfiguration } from 'raft-ts';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Group } from '../../../cluster/group/group.ts';
 import { Members, type MembersContext } from '../../../cluster/leading/members.ts';
-import type { Placement } from '../../../cluster/machine/metadata-types.ts';
+import type { GroupRecord } from '../../../cluster/machine/metadata-types.ts';
 
 const shard = 1;
+const record = { group: shard, kind: 'queues', first: [1, 2, 3], leader: 1, state: 'open' } as const;
 
 class World {
-  placement: Placement = { voters: [1, 2, 3], target: null, version: 0 };
+  placement: GroupRecord = { ...record, voters: [1, 2, 3], target: null, version: 0 };
   configuration: Configuration = initialConfiguration([1, 2, 3]);
-  /** The version in the shard's log, and the version that this node has reached. */
+  /** The metadata version in the shard's log. */
   known = 0;
+  /** The metadata version that this node has reached. */
   metadataVersion = 30;
   readonly done: string[] = [];
   readonly members: Members;
@@ -33,6 +35,11 @@ class World {
         return { ok: true };
       },
     };
+    const machine = {
+      get metadataVersion() {
+        return world.known;
+      },
+    };
     const context = {
       node: 1,
       metadata: {
@@ -41,21 +48,12 @@ class World {
         },
         placement: () => this.placement,
       },
-      groups: new Map([[shard, { id: shard, leads: true, raft } as unknown as Group]]),
-      shards: new Map([
-        [
-          shard,
-          {
-            get metadataVersion() {
-              return world.known;
-            },
-          },
-        ],
-      ]),
+      groups: new Map([[shard, { id: shard, leads: true, raft, machine } as unknown as Group]]),
       peers: { get: () => ({ metadataApplied: 30 }) },
       pipe: { isStalled: false, metadata: (json: string) => this.done.push(json) },
       report: () => {},
       recordVersion: () => this.done.push('record'),
+      mayChange: () => true,
       teach: () => {},
       dirty: () => {},
     } as unknown as MembersContext;
@@ -84,7 +82,7 @@ describe('the leader of a shard', () => {
   });
 
   test('records the version of a move, executes it, and reports that it is done', () => {
-    world.placement = { voters: [1, 2, 3], target: [1], version: 20 };
+    world.placement = { ...record, voters: [1, 2, 3], target: [1], version: 20 };
     expect(world.drive()).toEqual(['record']);
     world.known = 25;
     expect(world.drive()).toEqual(['change to 1 and ']);
@@ -94,7 +92,7 @@ describe('the leader of a shard', () => {
 
   test('records the version too if an earlier move has brought the shard to its place, before it reports', () => {
     // The first move was reverted, and then the reversal: a leader that knows only the reversal would go where replicas are dropped.
-    world.placement = { voters: [1, 2, 3], target: [1], version: 23 };
+    world.placement = { ...record, voters: [1, 2, 3], target: [1], version: 23 };
     world.configuration = initialConfiguration([1]);
     world.known = 20;
     expect(world.drive()).toEqual(['record']);
@@ -103,7 +101,7 @@ describe('the leader of a shard', () => {
   });
 
   test('ignores metadata older than an earlier leader acted by', () => {
-    world.placement = { voters: [1, 2, 3], target: [1], version: 20 };
+    world.placement = { ...record, voters: [1, 2, 3], target: [1], version: 20 };
     Object.assign(world, { known: 25, metadataVersion: 24 });
     expect(world.drive()).toEqual([]);
   });

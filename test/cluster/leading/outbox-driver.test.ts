@@ -14,11 +14,12 @@ import type { MetadataView } from '../../../cluster/machine/metadata-types.ts';
 import { defaultLimits } from '../../../cluster/options.ts';
 import type { Pipe } from '../../../cluster/origin/pipe.ts';
 import type { CommandReply } from '../../../cluster/origin/pipe-types.ts';
+import { newMessage } from '../../support/new-message.ts';
 import { consume, create, nodeOrigin, Script, settle } from '../machine/shard-support.ts';
 
 const letter: MessageView = (() => {
   const payload = new BatchBuilder();
-  payload.addPublish([7], 0, 0, 0xffff_ffff, Buffer.from([0, 1, 0x71]), Buffer.alloc(2), [Buffer.from('x')], 1);
+  payload.addPublish([7], newMessage(Buffer.from('x')));
   const bytes = payload.seal({ kind: OriginKind.node, id: 1, incarnation: 1 }, 1, 1, 0);
   const keyStart = 56 + 20 + 4;
   return {
@@ -35,7 +36,7 @@ const letter: MessageView = (() => {
 /** A shard with queue 7, whose dead letters go to the queues that `route` returns, and its leader. */
 class World {
   readonly script = new Script();
-  readonly metadata = { appliedIndex: 100, shards: [{ shard: 4, queues: [40] }] };
+  readonly metadata = { appliedIndex: 100, shards: [{ shard: 4, queues: [40] }], dropped: [] as number[] };
   readonly sent: TransferRow[] = [];
   readonly replies: CommandReply[] = [];
   /** Reads that wait for `answer`; null: they are answered at once. */
@@ -84,6 +85,7 @@ class World {
           return metadata.appliedIndex;
         },
         machineVersion: 1,
+        isDropped: (group: number) => metadata.dropped.includes(group),
         routeLetter: () => ({ shards: metadata.shards }),
       } as unknown as MetadataView,
       shards: new Map([[3, script.machine]]),
@@ -134,7 +136,7 @@ describe('the driver of dead letters', () => {
     world.held = [];
     world.refuse(1);
     world.drive();
-    // It is routed, and then another node leads, whose metadata is older.
+    // The dead letter is routed, and then another node leads, whose metadata is older.
     world.held.pop()!([letter]);
     expect(world.script.machine.outbox.targets()).toEqual([4]);
     world.held = null;
@@ -158,7 +160,7 @@ describe('the driver of dead letters', () => {
     world.held.pop()!([letter]);
     world.drive();
     expect([world.held.length, world.script.machine.outbox.targets()]).toEqual([1, [target]]);
-    // During its read the target group ends, and with it the row.
+    // While the message is read, the target group ends, and the row with it.
     world.script.changes(9, { kind: 'fence', version: 9, node: 3, incarnation: 5 });
     expect(world.script.machine.hasLiveEntries(1, 99)).toBe(false);
     world.held.pop()!([null]);
@@ -171,6 +173,18 @@ describe('the driver of dead letters', () => {
     world.drive();
     world.held.pop()!([null]);
     expect(world.halted?.message).toMatch(/is owed to others and cannot be read/);
+  });
+
+  test('lets go what a dropped group would have got', () => {
+    const world = new World();
+    world.metadata.dropped = [4];
+    world.refuse(20);
+    for (let round = 0; round < 10; round++) {
+      world.driver.tick(world.group);
+      world.driver.flush();
+    }
+    expect(world.sent).toEqual([]);
+    expect([world.script.machine.lettersRouted, world.script.machine.outbox.targets()]).toEqual([20, []]);
   });
 
   test('stops expired messages that return to their first queue, in a circle without a rejection', () => {

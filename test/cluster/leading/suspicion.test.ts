@@ -6,6 +6,7 @@ import { defaultLimits, type Pipe, SettleOperation } from '../../../cluster/inde
 import { Duties } from '../../../cluster/leading/duties.ts';
 import { LeaderBatches } from '../../../cluster/leading/leader-batches.ts';
 import type { MetadataMachine } from '../../../cluster/machine/metadata.ts';
+import { NodeMap } from '../../../cluster/peers/node-map.ts';
 import type { Peers } from '../../../cluster/peers/peers.ts';
 import { followersOf, groupOf, machineOf } from '../../support/machines.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
@@ -91,7 +92,7 @@ describe('a silent node', () => {
     for (let i = 0; i < 5; i++) publisher.publish(leader, queue);
     expect(await cluster.until(() => publisher.confirmedTags.size === 8, 2_000)).toBe(true);
     expect(statusOf(leader, queue)).toMatchObject({ ready: 5, unsettled: 3 });
-    // Reported once: only the publishes were written since.
+    // The suspicion was reported once: only the publishes were written since.
     await cluster.clock.run(1_500);
     expect(groupOf(leader, queue.shard).lastIndex).toBeLessThanOrEqual(entries + 5);
     cluster.resume(silent!.node);
@@ -126,16 +127,18 @@ describe('a silent node', () => {
 
   test('is fenced only by a leader of the metadata that had enough time to hear it', () => {
     const raft = { term: 1, role: 'leader' };
-    const metadata = { id: 0, leads: true, raft } as unknown as Group;
+    const metadata = { id: 0, leads: true, raft, machine: { metadataVersion: 0 } } as unknown as Group;
     const asked: string[] = [];
     const peers = {
       get: () => ({ incarnation: 5 }),
       silentMilliseconds: () => 60_000,
-      agreeThatDied: () => false,
+      witnessesOf: () => [],
     } as unknown as Peers;
     const pipe = { isStalled: false, metadata: (json: string) => void asked.push(json) } as unknown as Pipe;
     const nodes = () => [{ node: 2, incarnation: 5, fencedTo: 4 }];
     const context = {
+      node: 1,
+      nodes: new NodeMap({ members: () => [], membersVersion: 1 }),
       limits: defaultLimits,
       metadata: { appliedIndex: 0, nodes, knownVersion: 1, machineVersion: 1 } as unknown as MetadataMachine,
       shards: new Map(),

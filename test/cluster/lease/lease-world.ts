@@ -13,6 +13,7 @@ import type { EntryData } from '../../../cluster/log/types.ts';
 import type { MemberRecord, NodeRecord } from '../../../cluster/machine/metadata-types.ts';
 import { since } from '../../../cluster/machine/versions.ts';
 import { defaultLimits } from '../../../cluster/options.ts';
+import { NodeMap } from '../../../cluster/peers/node-map.ts';
 import { Peers } from '../../../cluster/peers/peers.ts';
 import { FrameKind, type NodeStatus } from '../../../cluster/peers/wire.ts';
 import type { Clock, Random } from '../../../cluster/ports.ts';
@@ -43,15 +44,17 @@ export class LeaseNode {
   isPaused = false;
   pausedAt = 0;
   isDead = false;
-  /** Its clocks: their rate, how long the monotonic one has stopped, how far the wall clock has jumped. */
+  /** The rate of the node's clocks. */
   rate = 1;
+  /** How long the monotonic clock has stopped. */
   stoodStill = 0;
+  /** How far the wall clock has jumped. */
   wallOffset = 0;
   gained = 0;
   lost = 0;
   overdue = 0;
   readonly declarations = new Map<string, Declaration>();
-  /** By node, as applied here: whether it has an open incarnation. */
+  /** Whether each node has an open incarnation, as applied here. */
   readonly open = new Map<number, boolean>();
   readonly #log = new Map<number, Entry<EntryData>>();
   #statuses = 0;
@@ -117,14 +120,17 @@ export class LeaseNode {
         entries,
       },
     );
+    const metadata = this.#metadata();
     this.lease = new MetadataLease({
       node: this.node,
       incarnation: this.incarnation,
       options: lease,
+      isRescue: false,
       deadlineMilliseconds: defaultLimits.pipe.deadlineMilliseconds,
       clock: this.clock,
       peers: this.peers,
-      metadata: this.#metadata(),
+      nodes: new NodeMap(metadata),
+      metadata,
       group: () => this,
       post: (to, kind, body) => {
         this.world.send(this, to, () => this.world.node(to).frame(this, kind, body), this.world.frameDelay(kind));
@@ -147,7 +153,11 @@ export class LeaseNode {
     return {
       nodes,
       membersVersion: 1,
-      members: () => this.world.nodes.map((node) => ({ node, state: 'member' }) as MemberRecord),
+      members: () =>
+        this.world.nodes.map((node) => {
+          const described = { zone: '', processOf: this.world.processOf(node), doors: {} };
+          return { node, state: 'member', described } as unknown as MemberRecord;
+        }),
       machineVersion: this.world.needsContact ? since.contact : since.contact - 1,
       get appliedIndex() {
         return applied();
@@ -196,10 +206,10 @@ export class LeaseNode {
     if (this.peers.heard(node, incarnation, true) === undefined) return;
     this.peers.received(node, status);
     if (status.processes.get(this.node) === this.incarnation)
-      this.lease.listenedTo(status.listens!.get(this.node) ?? 0);
+      this.lease.listenedTo(node, status.listens!.get(this.node) ?? 0);
   }
 
-  /** Runs an event in this process; if it is paused, later. */
+  /** Runs an event in this process, at once or when its pause is over. */
   run(task: () => void): void {
     if (this.isDead) return;
     if (this.isPaused) {
@@ -217,7 +227,7 @@ export class LeaseNode {
   }
   resume(): void {
     this.isPaused = false;
-    // It first reads its clock: it may resume with its old lease.
+    // The resumed node first reads its clock, because it may have its old lease.
     this.world.check();
     for (const task of this.#waiting.splice(0)) this.run(task);
   }
@@ -300,7 +310,7 @@ export class LeaseNode {
     this.lease.peerApplied();
   }
 
-  /** Its leases end with its incarnation; then it asks until the next one is open. */
+  /** A node's leases end with its incarnation; then it asks until the next one is open. */
   #changed(node: number, isOpen: boolean): void {
     this.open.set(node, isOpen);
     if (node === this.node && !isOpen) this.lease.ended();
@@ -339,11 +349,15 @@ export class LeaseWorld {
   /** Additional delay of frames about leases. */
   frameDelay: (kind: number) => number = () => 0;
   readonly needsContact: boolean;
+  /** The first process of a process's node. */
+  readonly processOf: (process: number) => number;
   readonly #cuts = new Map<string, (() => void)[]>();
   readonly #lastDue = new Map<string, number>();
 
-  constructor(count: number, seed: number, needsContact = false) {
+  /** `nodes`: the number of nodes that these processes belong to, in turns. */
+  constructor(count: number, seed: number, needsContact = false, nodes = count) {
     this.needsContact = needsContact;
+    this.processOf = (process) => ((process - 1) % nodes) + 1;
     this.random = createMemoryRandom(seed);
     this.nodes = Array.from({ length: count }, (_, i) => i + 1);
     for (const node of this.nodes) this.rows.push(new LeaseNode(node, this));

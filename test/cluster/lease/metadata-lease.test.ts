@@ -15,6 +15,7 @@ import {
 import { defaultLimits } from '../../../cluster/options.ts';
 import { FrameKind } from '../../../cluster/peers/wire.ts';
 import { rounds } from '../../support/rounds.ts';
+import { newSeed } from '../../support/seed.ts';
 import { type Declaration, LeaseWorld } from './lease-world.ts';
 
 const { milliseconds: leaseMilliseconds, contactMilliseconds } = defaultLimits.lease;
@@ -44,7 +45,7 @@ describe('a healthy cluster', () => {
     for (const { node } of world.rows) {
       const declaration = world.node(node).declare(`q${node}`);
       expect(world.until(isAnswered(declaration), 1_000)).toBe(true);
-      // To the leader, to the followers and back, the commit to all nodes, and their answers.
+      // The way of a declaration: to the leader, to the followers and back, the commit to all nodes, and their answers.
       expect(declaration.answeredAt! - declaration.at, `through node ${node}`).toBeLessThanOrEqual(6);
     }
   });
@@ -174,7 +175,7 @@ describe('leaders of the metadata', () => {
     world.isolate(far!.node);
     world.run(2 * leaseMilliseconds);
     expect(far!.isFresh).toBe(false);
-    // Its request arrives; the round is slow, and a declaration fast.
+    // The far node's request arrives; the round is slow, and a declaration fast.
     world.heal(true);
     world.delay = (from, to) => (from === far!.node || to === far!.node ? 40 : 1);
     for (let i = 0; i < 30; i++) {
@@ -235,7 +236,7 @@ describe('a node that needs contact', () => {
     const world = started(5, 44, true);
     const leader = world.leader()!;
     const [one, other, asked] = others(world, leader.node);
-    // These two hear each other, and no other node hears them.
+    // Nodes `one` and `other` hear each other, and no other node hears them.
     for (const row of others(world, one!.node, other!.node))
       for (const cut of [one!.node, other!.node]) {
         world.cut(row.node, cut);
@@ -247,6 +248,38 @@ describe('a node that needs contact', () => {
     expect([one!.isFresh, declaration.answeredAt]).toEqual([true, null]);
     expect(world.until(isAnswered(declaration), leaseMilliseconds + 100)).toBe(true);
     expect(one!.isFresh).toBe(false);
+  });
+});
+
+describe('the processes of one node', () => {
+  test('do not keep up the leases of each other: when both die, declarations wait as for one', () => {
+    const world = new LeaseWorld(8, 45, true, 4);
+    expect(world.settle()).toBe(true);
+    const leader = world.leader()!;
+    const both = world.rows.filter(({ node }) => node % 4 === (leader.node + 1) % 4);
+    expect(both).toHaveLength(2);
+    for (const { node } of both) world.node(node).kill();
+    for (const { node } of both) leader.ask(`fence/${node}`);
+    const declaration = leader.declare('q');
+    expect(world.until(isAnswered(declaration), contactMilliseconds + 150)).toBe(true);
+    expect(declaration.isVisible).toBe(true);
+  });
+
+  test('stop routing when they are cut off together, though they hear each other', () => {
+    const world = new LeaseWorld(6, 46, true, 3);
+    expect(world.settle()).toBe(true);
+    const leader = world.leader()!;
+    const isCut = (node: number) => node % 3 === (leader.node + 1) % 3;
+    for (const from of world.nodes) for (const to of world.nodes) if (isCut(from) !== isCut(to)) world.cut(from, to);
+    world.run(contactMilliseconds + 10);
+    expect(world.rows.map(({ isFresh }) => isFresh)).toEqual(world.nodes.map((node) => !isCut(node)));
+  });
+
+  test('need no contact if there is no other node', () => {
+    const world = new LeaseWorld(3, 47, true, 1);
+    expect(world.settle()).toBe(true);
+    const declaration = world.node(2).declare('q');
+    expect(world.until(isAnswered(declaration), 20)).toBe(true);
   });
 });
 
@@ -326,7 +359,7 @@ describe('clocks and processes', () => {
     const born = others(world, leader.node)[0]!;
     born.kill();
     world.run(leaseMilliseconds + 200);
-    // It can ask, but does not get the entries that it lacks for a long time.
+    // The restarted node can ask for a lease, but does not get the entries that it lacks for a long time.
     born.start();
     world.cut(leader.node, born.node);
     const declaration = others(world, born.node)[0]!.declare('q');
@@ -406,6 +439,7 @@ describe('single steps', () => {
     const keeper = new LeaseKeeper({
       contactMilliseconds: 500,
       fenced: () => new Map(),
+      nodeOf: (process) => process,
       node: 1,
       leaseMilliseconds,
       now: () => now,
@@ -433,7 +467,7 @@ describe('single steps', () => {
     peers[0]!.metadataApplied = 13;
     keeper.moved();
     expect(visible).toBe(12);
-    // A newer process of that node does not speak for the process with the lease.
+    // A newer process of a node does not speak for the node's process with the lease.
     peers[1] = { node: 3, incarnation: 2, metadataApplied: 13 };
     keeper.moved();
     expect(visible).toBe(12);
@@ -449,6 +483,7 @@ describe('single steps', () => {
     const keeper = new LeaseKeeper({
       contactMilliseconds: 500,
       fenced: () => new Map(),
+      nodeOf: (process) => process,
       node: 1,
       leaseMilliseconds,
       now: () => now,
@@ -497,7 +532,8 @@ describe('frames', () => {
 function randomRun(seed: number): LeaseWorld {
   const count = 3 + 2 * (seed % 2);
   const needsContact = seed % 4 > 1;
-  const world = new LeaseWorld(count, seed, needsContact);
+  // Five members are then three nodes, two of them with two processes.
+  const world = new LeaseWorld(count, seed, needsContact, seed % 8 > 3 ? 3 : count);
   const draw = (bound: number) => world.random.integer(bound);
   const slow = new Map<string, number>();
   world.delay = (from, to) => (slow.get(`${from}>${to}`) ?? 0.5) * (1 + draw(100) / 50);
@@ -537,7 +573,7 @@ function randomRun(seed: number): LeaseWorld {
 
 describe('with random faults', () => {
   test('no node routes without an answered declaration, and in the end every node routes and declares', () => {
-    const base = Math.floor(Math.random() * 1e9);
+    const base = newSeed();
     const end = performance.now() + rounds(1_000, 3_000);
     let runs = 0;
     let declared = 0;

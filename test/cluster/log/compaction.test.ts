@@ -60,7 +60,7 @@ class Bench {
     return bench;
   }
 
-  /** Entries of `messages` messages each. */
+  /** Publishes entries of `messages` messages each. */
   async publish(group: number, entries: number, messages = 20, bytes = 50, references = 1): Promise<void> {
     const bodies = Array.from({ length: messages }, () => bytes);
     for (let i = 0; i < entries; i++) {
@@ -71,7 +71,7 @@ class Bench {
     }
   }
 
-  /** Settles all but one in this many. */
+  /** Settles all messages but one in `every`. */
   settleAllBut(every: number): void {
     let count = 0;
     for (const { group, index, ordinal } of [...this.live.messages()])
@@ -93,7 +93,7 @@ class Bench {
     await this.log.collect(this.live);
   }
 
-  /** A round after the log has paused since the last one. */
+  /** Runs one round of compaction, after the pause that the log makes between rounds. */
   async compact(): Promise<void> {
     const { now } = clock;
     const later = ++reopenings * 1e9;
@@ -256,7 +256,7 @@ describe('a message that an applied entry settled', () => {
   const last = 120;
   const settledBy = 118;
 
-  /** All but one in this many are settled by an entry after the snapshot, whose commit is in no hard state yet. */
+  /** Settles all messages but one in `every`, by an entry after the snapshot, whose commit is in no hard state yet. */
   async function settled(disk: MemoryDisk, every: number): Promise<Bench> {
     const bench = await Bench.open(disk.mount(), {});
     await bench.publish(1, last);
@@ -570,7 +570,7 @@ async function randomLife(seed: number): Promise<number> {
       const choice = random.integer(10);
       if (choice < 5) publish(group);
       else if (choice < 7) {
-        // Only committed entries.
+        // Only messages of committed entries can be settled.
         for (const message of [...live.messages()])
           if (message.index <= confirmed.get(message.group)! && random.integer(3) > 0)
             live.settle(message.group, message.index, message.ordinal, confirmed.get(message.group)!);

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { RecordKind, readRecordHeader, viewOf } from '../../../cluster/log/codec.ts';
+import { openLog } from '../../../cluster/log/index.ts';
 import type { Store } from '../../../cluster/log/store.ts';
 import { type Log, unknownIndex } from '../../../cluster/log/types.ts';
 import { piecesOf } from '../../../cluster/machine/snapshot-pieces.ts';
@@ -15,6 +16,7 @@ import {
   beginInMemory,
   configuration,
   drain,
+  encryption,
   entries,
   entry,
   installed,
@@ -24,6 +26,7 @@ import {
   read,
   rejection,
   reopen,
+  someEncrypted,
   turns,
   write,
 } from './support.ts';
@@ -133,7 +136,7 @@ describe('torn or damaged', () => {
         disk.stalled = true;
         add();
         await turns();
-        // Written, and not synced yet.
+        // The process dies while its bytes are written and not synced yet.
         disk.kill({ integer: () => 0, bytes: (length) => Buffer.alloc(length) });
         disk.failWriteBack();
       },
@@ -308,7 +311,7 @@ describe('crashes', () => {
 
   it.each([0, 1, 2, 3])('lose nothing that was confirmed and bring nothing back, part %i', async (part) => {
     for (const seed of seeds.filter((candidate) => candidate % 4 === part)) {
-      const run = new Run(seed);
+      const run = new Run(seed, openLog, someEncrypted(seed));
       try {
         await run.open();
         for (let life = 0; life < 6; life++) {
@@ -334,7 +337,11 @@ describe('crashes', () => {
 
   // The end mark named a file without records (840, 1027); a deleted file came back torn (107); the manifest still listed a group that had been
   // emptied twice since (979, 2055).
-  it.each([107, 840, 979, 1027, 2055])('are not mistaken for damage (log seed %i)', runLogSeed);
+  it.each([107, 840, 979, 1027, 2055])('are not mistaken for damage (log seed %i)', (seed) => runLogSeed(seed));
+
+  it.each([7, 11, 19, 23])('lose nothing of an encrypted log (log seed %i)', (seed) =>
+    runLogSeed(seed, openLog, { encryption }),
+  );
 
   it('leave the old or the new state when a snapshot is being installed', async () => {
     const source = await open({ fileBytesMax: 2000 });

@@ -197,7 +197,7 @@ describe('a folder in which', () => {
       await again.log.close();
       const whole = await reopen(disk.mount(), small);
       expect(damagedOf(whole.groups)).toEqual([]);
-      // Without the beginnings of the groups' logs, which may be what was lost.
+      // The configurations are known without the beginnings of the groups' logs, which may be what was lost.
       for (const { snapshot } of whole.groups) expect(snapshot.configuration).toEqual(origin.configuration);
       await whole.log.close();
       expect(aside(disk).length).toBe(asideCount);
@@ -270,7 +270,7 @@ describe('the end of the log', () => {
       await append(log, write(1, { entries: entries(1, 1, 5, 1) }));
       const [path] = logFiles(disk);
       const older = disk.contents(path!);
-      // After the records there are zeros.
+      // The records are followed by zeros.
       const recordsEnd = older.findLastIndex((byte) => byte !== 0) + 1;
       await append(log, write(1, { entries: entries(1, 6, 10, 1) }));
       await log.collect(living(() => true));
@@ -318,7 +318,7 @@ describe('damage', () => {
       expect(await rejection(reopen(disk.mount(), small))).toMatchObject({ code: 'corrupt' });
       expect(disk.paths()).toEqual(before);
     }
-    // One current copy is enough.
+    // One current copy of the manifest is enough.
     await put(disk, 'manifest.copy', now.b);
     const { groups } = await reopen(disk.mount(), small);
     expect(damagedOf(groups)).toEqual([]);
@@ -360,12 +360,17 @@ describe('a scrub', () => {
   it('reads at its rate, repeatedly, and changes nothing', async () => {
     const { disk, log, found } = await scrubbed(4000);
     const before = disk.counts.write;
-    for (let i = 1; i <= 12; i++) {
+    const ends: number[] = [];
+    for (let i = 1; i <= 40; i++) {
       log.scrub();
       await turns(20);
-      expect(log.status().scrubbedBytes).toBeLessThanOrEqual(i * 4000 + 3000);
+      const { scrubbedBytes, scrubPasses } = log.status();
+      expect(scrubbedBytes).toBeLessThanOrEqual(i * 4000 + 3000);
+      if (scrubPasses > ends.length) ends.push(i);
     }
-    expect(log.status().scrubPasses).toBeGreaterThan(1);
+    // A short pass is followed by a pause.
+    expect(ends.length).toBeGreaterThan(2);
+    expect(ends.slice(1).every((end, at) => end - ends[at]! >= 10)).toBe(true);
     expect([found.length, disk.counts.write]).toEqual([0, before]);
     await log.close();
   });
@@ -388,19 +393,25 @@ describe('a scrub', () => {
 
   it('finds damage in entries and snapshots that groups still need', async () => {
     const { disk, log, found } = await scrubbed(1_000_000);
+    /** Another pass begins a few steps after the last one. */
+    const scrubAgain = async () => {
+      const { scrubPasses } = log.status();
+      for (let step = 0; step < 20 && log.status().scrubPasses === scrubPasses; step++) {
+        log.scrub();
+        await turns(50);
+      }
+    };
     const [path] = logFiles(disk);
     disk.corrupt(path!, disk.contents(path!).readUInt16LE(6) + 300);
     log.scrub();
     await turns(50);
     expect(found).toEqual([{ group: 1, code: 'corrupt' }]);
     disk.corrupt('snapshots/2-60-1', 1500);
-    log.scrub();
-    await turns(50);
+    await scrubAgain();
     expect(found.map(({ group }) => group)).toEqual([1, 1, 2]);
     await log.resetGroup(1, unknownIndex, origin.configuration);
     await log.resetGroup(2, unknownIndex, origin.configuration);
-    log.scrub();
-    await turns(50);
+    await scrubAgain();
     expect(found.length).toBe(3);
     await log.close();
     expect(aside(disk).map(({ path: name }) => name.replace(/\.damaged-\d+$/, ''))).toContain('snapshots/2-60-1');

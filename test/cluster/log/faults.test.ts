@@ -7,7 +7,7 @@ import type { Store } from '../../../cluster/log/store.ts';
 import { damageFile, liveDamages, restDamages } from '../../support/disk/damage.ts';
 import type { DiskOperation } from '../../support/memory-disk.ts';
 import { Run } from './run.ts';
-import { clock, options, turns } from './support.ts';
+import { clock, options, someEncrypted, turns } from './support.ts';
 
 /** Some random steps, with time between them for the disk. Ends early with the log. */
 async function work(run: Run, steps: number): Promise<void> {
@@ -38,7 +38,7 @@ async function comeBack(run: Run): Promise<void> {
 /** Three times: random operations, then what `fails`, then everything must be there again. */
 function threeLives(seed: number, fails: (run: Run) => Promise<void>): Promise<void> {
   return withSeed(seed, async () => {
-    const run = new Run(seed);
+    const run = new Run(seed, openLog, someEncrypted(seed));
     await run.open();
     run.isFaulty = true;
     for (let life = 0; life < 3; life++) {
@@ -54,7 +54,7 @@ describe('an end at the k-th operation', () => {
     const reached = new Set<DiskOperation>();
     for (let k = 1; k <= 160; k++)
       await withSeed(`${phase} ${k}`, async () => {
-        const run = new Run(1000 + (k >> 3));
+        const run = new Run(1000 + (k >> 3), openLog, someEncrypted(k));
         await run.open();
         run.isFaulty = true;
         let left = k;
@@ -112,7 +112,7 @@ describe('a failing operation', () => {
     let failed = 0;
     for (let seed = 1; seed <= 30; seed++)
       await withSeed(seed, async () => {
-        const run = new Run(seed);
+        const run = new Run(seed, openLog, someEncrypted(seed));
         await run.open();
         run.isFaulty = true;
         await work(run, 40);
@@ -136,7 +136,7 @@ describe('damage at rest', () => {
     const outcomes = { refused: 0, reported: 0, unread: 0, harmless: 0 };
     for (let seed = 1; seed <= 200; seed++)
       await withSeed(seed, async () => {
-        const run = new Run(seed);
+        const run = new Run(seed, openLog, someEncrypted(seed));
         await run.open();
         await work(run, 30 + run.random.integer(60));
         await turns(2);

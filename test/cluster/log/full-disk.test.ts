@@ -113,4 +113,6 @@ it('gets a spare file of limited size if it is small', () => {
   expect(fitting(100 * 1024 * mib)).toEqual([32, 16, 256, 64]);
   expect(fitting(320 * mib)).toEqual([10, 10, 40, 20]);
   expect(fitting(10 * mib)).toEqual([1, 1, 4, 1]);
+  const reused = (diskBytes: number) => fittingBytes({ ...bounds, reusedFilesMax: 64 }, diskBytes).reusedFilesMax;
+  expect([100 * 1024 * mib, 320 * mib, 10 * mib].map(reused)).toEqual([64, 2, 0]);
 });

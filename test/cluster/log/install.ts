@@ -1,7 +1,7 @@
 // Creates a snapshot from another node, for a log with random operations (`run.ts`): the sender's state as a stream, and the receiver's side.
 //
-// It contradicts all entries of the receiver above `liveAbove`, like those of a deposed leader. Earlier writes may still be pending: the installation
-// relies only on the log for the order. State owned: none. The sender is a log of its own, on a disk that is dropped with it.
+// The snapshot contradicts all entries of the receiver above `liveAbove`, like those of a deposed leader. Earlier writes may still be pending: the
+// installation relies only on the log for the order. State owned: none. The sender is a log of its own, on a disk that is dropped with it.
 
 import { openLog } from '../../../cluster/log/index.ts';
 import type { Log, LogEntry, SnapshotStaging } from '../../../cluster/log/types.ts';
@@ -18,11 +18,11 @@ export interface Sent {
   readonly liveAbove: number;
   /** Sizes of the entries after `liveAbove`, all of this term. */
   readonly lengths: readonly number[];
-  /** The live ones among these. */
+  /** Indices of the live entries after `liveAbove`. */
   readonly live: readonly number[];
 }
 
-/** Returns the stream of such a snapshot. */
+/** Returns a stream with the sender's snapshot. */
 export async function streamOf(sent: Sent, clock: Clock): Promise<Buffer> {
   const { group, index, term, liveAbove, lengths, live } = sent;
   const { log } = await openLog(createMemoryDisk().mount(), clock, options());
@@ -35,7 +35,7 @@ export async function streamOf(sent: Sent, clock: Clock): Promise<Buffer> {
   return drain(reader, 1 << 20);
 }
 
-/** Resolves when it is installed. */
+/** Resolves when the snapshot is installed. */
 export async function receive(log: Log, { group, index, term }: Sent, stream: Buffer): Promise<void> {
   const staging = await log.createSnapshotStaging(group, { index, term, configuration });
   const middle = stream.length >> 1;

@@ -6,9 +6,7 @@ import type { Liveness, LiveReferences, Log, LogEntry, RecoveredGroup } from '..
 import { findCommand, OriginKind, remainsOf } from '../../../cluster/machine/batch.ts';
 import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
 import { viewMessage } from '../../../cluster/machine/message-view.ts';
-
-const key = Buffer.from([0, 1, 0x71]);
-const properties = Buffer.from([0, 0]);
+import { newMessage } from '../../support/new-message.ts';
 
 /** The body of a message follows from its name. */
 export const bodyOf = (group: number, index: number, ordinal: number, bytes: number): Buffer =>
@@ -18,7 +16,7 @@ export const bodyOf = (group: number, index: number, ordinal: number, bytes: num
 export function batchEntry(group: number, index: number, term: number, bodies: readonly number[]): LogEntry {
   const builder = new BatchBuilder(1024);
   bodies.forEach((bytes, ordinal) => {
-    builder.addPublish([1], 1, 0, 0, key, properties, [bodyOf(group, index, ordinal, bytes)], bytes);
+    builder.addPublish([1], newMessage(bodyOf(group, index, ordinal, bytes), { flags: 1, expiration: 0 }));
   });
   const payload = builder.seal({ kind: OriginKind.node, id: 1, incarnation: 1 }, index, 0, 0);
   const data = { stamp: index, machineVersion: 1, stateHash: 0, payload, checksum: crc32(payload) };
@@ -32,11 +30,12 @@ interface Message {
 }
 
 export class LiveMessages implements Liveness {
-  /** By group, then by entry. */
+  /** The messages of each group, by their entry. */
   readonly groups = new Map<number, Map<number, Message[]>>();
   readonly #applied = new Map<number, number>();
-  /** The next reading of references is refused, or its answer is lost. */
+  /** True to refuse the next reading of references. */
   refuses = false;
+  /** True to lose the answer to the next reading of references. */
   loses = false;
   /** Called between pieces of references. */
   between: () => void = () => {};
@@ -50,7 +49,7 @@ export class LiveMessages implements Liveness {
     );
   }
 
-  /** Drops one reference, by this entry. */
+  /** Drops one reference to a message. `by`: index of the entry that drops it. */
   settle(group: number, index: number, ordinal: number, by = 0): void {
     const message = this.groups.get(group)!.get(index)![ordinal]!;
     if (message.references === 0) return;

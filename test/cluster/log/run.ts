@@ -157,9 +157,9 @@ interface VolatileModel {
 /** A snapshot from another node on its way into the log. */
 interface Installing {
   readonly sent: Sent;
-  /** An entry that comes with it, or is deleted by it: it shows whether the installation took effect. */
+  /** An entry that comes with the snapshot, or is deleted by it: it shows whether the installation took effect. */
   readonly witness: number;
-  /** Called once it is durable; null: its record is not written yet. */
+  /** Called once the installation is durable; null: its record is not written yet. */
   confirm: (() => void) | null;
   ended: Promise<void>;
 }
@@ -186,10 +186,11 @@ export class Run {
   readonly live = new Map<string, Set<number>>();
   readonly snapshots = new Map<string, number>();
   readonly volatiles = new Map<number, VolatileModel>();
-  /** No index above this one was ever used. */
+  /** No index above `#highest` was ever used. */
   #highest = 0;
   log!: Log;
   readonly limits: Partial<LogOptions>;
+  readonly #openLog: typeof openLog;
   /** Faults are injected, so failures are expected. */
   isFaulty = false;
   /** The error that ended the present log. */
@@ -198,16 +199,21 @@ export class Run {
   #damaged = new Set<number>();
   #installing: Installing | null = null;
 
-  constructor(seed: number) {
+  /** `open`: opens the log at each start. `changes`: other options than those that follow from the seed. */
+  constructor(seed: number, open = openLog, changes: Partial<LogOptions> = {}) {
+    this.#openLog = open;
     this.random = createMemoryRandom(seed);
     this.model.adding = () => this.noteInstall();
     this.limits = {
       fileBytesMax: 1500 + this.random.integer(4000),
+      // The seed itself decides, so that the random numbers of known seeds stay as they were.
+      reusedFilesMax: seed % 3,
       cacheBytesMax: this.random.integer(3) * 2000,
       keptBytesMax: this.random.integer(3) * 1000,
       pressureBytes: 4000 + this.random.integer(20_000),
       compactionSlackBytes: this.random.integer(3) * 2000,
       volatileWaitingBytesMax: 500 + this.random.integer(4000),
+      ...changes,
     };
   }
 
@@ -218,7 +224,7 @@ export class Run {
     for (;;) {
       // Sometimes the opening itself is interrupted.
       const cut = this.random.integer(4) === 0 ? this.random.integer(12) : -1;
-      const opening = openLog(this.disk.mount(), this.#clock, options(this.limits));
+      const opening = this.#openLog(this.disk.mount(), this.#clock, options(this.limits));
       if (cut >= 0) {
         for (let i = 0; i < cut * 3; i++) await Promise.resolve();
         const early = await Promise.race([opening, Promise.resolve(null)]);
@@ -261,7 +267,7 @@ export class Run {
     }
   }
 
-  /** Everything that volatile groups must have, from memory or disk. */
+  /** Checks that volatile groups have all that they must have, in memory or on the disk. */
   async verifyVolatile(): Promise<void> {
     for (const [id, { bytes, applied, live }] of this.volatiles)
       for (let index = 1; index <= bytes.length; index++)
@@ -407,7 +413,7 @@ export class Run {
     if (groups.length === 0) return;
     const id = groups[this.random.integer(groups.length)]!;
     const repairTo = this.random.integer(this.#highest + 1);
-    // The log would refuse it, so live entries stay the same.
+    // A failed log would refuse the reset, so live entries stay the same.
     if (this.failure !== null) return;
     const reset = this.log.resetGroup(id, repairTo, origin.configuration);
     this.model.add({ kind: 'reset', group: id, repairTo });
@@ -421,7 +427,7 @@ export class Run {
     return this.#installing?.sent.group === id;
   }
 
-  /** Starts to install one, unless one is pending. The group accepts no entries until it ends. */
+  /** Starts to install a snapshot from another node, unless one is pending. The group accepts no entries until it ends. */
   async install(): Promise<void> {
     const { random, model, log } = this;
     const ids = [...model.groups.keys()];
@@ -451,14 +457,14 @@ export class Run {
     );
   }
 
-  /** Its record is written between two steps: from then on the group has the new state. */
+  /** The installation's record is written between two steps: from then on the group has the new state. */
   noteInstall(): void {
     const installing = this.#installing;
     if (installing === null || installing.confirm !== null) return;
     const { sent, witness } = installing;
     const { group: id, index, live } = sent;
     if (this.log.has(id, witness) !== (witness === index)) return;
-    // Add the log's own changes first: the next one is the installation itself.
+    // Add the log's own changes first: the next change is the installation itself.
     installing.confirm = () => {};
     this.model.add({ kind: 'install', ...sent });
     installing.confirm = this.#confirms();

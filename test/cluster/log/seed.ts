@@ -1,7 +1,9 @@
 // One random run of a log, by a seed: operations, and between its starts every way to end a process. Throws when a confirmed entry is missing, a
 // dropped one is back, or a read returns other bytes. The bug museum uses it to find bugs in the log alone.
 
+import { openLog } from '../../../cluster/log/index.ts';
 import type { Store } from '../../../cluster/log/store.ts';
+import type { LogOptions } from '../../../cluster/log/types.ts';
 import { Run } from './run.ts';
 import { turns } from './support.ts';
 
@@ -15,8 +17,8 @@ const lateTurnsMax = 300;
 const stepsMax = 60;
 const failing = ['write', 'sync', 'rename', 'remove', 'syncFolder', 'open', 'truncate'] as const;
 
-export async function runLogSeed(seed: number): Promise<void> {
-  const run = new Run(seed);
+export async function runLogSeed(seed: number, open = openLog, changes: Partial<LogOptions> = {}): Promise<void> {
+  const run = new Run(seed, open, changes);
   await run.open();
   run.isFaulty = true;
   const installs = seed % installingSeeds === installingSeeds - 1;
@@ -37,7 +39,7 @@ export async function runLogSeed(seed: number): Promise<void> {
     } else run.disk.crash(run.random);
     run.disk.calm();
     const damaged = (await run.open()).flatMap(({ group, damage }) => damage.map((what) => `group ${group}: ${what}`));
-    // However it ended: no disk has damaged anything durable.
+    // However the run ended, no disk has damaged anything durable.
     if (damaged.length > 0) throw new Error(`damage: ${damaged.join('; ')}`);
     (run.log as Store).check();
     await run.verify();

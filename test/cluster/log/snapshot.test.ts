@@ -9,7 +9,7 @@ const at = (index: number) => ({ index, term: 1, configuration });
 
 const open = () => beginInMemory({}, { entries: entries(1, 1, 20, 1) });
 
-/** Returns these pieces, and records its calls. */
+/** Creates a source that returns these pieces and records its calls. */
 function sourceOf(pieces: readonly Buffer[]) {
   let given = 0;
   const source = {

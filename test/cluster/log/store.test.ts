@@ -46,7 +46,7 @@ async function transfer(
   return installed(staging);
 }
 
-describe.each(diskKinds)('log on disk: $name', ({ create }) => {
+describe.each(diskKinds)('log on disk: $name', ({ create, extraBytes }) => {
   async function open(changes: Parameters<typeof reopen>[1] = {}) {
     const disk: Disk = create();
     const { log } = await reopen(disk, changes);
@@ -193,7 +193,7 @@ describe.each(diskKinds)('log on disk: $name', ({ create }) => {
   });
 
   it('does not bring back truncated entries when the file with the truncation is deleted', async () => {
-    const limits = { fileBytesMax: 6 * 1024 };
+    const limits = { fileBytesMax: 6 * 1024 + 25 * extraBytes };
     const { disk, log } = await open(limits);
     log.createGroup(2, 22, origin);
     // The first file: 1-20 of term 3, and an entry of another group that keeps it. The second: 11-15 of term 4 instead.
@@ -376,6 +376,27 @@ describe.each(diskKinds)('log on disk: $name', ({ create }) => {
     expect((await rejection(reopen(disk, { nodeUuid: 'node-2' }))).code).toBe('foreign');
     expect((await rejection(reopen(disk, { clusterId: 'cluster-2' }))).code).toBe('foreign');
     await (await reopen(disk)).log.close();
+  });
+
+  it('finds no damage in a file that ends within its first record', async () => {
+    for (const bytes of [1, 33, 79]) {
+      const { disk, log } = await open();
+      await append(log, write(1, { entries: entries(1, 1, 1, 1) }));
+      await log.close();
+      // A process that dies with its first write.
+      await reopen(disk);
+      const [path] = (await disk.list('log')).filter((name) => name.endsWith('.log')).slice(-1);
+      const file = await disk.open(`log/${path}`, 'write');
+      await new Promise<void>((resolve, reject) =>
+        file.write([Buffer.alloc(bytes, 1)], file.size, (error) => (error === null ? resolve() : reject(error))),
+      );
+      await file.close();
+      const { groups } = await reopen(disk);
+      expect(
+        groups.map(({ damage }) => damage),
+        `${bytes} bytes of it`,
+      ).toEqual([[]]);
+    }
   });
 
   it('reports missing data instead of starting without it', async () => {

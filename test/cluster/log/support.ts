@@ -5,7 +5,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { Configuration, SnapshotMeta } from 'raft-ts';
+import { Encryption } from '../../../cluster/encryption/encryption.ts';
 import { openLog } from '../../../cluster/log/index.ts';
+import { sealBytes } from '../../../cluster/log/payloads.ts';
 import type {
   GroupWrite,
   LiveEntries,
@@ -19,6 +21,8 @@ import type {
 import { createDisk } from '../../../cluster/os.ts';
 import type { Clock, Disk } from '../../../cluster/ports.ts';
 import { createMemoryDisk } from '../../support/memory-disk.ts';
+import { createMemoryRandom } from '../../support/memory-random.ts';
+import { watched } from '../encryption/watched.ts';
 
 export const configuration: Configuration = {
   voters: [1, 2, 3],
@@ -28,7 +32,7 @@ export const configuration: Configuration = {
   autoLeave: false,
 };
 
-/** For groups without an applied entry: the entries alone determine what is live. */
+/** Liveness of groups without an applied entry: the entries alone determine what is live. */
 export const living = (isLive: LiveEntries['isLive']): LiveEntries => ({ isLive, applied: () => 0 });
 
 export const origin = { index: 0, term: 0, configuration };
@@ -59,6 +63,7 @@ export function options(changes: Partial<LogOptions> = {}): LogOptions {
     clusterId: 'cluster-1',
     nodeUuid: 'node-1',
     fileBytesMax: 64 * 1024,
+    reusedFilesMax: 2,
     cacheBytesMax: 1024 * 1024,
     keptBytesMax: 0,
     pressureBytes: 1024 * 1024 * 1024,
@@ -73,16 +78,35 @@ export function options(changes: Partial<LogOptions> = {}): LogOptions {
 
 export interface DiskKind {
   readonly name: string;
+  /** Bytes that a record takes more than a plain one. */
+  readonly extraBytes: number;
   /** A new, empty disk; `cleanUp` removes it. */
   create(): Disk;
 }
 
 const folders: string[] = [];
 
+/** For all logs of the tests. Throws if a nonce is used for different bytes. */
+export const encryption = watched(new Encryption(Buffer.alloc(32, 7), true, createMemoryRandom(7)));
+/** Options for a run by a seed: one in three is encrypted. */
+export const someEncrypted = (seed: number): Partial<LogOptions> => (seed % 3 === 0 ? { encryption } : {});
+/** Logs on these disks are encrypted. */
+const encryptedDisks = new WeakSet<Disk>();
+
 export const diskKinds: DiskKind[] = [
-  { name: 'memory', create: () => createMemoryDisk() },
+  { name: 'memory', extraBytes: 0, create: () => createMemoryDisk() },
+  {
+    name: 'memory, encrypted',
+    extraBytes: sealBytes,
+    create: () => {
+      const disk = createMemoryDisk();
+      encryptedDisks.add(disk);
+      return disk;
+    },
+  },
   {
     name: 'os',
+    extraBytes: 0,
     create: () => {
       const folder = mkdtempSync(path.join(tmpdir(), 'warren-log-'));
       folders.push(folder);
@@ -127,7 +151,8 @@ export function read(
 }
 
 export async function reopen(disk: Disk, changes: Partial<LogOptions> = {}) {
-  const opened = await openLog(disk, clock, options(changes));
+  const given = encryptedDisks.has(disk) ? { encryption, ...changes } : changes;
+  const opened = await openLog(disk, clock, options(given));
   opened.log.onFatal = (error) => {
     throw error;
   };
@@ -146,7 +171,7 @@ export async function begin(
   return log;
 }
 
-/** The same on a disk in memory. */
+/** A new log on a disk in memory, with the entries of `first` in group 1. */
 export async function beginInMemory(changes: Partial<LogOptions> = {}, first: Partial<GroupWrite> = {}) {
   const disk = createMemoryDisk();
   return { disk, log: await begin(disk.mount(), changes, first) };
@@ -209,7 +234,7 @@ export function rejection(
   );
 }
 
-/** Some turns of the event loop. */
+/** Waits for some turns of the event loop. */
 export async function turns(count = 5): Promise<void> {
   for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -169,7 +169,7 @@ describe('volatile groups and the durable ones', () => {
     expect(log.cached(id, 10)).toBeUndefined();
     expect(log.cached(1, 1)).toBeDefined();
     expect(await read(log, id, 1, 10)).toEqual(entries(id, 1, 10, 1));
-    // And the other way round.
+    // The write of volatile entries hangs: durable entries still go to the disk.
     stuck = '.volatile';
     for (const task of held.splice(0)) task();
     appendNow(log, 11, 20);
@@ -219,7 +219,7 @@ describe('volatile groups and the durable ones', () => {
     add(1, 8000);
     add(2, 4000);
     expect(order).toEqual([1]);
-    // The first is written, and there is room again; the second is in flight.
+    // The first entry is written, and there is room again; the second is in flight.
     held.shift()!();
     await turns();
     add(3, 100);

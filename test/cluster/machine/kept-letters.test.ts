@@ -78,7 +78,7 @@ describe('a kept dead letter', () => {
     route(script, [[4, [40]]], [[4, [41]]], [[4, [40, 41]]], [[4, [40]]]);
     expect(rows(script)).toEqual(['3: 2 41', '4: 3 41']);
     answer(script);
-    // Once there is room all of them follow, in order, though each is routed to all its targets again.
+    // Once there is room all dead letters follow, in order, though each is routed to all its targets again.
     const found: string[] = [];
     for (let round = 0; round < 9 && isAlive(script); round++) {
       script.tick(Math.max(script.stamp, script.machine.due));
@@ -204,7 +204,7 @@ describe('a target', () => {
     expect(codes(script.send(me, [transfer(2)]))).toContain(ResultCode.rejected);
     expect(script.machine.queueStatus(7)).toMatchObject({ ready: 0 });
     expect(codes(script.send(me, [transfer(1)]))).not.toContain(ResultCode.rejected);
-    // A source that is so far behind does not send anything again.
+    // A source never repeats a row that is so far behind the last one.
     for (let row = 3; row <= 2 + rowsAheadMax; row += 1_000) {
       const some = Array.from({ length: Math.min(1_000, 3 + rowsAheadMax - row) }, (_, i) => transfer(row + i, false));
       script.send(me, some);
@@ -221,7 +221,7 @@ class World {
   #sentTo = 0;
   #refused: number[] = [];
   #applied = 0;
-  /** Dead letters that had a binding already. */
+  /** Dead letters that were routed to a queue before: they keep their binding. */
   readonly #bound = new Set<number>();
 
   constructor(random: (bound: number) => number) {

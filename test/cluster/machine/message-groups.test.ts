@@ -25,7 +25,7 @@ function taken(groups: MessageGroups<Holder>): Sections {
   return sections;
 }
 
-/** Writes it in small pieces; `between` is called between them. */
+/** Writes an image in small pieces; `between` is called between them. */
 function finish(image: Sections, between: () => void = () => {}): Buffer {
   const writer = new ByteWriter(16);
   const pieces: Buffer[] = [];
@@ -36,7 +36,7 @@ function finish(image: Sections, between: () => void = () => {}): Buffer {
   return Buffer.concat(pieces);
 }
 
-/** Without a rest. */
+/** Runs all steps without a pause. */
 function atOnce(steps: Steps): void {
   while (steps.next().done !== true);
 }
@@ -52,7 +52,7 @@ function restored(bytes: Buffer, messages: readonly Message[]): MessageGroups<Ho
 const present = ({ index, ordinal, bytes, history }: MessageGroups<Holder>) =>
   `${index}.${ordinal} ${bytes} ${history}`;
 
-/** The same rules with plain arrays. */
+/** The rules of message groups, written with plain arrays. */
 class PlainGroups {
   messages: Message[] = [];
 

@@ -8,6 +8,7 @@ import { MemberRefusal, refusalText } from '../../../cluster/machine/metadata/re
 import { MetadataMachine } from '../../../cluster/machine/metadata.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
+import { newSeed } from '../../support/seed.ts';
 import { Bench, type CommandOf, declareQueue, formedOf, openNode } from './metadata-support.ts';
 import { randomFrom } from './shard-random.ts';
 
@@ -79,6 +80,16 @@ describe('A node', () => {
     expect([...bench.machine.replicas(0)].sort()).toEqual([1, 2]);
     expect(refusal(bench, place(1, 2))).toBeNull();
     expect(refusal(bench, joined(9))).toBe(MemberRefusal.unknownNode);
+  });
+
+  it('shares a shard with a single other node from machine version 8 on', () => {
+    const bench = formed(3);
+    bench.version = 7;
+    expect(bench.machine.allowsTwoReplicas).toBe(false);
+    expect(refusal(bench, place(1, 1, 3))).toBe(MemberRefusal.badTarget);
+    bench.version = 8;
+    expect(refusal(bench, place(1, 1, 3))).toBeNull();
+    expect(refusal(bench, place(1, 1, 2, 3)), 'and back').toBeNull();
   });
 
   it('can open only under its registered identity', () => {
@@ -187,12 +198,16 @@ describe('A node', () => {
 });
 
 const planAll = (bench: Bench) =>
-  planPlacement(bench.machine, new Set([...bench.machine.members()].map(({ node }) => node)));
+  planPlacement(bench.machine, {
+    alive: new Set([...bench.machine.members()].map(({ node }) => node)),
+    low: new Set(),
+  });
 
 describe('A placement', () => {
   it('has a target while its shard moves, one shard at a time', () => {
     const bench = formed(5, 3);
-    expect(bench.machine.placement(1)).toEqual({ voters: [1, 2, 3], target: null, version: 0 });
+    const first = { group: 1, kind: 'queues', first: [1, 2, 3], leader: 0, state: 'open' };
+    expect(bench.machine.placement(1)).toEqual({ ...first, voters: [1, 2, 3], target: null, version: 0 });
     expect(refusal(bench, place(1, 1, 2, 4))).toBeNull();
     const { version } = bench.machine.placement(1)!;
     expect(version).toBe(bench.index);
@@ -201,7 +216,7 @@ describe('A placement', () => {
     expect(refusal(bench, place(2, 1, 2, 3))).toBe(MemberRefusal.anotherMoves);
     expect(refusal(bench, place(2, 2, 3, 4)), 'where it is anyway').toBeNull();
     bench.run(placed(bench, 1));
-    expect(bench.machine.placement(1)).toEqual({ voters: [1, 2, 4], target: null, version: bench.index });
+    expect(bench.machine.placement(1)).toEqual({ ...first, voters: [1, 2, 4], target: null, version: bench.index });
     expect(bench.machine.placement(4)).toBeUndefined();
   });
 
@@ -251,14 +266,14 @@ describe('Members', () => {
   });
 
   it('follow the rules after any commands, and are the same on a replica that starts from a snapshot', () => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1e9);
+    const seed = newSeed();
     const random = randomFrom(seed);
     for (let round = 0; round < 12; round++) {
       const bench = formed(1 + random(5), 1 + random(6), [1, 3, 5][random(3)]!);
       const { machine } = bench;
       const numbers = new Map([...machine.members()].map(({ node, name }) => [node, name]));
       for (let step = 0; step < 60; step++) {
-        // Not node 1, which sends the commands: its end would stop the test.
+        // Node 1 is left out, because it sends the commands: its end would stop the test.
         const node = 2 + random(8);
         const group = 1 + random(7);
         const kinds: (() => MetadataCommand | Move)[] = [

@@ -12,6 +12,7 @@ import type {
   MetadataCommand,
 } from '../../../cluster/machine/metadata-types.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
+import { newSeed } from '../../support/seed.ts';
 import {
   addAll,
   Bench,
@@ -85,7 +86,7 @@ describe('snapshots', () => {
       expect(read(copy)).toEqual(read(bench));
     expect(bench.route('x', 'k.h', { p: 1 })).toEqual(['a', 'b']);
 
-    // Both continue alike.
+    // The machine and its copy continue alike.
     copy.index = bench.index;
     for (const one of [bench, copy]) {
       one.sequence = 0;
@@ -228,7 +229,7 @@ describe('the state hash', () => {
   });
 
   it('is the same after random commands on a replica that starts from snapshots', () => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
+    const seed = newSeed(1_000_000);
     let state = seed;
     const random = (bound: number): number => {
       state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
@@ -266,7 +267,7 @@ describe('the state hash', () => {
       return commands[random(commands.length)]!();
     };
     for (let round = 0; round < 16; round++) {
-      // So few that some queues of an ended incarnation are left for later entries.
+      // The limit is so low that some queues of an ended incarnation are left for later entries.
       const one = new Bench(3, { versions: [{ debtItemsPerEntry: 1 }] });
       const other = new Bench(3, { versions: [{ debtItemsPerEntry: 1 }] });
       for (let step = 0; step < 60; step++) {

@@ -33,7 +33,7 @@ export const owner = (connection: number, incarnation = 1, node = 1): Connection
 });
 
 export type CommandOf<K extends MetadataCommand['kind']> = Extract<MetadataCommand, { readonly kind: K }>;
-/** Declared by node 1 in its incarnation 1, or by its owner. */
+/** A command that declares a queue, by node 1 in its incarnation 1 or by the owner. */
 export const declareQueue = (
   name: string,
   rest: Partial<CommandOf<'declareQueue'>> = {},
@@ -101,7 +101,7 @@ export class Bench {
   index = 0;
   sequence = 0;
   acknowledged = 0;
-  /** For the next entries. */
+  /** The machine version of the next entries. */
   version = 1;
   readonly #builder = new BatchBuilder(1024);
 

@@ -168,7 +168,7 @@ describe('the end of an incarnation', () => {
     expect(bench.route('front')).toEqual(['other', 'stays']);
     expect(bench.machine.changes(groupOf(1), 0, 99)).toEqual([]);
     expect([...bench.machine.status().rowsPerGroup.keys()]).toEqual([1, 2, 3, groupOf(2)]);
-    // Its pipes to other nodes' groups end there, too.
+    // The ended incarnation's pipes to other nodes' groups end there, too.
     for (const group of [1, 2, 3, groupOf(2)]) expect(bench.rows(group).at(-1)).toEqual(['fence', 1]);
     const { index } = bench;
     bench.ask({ kind: 'deleteExclusive', owner: owner(7) }, { kind: 'deleteQueue', uid: 1 }, configure(1, {}));
@@ -193,7 +193,7 @@ describe('the end of an incarnation', () => {
     expect(bench.machine.due).toBe(Number.POSITIVE_INFINITY);
     bench.ask(fenceNode(1));
     expect(bench.machine.due).toBe(0);
-    // Two of them were removed with that entry, with two bindings each.
+    // Two queues were removed with that entry, with two bindings each.
     expect(bench.machine.status()).toMatchObject({ queues: 1, bindings: 17 });
     expect(bench.names()).toEqual(['stays']);
     expect(bench.machine.queueByUid(11)).toBeUndefined();
@@ -245,7 +245,7 @@ describe('the end of an incarnation', () => {
     expect(bench.route('d', 'k')).toEqual(['x15']);
     expect(bench.rows(groupOf(1, 2))).toEqual([['create', 22]]);
     expect(bench.machine.due).toBe(0);
-    // It has bindings only to deleted queues, so it is not in use.
+    // The exchange has bindings only to deleted queues, so it is not in use.
     expect(run({ kind: 'deleteQueue', uid: 21 }, deleteExchange('d', true))).toEqual([ok, ok]);
     for (let sequence = 1; bench.machine.due === 0; sequence++) bench.tick(3, sequence);
     expect(bench.names()).toEqual(['x16']);
@@ -254,7 +254,7 @@ describe('the end of an incarnation', () => {
 
   it('is the same for a replica that starts in the middle of it', () => {
     const bench = new Cluster(3, { versions: [{ debtItemsPerEntry: 3 }] });
-    // Two incarnations that end at once, the one with the higher number first; and its queues in another order than the names.
+    // Two incarnations end at once, the one with the higher number first. Its queues are declared in another order than that of their names.
     for (let i = 0; i < 12; i++)
       bench.ask(volatile(`two ${20 - i}`, 2), volatile(`one ${i}`), bind('amq.topic', `one ${i}`, `${i % 3}`));
     bench.ask(configure(3, { a: 1 }), configure(23, { a: 1 }));

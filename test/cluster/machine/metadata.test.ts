@@ -39,7 +39,7 @@ describe('queues', () => {
     bench.run(declareQueue('a'));
     expect(bench.run({ kind: 'deleteQueue', uid: 1 })).toEqual([[ok, 0]]);
     expect(bench.run(declareQueue('a'))).toEqual([[ok, 2]]);
-    // A late deletion of the first one does not affect the second.
+    // A late deletion of the first queue does not affect the second.
     expect(bench.run({ kind: 'deleteQueue', uid: 1 })).toEqual([[ok, 0]]);
     expect(bench.machine.queue('/', 'a')?.uid).toBe(2);
   });
@@ -413,7 +413,7 @@ describe('routes', () => {
       expect(share, name).toBeGreaterThan(850);
       expect(share, name).toBeLessThan(1_150);
     }
-    // Created in another order, for example by a restored replica, it is the same.
+    // Messages take the same routes if the bindings are created in another order, for example by a restored replica.
     const other = new Bench();
     other.run(declareExchange('hash', 'x-modulus-hash', { arguments: { 'alternate-exchange': 'amq.fanout' } }));
     other.run(...names.toReversed().flatMap((name) => [declareQueue(name), bind('hash', name, 'any')]));
@@ -437,7 +437,7 @@ describe('routes', () => {
       expect(shares[i]).toBeLessThan(expected * 1.1);
     }
     expect(shares[3]).toBe(0);
-    // From 1 of 6 to 2 of 7: only the keys of the larger share move.
+    // The share of `a` rises from 1 of 6 to 2 of 7: only the keys of the larger share move.
     bench.run(unbind('hash', 'a', '1'), bind('hash', 'a', '2'));
     const moved = places().flatMap((queue, i) => (queue === first[i] ? [] : [queue]));
     expect(new Set(moved)).toEqual(new Set(['a']));
@@ -722,7 +722,7 @@ describe('invalid commands are refused', () => {
     '{"kind":"deleteExclusive","owner":null}',
     '{"kind":"openNode","node":1,"name":"n","uuid":"u","incarnation":0}',
     '{"kind":"openNode","node":1,"name":"","uuid":"u","incarnation":1}',
-    '{"kind":"openNode","node":1024,"name":"n","uuid":"u","incarnation":1}',
+    '{"kind":"openNode","node":3071,"name":"n","uuid":"u","incarnation":1}',
     '{"kind":"configureQueue","uid":1}',
     '{"kind":"configureQueue","uid":1.5,"arguments":{}}',
     '{"kind":"fenceNode","node":1}',

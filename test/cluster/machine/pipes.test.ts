@@ -44,7 +44,7 @@ describe('admission', () => {
     const ended: Origin[] = [];
     const table = new PipeTable((origin) => ended.push(origin));
     table.admit(header(nodeOrigin(1, 4), 1));
-    // Not its first batch: no effect.
+    // A higher incarnation's batch has no effect if it is not the first one.
     expect(table.admit(header(nodeOrigin(1, 6), 2))).toBe('gap');
     expect(ended).toEqual([]);
     expect(table.admit(header(nodeOrigin(1, 6), 1))).toBe('apply');

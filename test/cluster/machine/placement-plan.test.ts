@@ -5,6 +5,7 @@ import { replicasOf } from '../../../cluster/machine/groups.ts';
 import { MemberTable, replicasPossible } from '../../../cluster/machine/metadata/members.ts';
 import { type Move, type PlanView, planPlacement } from '../../../cluster/machine/metadata/plan.ts';
 import { preferredLeaders } from '../../../cluster/machine/metadata/preferences.ts';
+import { newSeed } from '../../support/seed.ts';
 import { formedOf } from './metadata-support.ts';
 import { randomFrom } from './shard-random.ts';
 
@@ -15,9 +16,10 @@ class World {
   readonly #format;
   #version = 0;
 
-  constructor(nodes: number, shards: number, replication = 3) {
+  constructor(nodes: number, shards: number, replication = 3, allowsTwoReplicas = true) {
     this.#format = formedOf(nodes, replication);
     this.table = new MemberTable(this.#format, shards);
+    this.table.groups.allowsTwoReplicas = allowsTwoReplicas;
   }
 
   get view(): PlanView {
@@ -25,8 +27,11 @@ class World {
     return {
       original: this.#format,
       members: () => table.values(),
-      placements: () => table.placements(),
+      placement: (group) => table.groups.get(group),
+      placements: () => table.groups.entries(),
       replicas: (group) => table.replicas(group),
+      allowsTwoReplicas: table.allowsTwoReplicas,
+      machineVersion: 8,
     };
   }
   get alive(): Set<number> {
@@ -47,14 +52,14 @@ class World {
     expect(this.table.leave(node, () => true).refusal, `node ${node} leaves`).toBeNull();
   }
   plan(): Move | null {
-    return planPlacement(this.view, this.alive);
+    return planPlacement(this.view, { alive: this.alive, low: new Set() });
   }
   begin({ group, target }: Move): void {
-    expect(this.table.place({ kind: 'place', group, target }, ++this.#version).refusal).toBeNull();
+    expect(this.table.groups.place({ kind: 'place', group, target }, ++this.#version).refusal).toBeNull();
   }
   end(group: number): void {
-    const { target, version } = this.table.placement(group)!;
-    const outcome = this.table.placed({ kind: 'placed', group, voters: target!, version }, ++this.#version);
+    const { target, version } = this.table.groups.get(group)!;
+    const outcome = this.table.groups.placed({ kind: 'placed', group, voters: target!, version }, ++this.#version);
     expect(outcome.refusal).toBeNull();
   }
   /** Makes all moves. Returns their number. */
@@ -68,13 +73,13 @@ class World {
     return expect.unreachable('the plan does not end');
   }
   voters(): (readonly number[])[] {
-    return [...this.table.placements()].map(([, { voters }]) => voters);
+    return [...this.table.groups.entries()].map(([, { voters }]) => voters);
   }
   members(): number[] {
     return [...this.table.values()].filter(({ state }) => state === 'member').map(({ node }) => node);
   }
   leaders(): number[] {
-    return [...this.table.placements()].map(([group]) => this.table.replicas(group)[0]!);
+    return [...this.table.groups.entries()].map(([group]) => this.table.replicas(group)[0]!);
   }
 }
 
@@ -85,15 +90,15 @@ const spread = (nodes: readonly number[], of: readonly number[]): number => {
 
 function expectSettled(world: World, context: string): void {
   const members = world.members();
-  const size = replicasPossible(world.table.replication, members.length);
+  const size = replicasPossible(world.table.replication, members.length, world.table.allowsTwoReplicas);
   const voters = world.voters();
   for (const line of voters) {
     expect(
       line.every((node) => members.includes(node)),
       `${context}: replicas on members only`,
     ).toBe(true);
-    // Even numbers of replicas exist only from the formation, and cannot become odd without losing a replica.
-    if (line.length % 2 === 1) expect(line.length, context).toBe(size);
+    // Only the formation makes even numbers of replicas, which cannot become odd without losing a replica.
+    if (line.length % 2 === 1 || size === 2) expect(line.length, context).toBe(size);
     else expect(line.length, context).toBe(size + 1);
   }
   expect(spread(members, voters.flat()), `${context}: replicas ${JSON.stringify(voters)}`).toBeLessThanOrEqual(1);
@@ -117,8 +122,8 @@ describe('The plan', () => {
   it('grows from one node to three, and from three to five, with the fewest moves', () => {
     const world = new World(1, 12);
     world.add('n2');
-    expect(world.plan(), 'two nodes hold no more than one').toMatchObject({ target: [2] });
-    expect(world.settle()).toBe(6);
+    expect(world.plan(), 'two nodes hold two').toMatchObject({ target: [1, 2] });
+    expect(world.settle()).toBe(12);
     world.add('n3');
     expect(world.settle()).toBe(12);
     expectSettled(world, 'three nodes');
@@ -128,12 +133,36 @@ describe('The plan', () => {
     expectSettled(world, 'five nodes');
   });
 
+  it('gives two nodes one replica while a node may run a release that refuses two', () => {
+    const world = new World(1, 12, 3, false);
+    world.add('n2');
+    expect(world.plan()).toMatchObject({ target: [2] });
+    expect(world.settle()).toBe(6);
+    expectSettled(world, 'two nodes');
+    world.table.groups.allowsTwoReplicas = true;
+    expect(world.settle()).toBe(12);
+    expectSettled(world, 'two nodes with two replicas');
+  });
+
+  it('keeps two copies on two nodes, whether they were three or one of them is replaced', () => {
+    const world = new World(3, 6);
+    world.leave(2);
+    world.settle();
+    expect(world.voters()).toEqual(Array(6).fill([1, 3]));
+    expect(world.table.gone(2).refusal).toBeNull();
+    const node = world.join('n4', 3);
+    expect(world.plan(), 'the new node is joining').toBeNull();
+    world.table.joined(node);
+    world.settle();
+    expect(world.voters()).toEqual(Array(6).fill([1, 4]));
+  });
+
   it('empties a leaving node, one replica at a time, and reduces replicas only when there are too few nodes', () => {
     const world = new World(5, 12);
     world.leave(5);
     const held = world.voters().filter((voters) => voters.includes(5)).length;
     const first = world.plan()!;
-    const before = world.table.placement(first.group)!.voters;
+    const before = world.table.groups.get(first.group)!.voters;
     expect(first.target.filter((node) => !before.includes(node)).length).toBe(1);
     expect(world.settle()).toBeLessThanOrEqual(held + 2);
     expectSettled(world, 'four nodes');
@@ -153,7 +182,7 @@ describe('The plan', () => {
     world.leave(3);
     world.leave(1);
     for (let move = world.plan(); move !== null; move = world.plan()) {
-      const { voters } = world.table.placement(move.group)!;
+      const { voters } = world.table.groups.get(move.group)!;
       if (voters.includes(3)) expect(move.target).not.toContain(3);
       expect(move.target.filter((node) => !voters.includes(node) && (node === 3 || node === 1))).toEqual([]);
       world.begin(move);
@@ -204,7 +233,7 @@ describe('The plan', () => {
 
   it('does not wait for a leaving node when a move is reverted: the shard may have dropped it already', () => {
     const world = new World(5, 1);
-    const [gone, ...others] = world.table.placement(1)!.voters as [number, ...number[]];
+    const [gone, ...others] = world.table.groups.get(1)!.voters as [number, ...number[]];
     world.down.add(gone);
     world.leave(gone);
     const move = world.plan()!;
@@ -226,19 +255,19 @@ describe('The plan', () => {
     world.down.add(1);
     world.down.add(2);
     world.leave(1);
-    const stuck = [...world.table.placements()].filter(
+    const stuck = [...world.table.groups.entries()].filter(
       ([, { voters }]) => voters.filter((node) => node > 2).length * 2 <= voters.length,
     );
     expect(stuck.length).toBeGreaterThan(0);
     world.settle();
-    for (const [group, { voters }] of stuck) expect(world.table.placement(group)!.voters).toEqual(voters);
+    for (const [group, { voters }] of stuck) expect(world.table.groups.get(group)!.voters).toEqual(voters);
   });
 
   it('ends, balanced within one, from any state', () => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1e9);
+    const seed = newSeed();
     const random = randomFrom(seed);
     for (let round = 0; round < 150; round++) {
-      const world = new World(1 + random(6), 1 + random(24), [1, 3, 5, 7][random(4)]!);
+      const world = new World(1 + random(6), 1 + random(24), [1, 3, 5, 7][random(4)]!, random(2) === 0);
       world.add('first');
       for (let change = 0; change < 6; change++) {
         const line = world.members();
@@ -247,7 +276,7 @@ describe('The plan', () => {
         else if (kind === 1) world.table.leave(line[random(line.length)]!, () => true);
         else if (kind === 2) world.down.add(line[random(line.length)]!);
         else {
-          // Interrupted at any point.
+          // The moves of the plan are interrupted at any point.
           for (let moves = random(8); moves > 0; moves--) {
             const move = world.plan();
             if (move === null) break;
@@ -258,7 +287,7 @@ describe('The plan', () => {
         if (random(2) === 0) world.down.clear();
       }
       world.down.clear();
-      for (const [group, { target }] of world.table.placements()) if (target !== null) world.end(group);
+      for (const [group, { target }] of world.table.groups.entries()) if (target !== null) world.end(group);
       world.settle();
       expectSettled(world, `seed ${seed} round ${round}`);
     }

@@ -141,7 +141,7 @@ describe('damaged entries', () => {
       const machineVersion = since.tenants;
       for (const machine of replicas) machine.apply({ index, term: 1, stamp: index, machineVersion, payload });
       if (replicas[0]!.lastSequence(pipe) > last) admitted++;
-      // A digit of its own opening may have changed.
+      // The damaged batch may have fenced its own incarnation, by one changed digit.
       if (replicas[0]!.isFenced(pipe)) incarnation++;
     }
     expect(admitted, `seed ${seed}`).toBeGreaterThan(rounds / 4);

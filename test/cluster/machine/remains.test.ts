@@ -5,6 +5,7 @@ import { checkBatch, commandOffset, findCommand, OriginKind, remainsOf } from '.
 import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
 import { CommandKind, PublishFlag } from '../../../cluster/machine/commands.ts';
 import { viewMessage } from '../../../cluster/machine/message-view.ts';
+import { newMessage } from '../../support/new-message.ts';
 import { randomFrom } from './shard-random.ts';
 
 const origin = { kind: OriginKind.node, id: 1, incarnation: 7 };
@@ -14,8 +15,8 @@ function batch(bodies: readonly number[]): Buffer {
   const builder = new BatchBuilder();
   bodies.forEach((bytes, i) => {
     const body = Buffer.alloc(bytes, `${i};`);
-    const key = Buffer.from([0, 1, 0x71]);
-    builder.addPublish([i + 1, i + 2], PublishFlag.persistent, 3, i, key, Buffer.from([0, i & 255]), [body], bytes);
+    const given = { flags: PublishFlag.persistent, priority: 3, expiration: i, properties: Buffer.from([0, i & 255]) };
+    builder.addPublish([i + 1, i + 2], newMessage(body, given));
     if (i === 1) builder.addGet(5, 6, 0);
   });
   builder.addSettle(1, 0, 1, 1, 10);

@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Arguments } from '../../../cluster/machine/metadata-types.ts';
 import { createMatcher, isHeadersBinding, type RoutingEntry } from '../../../cluster/machine/routing.ts';
+import { newSeed } from '../../support/seed.ts';
 
 interface Entry extends RoutingEntry {
   readonly name: string;
@@ -104,7 +105,7 @@ describe('topic', () => {
   });
 
   it('matches the same as the slow one on random patterns, while these are added and removed', () => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
+    const seed = newSeed(1_000_000);
     let state = seed;
     const random = (bound: number): number => {
       state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;

@@ -2,14 +2,13 @@
 
 import { describe, expect, it } from 'vitest';
 import { BatchBuilder, type Commit } from '../../../cluster/machine/batch-builder.ts';
-import { ResultCode, SettleOperation } from '../../../cluster/machine/commands.ts';
+import { CommitFlag, ResultCode, SettleOperation } from '../../../cluster/machine/commands.ts';
 import type { Destination } from '../../../cluster/machine/messages/outbox.ts';
 import { shardVersions } from '../../../cluster/machine/versions.ts';
+import { newMessage } from '../../support/new-message.ts';
 import { consume, create, nodeOrigin, Script } from './shard-support.ts';
 
 const me = nodeOrigin(1);
-const key = Buffer.from([0, 1, 0x71]);
-const properties = Buffer.from([0, 0]);
 const accepted = (consumer: number, first: number, count = 1) => ({
   ...{ operation: SettleOperation.accept, flags: 0 },
   ...{ consumer, first, count },
@@ -26,13 +25,16 @@ function begun(further = {}): Script {
   return script;
 }
 
-/** Sends a transaction as the next batch of node 1, with a publish to queue 8 after it. `queues`: of its publishes, 0 for one to relay. */
+/**
+ * Sends a transaction as the next batch of node 1, with a publish to queue 8 after it. `queues`: the queue of each publish in the transaction; 0: a
+ * relayed publish.
+ */
 function commit(script: Script, sequence: number, queues: readonly number[], given: Partial<Commit> = {}): string[] {
   const builder = new BatchBuilder();
   const relayed = queues.filter((queue) => queue === 0).length;
   const ticket = relayed > 0 ? 99 : 0;
-  builder.addCommit({ ticket, vhost: 1, settles: [], following: queues.length, relayed, ...given });
-  for (const queue of [...queues, 8]) builder.addPublish([queue], 0, 0, 0xffff_ffff, key, properties, [], 0);
+  builder.addCommit({ flags: 0, ticket, vhost: 1, settles: [], following: queues.length, relayed, ...given });
+  for (const queue of [...queues, 8]) builder.addPublish([queue], newMessage([]));
   script.applyPayload(builder.seal(me, sequence, 0, 0));
   return script.sink.take();
 }
@@ -67,7 +69,7 @@ describe('a transaction', () => {
     const script = begun({ 'x-max-length': 2, 'x-overflow': 'reject-publish' });
     const settles = [accepted(1, 1)];
     expect(commit(script, 2, [8, 8, 8], { settles })).toEqual([
-      // The publish behind it.
+      // The publish behind the transaction is refused.
       `result 2/4: ${ResultCode.rejected} 0 0`,
       'applied 2',
     ]);
@@ -95,7 +97,7 @@ describe('a transaction', () => {
       { kind: 'relayed', vhost: '/', index: 4, ordinal: 1 },
       { kind: 'relayed', vhost: '/', index: 4, ordinal: 2 },
     ]);
-    // The first one goes to two queues, the second to none.
+    // The first message goes to two queues, the second to none.
     route(script, [[4, [40, 41]]], []);
     expect(knows()).toEqual([true, true]);
     script.lead({ kind: 'done', target: 4, row: 1 });
@@ -134,5 +136,76 @@ describe('a transaction', () => {
     route(script, [[4, [40]]]);
     script.lead({ kind: 'done', target: 4, row: 1 });
     expect(script.machine.letters(9)).toEqual([]);
+  });
+});
+
+describe('a transaction that moves messages', () => {
+  const settles = [accepted(1, 1)];
+  const moves = { flags: CommitFlag.moves, settles };
+  const movable = (further = {}) => {
+    const script = begun(further);
+    script.version = 8;
+    return script;
+  };
+
+  it('does nothing if the queue to go to is gone, and from version 8 on only', () => {
+    const script = movable();
+    expect(commit(script, 2, [9], moves)).toContain(`result 2/0: ${ResultCode.noQueue} 0 0`);
+    expect(counts(script, 7)).toEqual([0, 3]);
+    const older = begun();
+    expect(commit(older, 2, [9], moves)).toContain(`result 2/1: ${ResultCode.noQueue} 0 0`);
+    expect(counts(older, 7)).toEqual([0, 2]);
+  });
+
+  it('does nothing if a message was returned before, even in the same batch', () => {
+    const script = movable();
+    const builder = new BatchBuilder();
+    builder.addSettle(SettleOperation.requeue, 0, 1, 1, 1);
+    const settles = [accepted(1, 1), accepted(1, 2)];
+    builder.addCommit({ flags: CommitFlag.moves, ticket: 0, vhost: 1, settles, following: 2, relayed: 0 });
+    for (const queue of [8, 8]) builder.addPublish([queue], newMessage([]));
+    script.applyPayload(builder.seal(me, 2, 0, 0));
+    expect(script.sink.take()).toContain(`result 2/0: ${ResultCode.lost} 0 0`);
+    expect([counts(script, 7), counts(script, 8)]).toEqual([
+      [0, 3],
+      [0, 0],
+    ]);
+  });
+
+  it('exceeds no limit of a queue', () => {
+    const script = movable({ 'x-max-length': 2, 'x-overflow': 'reject-publish' });
+    expect(commit(script, 2, [8, 8, 8], moves)).toContain(`result 2/0: ${ResultCode.rejected} 0 0`);
+    expect(counts(script, 7)).toEqual([0, 3]);
+    // The publish behind the transactions has taken one place.
+    expect(commit(script, 3, [8], moves)).not.toContain(`result 3/0: ${ResultCode.rejected} 0 0`);
+    expect([counts(script, 7), counts(script, 8)]).toEqual([
+      [0, 2],
+      [2, 0],
+    ]);
+  });
+
+  it.each(['missing', 'deleted on the way'])('gets relayed messages back whose queue is %s', (fate) => {
+    const script = movable();
+    commit(script, 2, [0, 0], moves);
+    script.roundTrip();
+    expect(script.machine.letters(9)).toMatchObject([{ kind: 'moved', queueName: 'q7', ordinal: 1 }, { ordinal: 2 }]);
+    expect(script.machine.queueStatus(7)).toMatchObject({ ready: 0, departing: 2 });
+    if (fate === 'missing') route(script, [], [[4, [40]]]);
+    else {
+      route(script, [[4, [41]]], [[4, [40]]]);
+      script.lead({ kind: 'refused', target: 4, row: 1 }, { kind: 'done', target: 4, row: 1 });
+      script.roundTrip();
+      script.tick(script.machine.due);
+      route(script, []);
+    }
+    const row = script.machine.outbox.rows(4, 9).at(-1)!.row;
+    script.lead({ kind: 'done', target: 4, row });
+    expect(script.machine.hasConsumer({ node: 1, incarnation: 1 }, 99)).toBe(false);
+    // The moved message went to the consumer of queue 7 again.
+    const { ready, unsettled, departing } = script.machine.queueStatus(7)!;
+    expect([ready, unsettled, departing]).toEqual([0, 3, undefined]);
+    script.roundTrip();
+    script.machine.validate();
+    expect([counts(script, 7), script.machine.letters(9)]).toEqual([[0, 3], []]);
   });
 });

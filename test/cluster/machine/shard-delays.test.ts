@@ -164,7 +164,7 @@ describe('the time to live of a delayed message', () => {
     expect(status(script).ready).toBe(2);
     script.roundTrip();
     expect(script.machine.due).toBe(begin + 1_050);
-    // One is leased in time, and returns in time.
+    // One message is leased in time, and returns in time.
     script.stamp = begin + 1_020;
     script.send(me, [consume(1, 7, { grantedTo: 1 })]);
     script.tick(begin + 1_049);
@@ -227,7 +227,7 @@ it('a queue remembers a bounded number of times at which messages became due', (
   const order = script.machine.waitingMessages(7, 2_000);
   const delayed = order.filter(({ index }) => index === 2).map(({ ordinal }) => ordinal);
   expect(delayed).toEqual(Array.from({ length: 600 }, (_, i) => i));
-  // Each comes at its place or a little later: the older it is, the less exactly.
+  // Each delayed message comes at its place or a little later: the older it is, the less exactly.
   const behind = delayed.map((ordinal) => order.findIndex((m) => m.index === 2 && m.ordinal === ordinal) - 2 * ordinal);
   expect(Math.min(...behind)).toBe(0);
   expect(Math.max(...behind)).toBeLessThanOrEqual(8);

@@ -67,7 +67,7 @@ describe('a queue with a delivery limit', () => {
       script.send(me, [{ kind: 'cancel', consumer: 1, returnLeases: true }]);
       for (let i = 0; i < 3; i++) script.lead();
       expect(status(script)).toEqual(idle);
-      // It is checked once more, when they would have expired.
+      // The queue is checked once more, when the messages would have expired.
       script.stamp += 60_000;
       script.lead();
       return Buffer.concat(drain(script.machine.snapshot())).length;
@@ -94,7 +94,7 @@ describe('a queue with a single active consumer', () => {
     expect(leases(script.send(me, [publish, publish]))).toEqual(['lease 1#1 = 3.0', 'lease 1#2 = 3.1']);
     script.roundTrip();
     expect(leases(script.send(me, [publish]))).toEqual(['lease 1#3 = 4.0']);
-    // The messages of the old one come first.
+    // The messages of the cancelled consumer come first.
     expect(leases(script.send(me, [{ kind: 'cancel', consumer: 1, returnLeases: true }, publish]))).toEqual([
       'lease 2#1 = 3.0 redelivered count 1',
       'lease 2#2 = 3.1 redelivered count 1',
@@ -233,7 +233,7 @@ describe('returned messages', () => {
     script.send(me, publish(1, 5, 3));
     script.send(me, [consume(1, 7, { grantedTo: 2 })]);
     script.send(me, publish(4, 2), [settle('requeue', 1, 1, 2)]);
-    // Five are ready, and the first two of them exceed the limit.
+    // Five messages are ready, and the first two of them exceed the limit.
     expect(status(script)).toMatchObject({ ready: 3, bytes: 30 });
     expect([...script.machine.liveEntries(1, 99)]).toEqual([2, 4]);
     script.send(me, [{ kind: 'purge', queue: 7 }]);
@@ -280,7 +280,7 @@ describe('the history of a message', () => {
     const again = (...settles: Parameters<typeof settle>) => leases(script.send(me, [], [settle(...settles)]));
     expect(again('requeue', 1, 1)).toEqual(['lease 1#2 = 2.0 redelivered of 1']);
     expect(again('requeue', 1, 2, 1, true)).toEqual(['lease 1#3 = 2.0 redelivered count 1 of 2']);
-    // Never shown to a client.
+    // The message was never shown to a client.
     expect(again('release', 1, 3)).toEqual(['lease 1#4 = 2.0 redelivered count 1 of 2']);
     script.roundTrip();
     expect(leases(script.resume())).toEqual(['lease 1#4 = 2.0 redelivered count 1 of 2']);

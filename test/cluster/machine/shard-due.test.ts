@@ -11,7 +11,7 @@ const me = nodeOrigin(1);
 const never = Number.POSITIVE_INFINITY;
 const get = (consumer: number, queue: number): Command => ({ kind: 'get', consumer, queue, noAck: false });
 
-/** Few enough for a script. */
+/** Limits low enough for a script to reach them. */
 const bounds = { ...storeBounds, debtPerEntryMax: 20, duePerEntryMax: 20 };
 
 /** Queue 7 exists, with these arguments, since stamp 1000. */
@@ -48,7 +48,7 @@ describe('messages of a queue with x-message-ttl', () => {
     script.stamp = 1050;
     script.send(me, [consume(1, 7, { grantedTo: 2 })]);
     script.stamp = 1100;
-    // One returns in time, by its entry's stamp; the batch itself comes too late.
+    // One message returns in time, by its entry's stamp; the batch itself comes too late.
     expect(script.send(me, [consume(2, 7)], [settle('requeue', 1, 1)])).toEqual(['applied 2']);
     expect(script.machine.queueStatus(7)).toMatchObject({ ready: 0, unsettled: 1, bytes: 10 });
     expect(script.send(me, [], [settle('accept', 1, 2)])).toEqual(['applied 3']);
@@ -121,7 +121,7 @@ describe('messages of a queue with x-message-ttl', () => {
       script.changes(version, { kind: 'configure', version, uid: 7, arguments: further });
     script.stamp = 1500;
     configure(8, { 'x-message-ttl': 1000 });
-    // Its age is unknown by now: its time starts again.
+    // The message's age is unknown by now: its time starts again.
     expect(script.machine.due).toBe(2500);
     script.stamp = 1600;
     script.publish(7, 1);
@@ -201,7 +201,7 @@ describe('time', () => {
     script.send(me, [{ kind: 'purge', queue: 7 }]);
     expect(script.machine.due).toBe(0);
     script.tick(1500);
-    // Checked once more, without effect.
+    // The queue is checked once more, without effect.
     expect(script.machine.due).toBe(2100);
     script.tick(2100);
     expect(script.machine.due).toBe(never);
@@ -219,7 +219,7 @@ describe('a suspected node', () => {
     expect(script.lead(suspect(1, true))).toEqual([]);
     expect(script.machine.isSuspected({ node: 1, incarnation: 1 })).toBe(true);
     script.roundTrip();
-    // Neither credit nor settling nor a new consumer changes that; a get is answered.
+    // Neither credit nor settling nor a new consumer ends the suspicion; a get is answered.
     const credit: Command = { kind: 'credit', consumer: 1, unsettledMax: 0, grantedTo: 2_000_000 };
     expect(script.send(me, [credit, consume(2, 7)], [settle('accept', 1, 1)])).toEqual(['applied 2']);
     expect(script.send(me, [get(3, 7)])[0]).toBe('lease 3#1 = 3.2');
@@ -235,7 +235,7 @@ describe('a suspected node', () => {
     expect(script.publish(7, 1)).toEqual([]);
     script.watch({ node: 1, incarnation: 2 });
     expect(script.send(nodeOrigin(1, 2), [consume(1, 7)])).toEqual(['lease 1#1 = 4.0', 'applied 1']);
-    // Too late: it has ended.
+    // The suspicion of incarnation 1 comes too late: it has ended.
     script.lead(suspect(1, true));
     expect(script.machine.isSuspected({ node: 1, incarnation: 1 })).toBe(false);
     expect(script.publish(7, 1)).toEqual(['lease 1#2 = 7.0']);

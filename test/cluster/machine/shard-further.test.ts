@@ -1,7 +1,7 @@
-// Random batches with all features that the slow twin lacks: times to live, dead letters, outbox rows, transfers, parts, suspicions. One replica follows; a
-// second one is sometimes replaced by a snapshot of it; a third one's snapshots are written while it continues: all must stay equal. A fourth one's
-// references are read while it continues, and must equal the counted ones. No message may be delivered too early or too late, or expire too early, and
-// at the end nothing may be live.
+// Random batches with all features that the slow twin lacks: times to live, dead letters, outbox rows, transfers, parts, suspicions. One replica
+// follows; a second one is sometimes replaced by a snapshot of it; a third one's snapshots are written while it continues: all must stay equal. A
+// fourth one's references are read while it continues, and must equal the counted ones. No message may be delivered too early or too late, or expire
+// too early, and at the end nothing may be live.
 
 import { describe, expect, it } from 'vitest';
 import { findCommand } from '../../../cluster/machine/batch.ts';
@@ -28,7 +28,7 @@ import {
   settle,
 } from './shard-support.ts';
 
-/** So few that work is often left for later, and enough to finish it. */
+/** Limits so low that work is often left for later, and high enough to finish it. */
 const small = { debtPerEntryMax: 5, returnsPerEntryMax: 5, assignmentsPerEntryMax: 5, duePerEntryMax: 3 };
 const versions: readonly StoreBounds[] = [
   { ...storeBounds, ...small },
@@ -66,8 +66,9 @@ class World {
   #pieces: Buffer[] = [];
   #snapshot: SnapshotPieces | null = null;
   #references: References | null = null;
-  /** By entry: references counted when the reading began, and those read. */
+  /** By entry: references counted when the reading began. */
   #counted: number[] = [];
+  /** By entry: references that were read. */
   #found: number[] = [];
   readonly #payloads: Buffer[] = [Buffer.alloc(0)];
   #expected = Buffer.alloc(0);
@@ -92,11 +93,11 @@ class World {
     return this.stamps[entry]! + delay + Math.min(expiration, ttls[queue] ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Only leases matter among its events. */
+  /** Records a node's leases, the only events that matter here. */
   #listen(node: number): void {
     const sink = new Recorder();
-    sink.lease = (consumer, lease, entry, ordinal) => {
-      this.leases.push({ node, consumer, lease });
+    sink.lease = ({ consumer, leaseOrdinal, entryIndex: entry, ordinal }) => {
+      this.leases.push({ node, consumer, lease: leaseOrdinal });
       const queue = consumer % 10;
       const wish = this.wishes.get(`${entry}.${ordinal}`);
       const { delay = 0, deliveredAt = 0 } = wish ?? {};

@@ -16,14 +16,14 @@ describe('leases that return in steps', () => {
     script.sink.take();
     const remove = { kind: 'remove', queue: 7, ifUnused: false, ifEmpty: true } as const;
     const refused = (sequence: number, ordinal: number) => `result ${sequence}/${ordinal}: ${ResultCode.notEmpty} 0 0`;
-    // At once, before the first of them has returned.
+    // The queue is not empty at once, before the first lease has returned.
     expect(script.send(me, [{ kind: 'cancel', consumer: 1, returnLeases: true }, remove])).toEqual([
       refused(2, 1),
       'applied 2',
     ]);
     expect(script.machine.queueStatus(7)).toMatchObject({ ready: 2, unsettled: 7 });
     script.roundTrip();
-    // And after the returned ones were purged.
+    // The queue is still not empty after its returned messages were purged.
     expect(script.send(me, [{ kind: 'purge', queue: 7 }, remove]).slice(1)).toEqual([refused(3, 1), 'applied 3']);
     while (script.machine.due === 0) script.lead();
     expect(script.machine.queueStatus(7)).toMatchObject({ ready: 7, unsettled: 0 });

@@ -40,7 +40,7 @@ describe('a queue with a maximum length', () => {
       'lease 1#2 = 2.4',
       'applied 1',
     ]);
-    // Unsettled ones do not count until they return.
+    // Unsettled messages do not count until they return.
     script.publish(7, 2);
     expect(status(script)).toMatchObject({ ready: 2, unsettled: 2 });
     script.send(me, [], [settle('requeue', 1, 1, 2)]);
@@ -61,7 +61,7 @@ describe('a queue with a maximum length', () => {
     script.publish(7, 30);
     expect(status(script)).toMatchObject({ ready: 30, bytes: 300 });
     script.send(me, [publish(undefined, 250)]);
-    // Sixteen with the publish, four at the end of its entry, and so on.
+    // Sixteen messages are dropped with the publish, four at the end of its entry, and so on.
     expect(status(script)).toMatchObject({ ready: 11, bytes: 350 });
     expect(script.machine.due).toBe(0);
     script.roundTrip();
@@ -122,7 +122,7 @@ describe('messages with an expiration', () => {
     script.tick(1100);
     expect(status(script)).toMatchObject({ ready: 2, bytes: 20 });
     expect(script.machine.due).toBe(never);
-    // The last one expired long ago, behind one that does not.
+    // The last message expired long ago, behind one that does not expire.
     expect(script.send(me, [consume(1, 7)])).toEqual(['lease 1#1 = 2.1', 'applied 2']);
     expect(status(script)).toMatchObject({ ready: 0, unsettled: 1 });
   });

@@ -130,7 +130,8 @@ class Generator {
       leases.length === 0 ? 1 : leases[random(Math.min(leases.length, random(3) === 0 ? 1000 : 2))]!.ordinal;
     const first = Math.max(0, lease - (random(4) === 0 ? random(4) : 0));
     const count = random(3) === 0 ? random(50) : 1;
-    return { operation: operations[random(operations.length)]!, failed: random(2) === 0, consumer, first, count };
+    const rest = random(3) === 0;
+    return { operation: operations[random(operations.length)]!, failed: random(2) === 0, rest, consumer, first, count };
   }
 
   /** Mostly names a message that the queue has leased for a time, or that returned to it. */
@@ -181,7 +182,11 @@ class Generator {
       };
     }
     if (dice < 75) return { kind: 'cancel', consumer, returnLeases: random(2) === 0 };
-    if (dice < 82) return { kind: 'credit', consumer, unsettledMax: random(8), grantedTo: random(200) };
+    if (dice < 82)
+      return {
+        ...{ kind: 'credit', consumer, unsettledMax: random(8), grantedTo: random(200) },
+        ...(random(2) === 0 ? { reserveMax: random(6) } : {}),
+      };
     if (dice < 94)
       return { kind: 'get', consumer: random(2) === 0 ? consumer : ++this.#consumers, queue, noAck: random(2) === 0 };
     if (dice < 96) return { kind: 'purge', queue, received: random(2) === 0 };
@@ -209,7 +214,7 @@ class SlowSnapshot {
     this.#machine = machine;
   }
 
-  /** Unless the last one is still being written; sometimes that one is abandoned. */
+  /** Begins a snapshot, unless the last one is still being written; sometimes that one is abandoned. */
   begin(expected: Buffer): void {
     if (this.#snapshot !== null && this.#random(6) > 0) return;
     if (this.#random(2) > 0) this.#snapshot?.close();
@@ -231,7 +236,7 @@ class SlowSnapshot {
   }
 }
 
-/** So small that almost nothing is done at once. All that is due is: the twin does not count it. */
+/** Limits so low that almost nothing is done at once. Due work has no limit, because the twin does not count it. */
 const small = { debtPerEntryMax: 3, returnsPerEntryMax: 2, assignmentsPerEntryMax: 2 };
 const [fourth, fifth, seventh] = [shardVersions[3]!, shardVersions[4]!, shardVersions[6]!];
 /** By seed: the versions of one history. */

@@ -129,7 +129,7 @@ describe('dead letters', () => {
       ),
     );
     expect([places(script), script.machine.lettersRouted]).toEqual([['3.2'], 2]);
-    // A repeat of all, and one that goes further.
+    // The first command repeats the routes above, and the second one goes further.
     script.lead(
       route(
         0,
@@ -265,7 +265,8 @@ describe('transfers', () => {
     expect(script.machine.queueStatus(8)).toMatchObject({ ready: 1, bytes: 10 });
     script.roundTrip();
     const refused = `result 2/1: ${ResultCode.refused} 0 0`;
-    // From another node, when the source has another leader; a gap that is known to be empty; a deleted queue; another source.
+    // The rows come from another node, when the source has another leader; after a gap that is known to be empty; for a deleted queue; from another
+    // source.
     const commands = [transfer(1, [7]), transfer(4, [7]), transfer(5, [7], { after: 2 }), transfer(6, [99])];
     expect(script.send(me, [...commands, transfer(1, [7], { source: 3 })])).toEqual([
       refused,

@@ -47,7 +47,7 @@ describe('a message in parts', () => {
     expect(script.send(me, [part(10, true), part(10), part(1, true), last(7)])).toEqual(['applied 2']);
     expect(script.machine.queueStatus(7)).toMatchObject({ ready: 1, bytes: 6 });
     expect(script.machine.partsOf(3, 3)).toEqual([{ index: 3, ordinal: 2 }]);
-    // Another pipe's parts are not its own.
+    // Parts of another pipe do not belong to this message.
     script.send(nodeOrigin(2), [part(10, true)]);
     expect(script.send(me, [last(7)])).toEqual([refused(3, 0), 'applied 3']);
     expect([...script.machine.liveEntries(1, 99)]).toEqual([3, 4]);

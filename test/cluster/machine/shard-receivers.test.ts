@@ -49,6 +49,21 @@ describe('a receiver', () => {
     expect(leases(script.send(me, [more]))).toEqual(['lease 1#7 = 4.3', 'lease 1#8 = 4.4']);
   });
 
+  it.each([
+    [7, ['2.0', '2.1', '2.2'], []],
+    [8, ['2.0', '2.2', '2.4'], ['2.1', '2.3', '2.5']],
+  ])('of a queue with groups fills a receive from one group, since machine version 8: %i', (version, first, next) => {
+    const script = begun({ 'x-message-groups': true });
+    script.version = version;
+    script.send(
+      nodeOrigin(2),
+      [1, 2, 1, 2, 1, 2].map((group) => ({ kind: 'publish', queues: [7], bytes: 10, group })),
+    );
+    const places = (lines: readonly string[]) => leases(lines).map((line) => line.split(' = ')[1]);
+    expect(places(script.send(me, [receiver(1)]))).toEqual(first);
+    expect(places(script.send(me, [receiver(1, 3, 2)]))).toEqual(next);
+  });
+
   it('can be granted less again', () => {
     const script = begun();
     script.send(me, [receiver(2), { kind: 'credit', consumer: 1, unsettledMax: 3, grantedTo: 0 }]);

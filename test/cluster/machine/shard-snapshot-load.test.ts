@@ -42,7 +42,7 @@ describe('a snapshot under load', () => {
       const expected = Buffer.concat(drain(script.machine.snapshot()));
       captured.length = 0;
       const snapshot = script.machine.snapshot();
-      // The start copies nothing, however many queues there are.
+      // The start of a snapshot copies nothing, however many queues there are.
       expect(captured).toEqual([]);
       const pieces: Buffer[] = [];
       const touched = new Set<number>();
@@ -51,7 +51,7 @@ describe('a snapshot under load', () => {
         if (piece === null) break;
         pieces.push(piece);
         expect(piece.length).toBeLessThanOrEqual(2 * pieceBytes);
-        // From both ends, and the large one again and again.
+        // Entries change queues from both ends, and the large one again and again.
         for (const uid of [queues - (round % queues), 1 + (round % queues), large]) {
           const before = captured.length;
           script.publish(uid, 1);
@@ -62,7 +62,7 @@ describe('a snapshot under load', () => {
       snapshot.close();
       expect(Buffer.concat(pieces).equals(expected)).toBe(true);
       expect(pieces.length).toBeGreaterThan(expected.length / pieceBytes / 2);
-      // Never twice, and except for the large one only because an entry changed it first.
+      // No queue is captured twice, and except for the large one only because an entry changed it first.
       expect(new Set(captured).size).toBe(captured.length);
       expect(captured.filter((uid) => !touched.has(uid))).toEqual([]);
       expect(captured).toContain(large);

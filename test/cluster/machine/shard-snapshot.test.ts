@@ -22,7 +22,7 @@ class Pair {
   readonly #random: (bound: number) => number;
   readonly #bounds: StoreBounds;
   #version = 4;
-  /** Created consumers (number, queue, owner), and queues. */
+  /** Created consumers: their number, queue and owner. */
   readonly #consumers: { readonly number: number; readonly owner: typeof me }[] = [];
   #queues = [1, 2, 3, 4];
 
@@ -51,7 +51,7 @@ class Pair {
       const first = random(3) === 0 ? 0 : random(40_000);
       this.#send([], [settle(operations[random(3)]!, number, first, random(4000), random(2) === 0)], owner);
     } else if (dice < 12) {
-      // One by one, backwards, with gaps.
+      // Settles messages one by one, backwards, with gaps.
       const last = random(40_000);
       const settles = Array.from({ length: 500 }, (_, i) => settle(operations[random(3)]!, number, last - 3 * i));
       this.#send(
@@ -73,7 +73,7 @@ class Pair {
     } else for (const script of [this.slow, this.quick]) script.lead();
   }
 
-  /** A replica with the bounds of these, restored from a snapshot. */
+  /** A replica with the bounds of this pair, restored from a snapshot. */
   restored(bytes: Buffer): ShardMachine {
     const machine = new ShardMachine(3, [this.#bounds]);
     machine.restore(bytes);
@@ -156,7 +156,7 @@ describe('a snapshot piece by piece', () => {
     script.publish(1, 1);
     const expected = whole(script.machine);
     expect(() => first.next(100)).toThrow('the snapshot was closed');
-    // Closing it again does not close the current one.
+    // Closing the first snapshot again does not close the current one.
     const second = script.machine.snapshot();
     first.close();
     script.send(me, [{ kind: 'purge', queue: 1 }]);

@@ -20,7 +20,7 @@ function writtenBytes(write: (writer: ByteWriter) => void): ByteReader {
   return new ByteReader(Buffer.concat(writer.pieces()));
 }
 
-/** The rest of an image, in small pieces. */
+/** Writes the rest of an image, in small pieces. */
 function finish(image: Image): Buffer {
   const writer = new ByteWriter(16);
   const pieces: Buffer[] = [];
@@ -37,7 +37,7 @@ function taken(capture: (sections: Sections) => void): Sections {
 
 const bytesOf = (capture: (sections: Sections) => void): Buffer => finish(taken(capture));
 
-/** Without a rest. */
+/** Runs all steps without a pause. */
 function atOnce(steps: Steps<unknown>): void {
   while (steps.next().done !== true);
 }
@@ -49,7 +49,7 @@ function image(of: { capture(sections: Sections): void }): { readonly image: Sec
   return { expected: bytesOf((sections) => of.capture(sections)), image: taken((sections) => of.capture(sections)) };
 }
 
-/** For loops: `expect` alone would take most of their time. */
+/** Compares values in loops, where `expect` alone would take most of the time. */
 function same(actual: unknown, expected: unknown): void {
   if (actual !== expected) expect(actual).toBe(expected);
 }

@@ -14,14 +14,16 @@ import {
   RemoveFlag,
   SettleOperation,
   settleFailed,
+  settleRest,
 } from '../../../cluster/machine/commands.ts';
 import type { Extras } from '../../../cluster/machine/extras.ts';
-import type { PipeId, PipeSink } from '../../../cluster/machine/machine.ts';
+import type { NewLease, PipeId, PipeSink } from '../../../cluster/machine/machine.ts';
 import type { Arguments, ShardChange } from '../../../cluster/machine/metadata-types.ts';
 import { type StoreBounds, storeBounds } from '../../../cluster/machine/queue/bounds.ts';
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
 import { repeatKeyOf } from '../../../node/broker/extras.ts';
+import { newMessage, noExpiration } from '../../support/new-message.ts';
 
 /** The state of queue 7 while it is empty and unused. */
 export const idle = { uid: 7, ready: 0, unsettled: 0, returning: 0, consumers: 0, bytes: 0 };
@@ -32,16 +34,18 @@ export type Command =
       readonly queues: readonly number[];
       readonly bytes: number;
       readonly expiration?: number;
-      /** Undefined: without one. */
+      /** The priority that the publisher gave; undefined: none. */
       readonly priority?: number;
-      /** In milliseconds. */
+      /** The message's delay in milliseconds. */
       readonly delay?: number;
       /** A deduplication id. */
       readonly id?: number;
-      /** The hash of its group's name. */
+      /** The hash of the name of the message's ordered group. */
       readonly group?: number;
       /** The result tells where the message is. */
       readonly tellsPlace?: boolean;
+      /** The exchange keeps the message for the delay, in this virtual host. */
+      readonly keptIn?: number;
     }
   | {
       readonly kind: 'consume';
@@ -51,7 +55,7 @@ export type Command =
       readonly grantedTo: number;
       readonly priority: number;
       readonly exclusive: boolean;
-      /** For a receiver. */
+      /** How long a receiver's messages are leased. */
       readonly leaseMilliseconds?: number;
     }
   | {
@@ -70,6 +74,7 @@ export type Command =
       readonly kind: 'credit';
       readonly consumer: number;
       readonly unsettledMax: number;
+      readonly reserveMax?: number;
       readonly grantedTo: number;
     }
   | { readonly kind: 'get'; readonly consumer: number; readonly queue: number; readonly noAck: boolean }
@@ -107,6 +112,8 @@ export type FurtherCommand =
 export interface Settle {
   readonly operation: keyof typeof SettleOperation;
   readonly failed: boolean;
+  /** With `release`: returns all leases from the first one on. */
+  readonly rest?: boolean;
   readonly consumer: number;
   readonly first: number;
   readonly count: number;
@@ -120,9 +127,6 @@ export interface Batch<AnyCommand = Command> {
   readonly commands: readonly AnyCommand[];
 }
 
-const key = Buffer.from([0, 1, 0x71]);
-const properties = Buffer.from([0, 0]);
-
 function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
   switch (command.kind) {
     case 'part':
@@ -130,27 +134,13 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
       return;
     case 'last': {
       const { queues, bytes } = command;
-      builder.addPublish(queues, PublishFlag.parts, 0, 0xffff_ffff, key, properties, [Buffer.alloc(bytes)], bytes);
+      builder.addPublish(queues, newMessage(Buffer.alloc(bytes), { flags: PublishFlag.parts }));
       return;
     }
     case 'transfer': {
       const { source, after, row, queues, bytes, parts, isKept = false } = command;
-      const [flags, body] = [parts ? PublishFlag.parts : 0, [Buffer.alloc(bytes)]];
-      const expiration = 0xffff_ffff;
-      builder.addTransfer({
-        source,
-        after,
-        number: row,
-        isKept,
-        queues,
-        flags,
-        priority: 0,
-        expiration,
-        key,
-        properties,
-        body,
-        extras: null,
-      });
+      const message = newMessage(Buffer.alloc(bytes), { flags: parts ? PublishFlag.parts : 0 });
+      builder.addTransfer({ ...message, source, after, number: row, isKept, queues });
       return;
     }
     case 'suspect':
@@ -172,15 +162,14 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
 }
 
 function extrasOf(command: Command & { readonly kind: 'publish' }): Extras | null {
-  const { id, delay = 0, group = 0, tellsPlace = false } = command;
+  const { id, delay = 0, group = 0, tellsPlace = false, keptIn = 0 } = command;
   if (id === undefined && delay === 0 && group === 0 && !tellsPlace) return null;
-  return { delay, repeatKey: id === undefined ? null : repeatKeyOf(`${id}`), group, tellsPlace };
+  return { delay, repeatKey: id === undefined ? null : repeatKeyOf(`${id}`), group, tellsPlace, keptIn };
 }
 
 function addCommand(builder: BatchBuilder, command: Command | FurtherCommand): void {
   switch (command.kind) {
     case 'publish': {
-      const body = [Buffer.alloc(command.bytes)];
       const { queues, bytes, expiration, priority } = command;
       const extras = extrasOf(command);
       const isLong = expiration !== undefined && expiration >= 0xffff_ffff;
@@ -189,8 +178,9 @@ function addCommand(builder: BatchBuilder, command: Command | FurtherCommand): v
         (isLong ? PublishFlag.seconds : 0) |
         (expiration === undefined ? 0 : PublishFlag.expiration) |
         (priority === undefined ? 0 : PublishFlag.prioritised);
-      const life = isLong ? expiration / 1000 : (expiration ?? 0xffff_ffff);
-      builder.addPublish(queues, flags, priority ?? 0, life, key, properties, body, bytes, extras);
+      const life = isLong ? expiration / 1000 : (expiration ?? noExpiration);
+      const given = { flags, priority: priority ?? 0, expiration: life, extras };
+      builder.addPublish(queues, newMessage(Buffer.alloc(bytes), given));
       return;
     }
     case 'received': {
@@ -221,7 +211,7 @@ function addCommand(builder: BatchBuilder, command: Command | FurtherCommand): v
       builder.addCancel(command.consumer, command.returnLeases ? CancelFlag.returnLeases : 0);
       return;
     case 'credit':
-      builder.addCredit(command.consumer, command.unsettledMax, command.grantedTo);
+      builder.addCredit(command.consumer, command.unsettledMax, command.grantedTo, command.reserveMax);
       return;
     case 'get':
       builder.addGet(command.consumer, command.queue, command.noAck ? GetFlag.noAck : 0);
@@ -248,8 +238,14 @@ function addCommand(builder: BatchBuilder, command: Command | FurtherCommand): v
 const builder = new BatchBuilder(1024);
 
 export function encode(batch: Batch<Command | FurtherCommand>): Buffer {
-  for (const { operation, failed, consumer, first, count } of batch.settles)
-    builder.addSettle(SettleOperation[operation], failed ? settleFailed : 0, consumer, first, count);
+  for (const { operation, failed, rest, consumer, first, count } of batch.settles)
+    builder.addSettle(
+      SettleOperation[operation],
+      (failed ? settleFailed : 0) | (rest ? settleRest : 0),
+      consumer,
+      first,
+      count,
+    );
   for (const command of batch.commands) addCommand(builder, command);
   return builder.seal(batch.origin, batch.sequence, 0, batch.acknowledged);
 }
@@ -279,15 +275,8 @@ export class Recorder implements PipeSink {
   result(sequence: number, ordinal: number, code: number, value: number, extra: number): void {
     this.lines.push(`result ${sequence}/${ordinal}: ${code} ${value} ${extra}`);
   }
-  lease(
-    consumer: number,
-    leaseOrdinal: number,
-    entryIndex: number,
-    ordinal: number,
-    redelivered: boolean,
-    deliveryCount: number,
-    acquiredCount: number,
-  ): void {
+  lease(lease: NewLease): void {
+    const { consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount, acquiredCount } = lease;
     const failed = deliveryCount > 0 ? ` count ${deliveryCount}` : '';
     const again = `${redelivered ? ' redelivered' : ''}${failed}${acquiredCount > 0 ? ` of ${acquiredCount}` : ''}`;
     this.lines.push(`lease ${consumer}#${leaseOrdinal} = ${entryIndex}.${ordinal}${again}`);
@@ -314,7 +303,7 @@ export class Script {
   readonly sink = new Recorder();
   readonly #sequences = new Map<string, number>();
   index = 0;
-  /** For the next entries. */
+  /** The stamp of the next entries. */
   stamp = 0;
   version = 1;
   term = 1;
@@ -379,7 +368,7 @@ export class Script {
     return this.sink.take();
   }
 
-  /** Replaces the state by itself, through a snapshot. */
+  /** Replaces the machine's state by itself, through a snapshot. */
   roundTrip(): void {
     const bytes = Buffer.concat(drain(this.machine.snapshot()));
     this.machine.restore(bytes);

@@ -2,7 +2,7 @@
 // no code with the machine except the names of codes.
 
 import { type Origin, OriginKind } from '../../../cluster/machine/batch.ts';
-import { ResultCode } from '../../../cluster/machine/commands.ts';
+import { ResultCode, restOrdinals } from '../../../cluster/machine/commands.ts';
 import type { Arguments, ShardChange } from '../../../cluster/machine/metadata-types.ts';
 import type { StoreBounds } from '../../../cluster/machine/queue/bounds.ts';
 import { type Batch, type Command, Recorder, type Settle } from './shard-support.ts';
@@ -11,18 +11,20 @@ interface Message {
   readonly index: number;
   readonly ordinal: number;
   readonly bytes: number;
-  /** Its place in the queue. Infinity: it was leased before it had one. */
+  /** The message's priority in the queue. Infinity: it was leased before it had one. */
   priority: number;
-  /** Its ordered group; undefined: none. */
+  /** The message's ordered group; undefined: none. */
   readonly group: number | undefined;
-  /** It was leased, and comes before messages that never were: before version 5 before all of them, then before those of its priority. */
+  /** The message was leased, and comes before messages that never were: before version 5 before all of them, then before those of its priority. */
   isBack: boolean;
   redelivered: boolean;
-  /** Failures, and how often a consumer returned it; the latter from version 5 on. */
+  /** How often the message has failed. */
   count: number;
+  /** How often a consumer returned the message; counted from version 5 on. */
   acquired: number;
-  /** Its delay ends then; 0: it has none. Then the entry that gives its place: its own, or the one with which it became due. */
+  /** The message's delay ends then; 0: it has none. */
   due: number;
+  /** The entry that gives the message its place in the queue: its own, or the one with which it became due. */
   place: number;
 }
 
@@ -40,11 +42,12 @@ export interface TwinConsumer {
   mode: 'active' | 'draining' | 'polled';
   readonly priority: number;
   readonly exclusive: boolean;
-  /** Its messages are leased for a time, and not to it. */
+  /** The consumer's messages are leased for a time, and not to it. */
   readonly isReceiver: boolean;
   /** The present receive, which holds its groups as a consumer does. */
   receive?: object | undefined;
   unsettledMax: number;
+  reserveMax: number;
   grantedTo: number;
   next: number;
   leases: { readonly ordinal: number; readonly message: Message }[];
@@ -56,11 +59,13 @@ interface TwinQueue {
   /** Allowed failures of a message; -1: no limit. */
   readonly failuresMax: number;
   readonly singleActive: boolean;
-  /** It respects groups, from version 7 on. */
+  /** The queue respects groups, from version 7 on. */
   readonly hasGroups: boolean;
-  /** As declared; then as it counts from version 5 on, with the priority of messages without one. */
+  /** The maximum of priorities, as declared. */
   readonly priorityMax: number;
+  /** The maximum of priorities that counts from version 5 on. */
   readonly rankMax: number;
+  /** The priority of messages without one, from version 5 on. */
   readonly rankUsual: number;
   readonly retry: Retry | null;
   /** The active consumer of a queue with a single one. */
@@ -69,7 +74,9 @@ interface TwinQueue {
   ready: Message[];
   /** Active consumers with credit, in the order in which they got it or were last served. */
   waiting: TwinConsumer[];
-  /** Leased for a time, each with its receiver and the ordinal there, unless it was extended since. */
+  /** Consumers whose reserve has room, in the same order. */
+  reserving: TwinConsumer[];
+  /** Messages leased for a time, each with its receiver and the ordinal there, unless the lease was extended since. */
   timed: {
     readonly message: Message;
     readonly receiver: TwinConsumer | null;
@@ -78,8 +85,9 @@ interface TwinQueue {
   }[];
   /** Messages of ended consumers that were too many to return at once. */
   leaving: Message[];
-  /** Not due yet. The queue is looked at no later than `looked`. */
+  /** Messages that are not due yet. */
   delayed: Message[];
+  /** The queue is examined at this time at the latest. */
   look: number;
   /** The first message with each deduplication id. */
   readonly ids: Map<number, Message>;
@@ -122,10 +130,11 @@ export class Twin {
   consumers: TwinConsumer[] = [];
   readonly pipes = new Map<string, TwinPipe>();
   pending: number[] = [];
-  /** Dropped, and still live. */
+  /** Messages that are dropped, and still live. */
   debt: Message[] = [];
-  /** Queues to be served, and queues with returning messages, each in the order of that. */
+  /** Queues to be served, in the order in which they came to need it. */
   #dirty: TwinQueue[] = [];
+  /** Queues with returning messages, in the order in which these came. */
   #leaving: TwinQueue[] = [];
   /** Receivers that got something with this entry. */
   #served: TwinConsumer[] = [];
@@ -149,7 +158,7 @@ export class Twin {
     return pipe;
   }
 
-  /** Applies these from now on. They may bring ranks, and nothing else that changes the queue's behaviour. */
+  /** Applies these bounds from now on. They may bring ranks, and nothing else that changes the queue's behaviour. */
   raise(bounds: StoreBounds): void {
     const begins = bounds.keepsRanks && !this.#bounds.keepsRanks;
     this.#bounds = bounds;
@@ -207,7 +216,7 @@ export class Twin {
     queue.look = Math.min(queue.look, message.due);
   }
 
-  /** Makes it ready, at once or after a delay. */
+  /** Makes a returned message ready, at once or after a delay. */
   #retry(queue: TwinQueue, message: Message, failed: boolean): void {
     const { retry } = queue;
     message.isBack = true;
@@ -287,8 +296,18 @@ export class Twin {
       const leased = own.flatMap(({ leases }) => leases.map(({ message }) => message)).concat(queue.leaving, timed);
       const bytes = [...queue.ready, ...queue.delayed, ...leased].reduce((sum, message) => sum + message.bytes, 0);
       const active = own.filter((consumer) => consumer.mode === 'active').length;
-      return `${queue.uid}: ${queue.ready.length} ready, ${queue.delayed.length} delayed, ${leased.length} unsettled, ${active} consumers, ${bytes} bytes`;
+      const reserved = this.#reservedOf(queue);
+      const [ready, unsettled] = [queue.ready.length + reserved, leased.length - reserved];
+      return `${queue.uid}: ${ready} ready, ${queue.delayed.length} delayed, ${unsettled} unsettled, ${active} consumers, ${bytes} bytes`;
     });
+  }
+
+  /** Messages that consumers have been leased beyond their limits. */
+  #reservedOf(queue: TwinQueue): number {
+    const own = this.consumers.filter((consumer) => consumer.queue === queue && consumer.mode === 'active');
+    return own.reduce((sum, { leases, unsettledMax, reserveMax }) => {
+      return sum + (unsettledMax === 0 ? 0 : Math.min(reserveMax, Math.max(0, leases.length - unsettledMax)));
+    }, 0);
   }
 
   live(): number[] {
@@ -305,8 +324,16 @@ export class Twin {
   }
 
   #tell(recorder: Recorder, consumer: number, lease: number, message: Message): void {
-    const { index, ordinal, redelivered, count, acquired } = message;
-    recorder.lease(consumer, lease, index, ordinal, redelivered, count, acquired);
+    const { index: entryIndex, ordinal, redelivered, count: deliveryCount, acquired: acquiredCount } = message;
+    recorder.lease({
+      consumer,
+      leaseOrdinal: lease,
+      entryIndex,
+      ordinal,
+      redelivered,
+      deliveryCount,
+      acquiredCount,
+    });
   }
 
   #sort(queue: TwinQueue): void {
@@ -385,6 +412,7 @@ export class Twin {
           exclusive,
           isReceiver,
           unsettledMax,
+          reserveMax: 0,
           grantedTo,
         };
         this.consumers.push({ ...made, next: 1, leases: [] });
@@ -400,6 +428,7 @@ export class Twin {
         if (consumer === undefined) return ok;
         if (consumer.isReceiver) consumer.grantedTo = command.grantedTo;
         else {
+          if (this.#bounds.fillsReserves) consumer.reserveMax = command.reserveMax ?? 0;
           consumer.unsettledMax = command.unsettledMax;
           consumer.grantedTo = Math.max(consumer.grantedTo, command.grantedTo);
         }
@@ -427,12 +456,12 @@ export class Twin {
             exclusive: false,
             isReceiver: false,
           },
-          ...{ unsettledMax: 0, grantedTo: 0, next: 1, leases: [] },
+          ...{ unsettledMax: 0, reserveMax: 0, grantedTo: 0, next: 1, leases: [] },
         };
         if (consumer === undefined) this.consumers.push(polled);
         const leaseOrdinal = this.#lease(polled);
         if (command.noAck) polled.leases.pop();
-        return [ResultCode.leased, leaseOrdinal, queue.ready.length];
+        return [ResultCode.leased, leaseOrdinal, queue.ready.length + this.#reservedOf(queue)];
       }
       case 'purge': {
         if (queue === undefined) return [ResultCode.noQueue, 0, 0];
@@ -443,7 +472,7 @@ export class Twin {
       }
       case 'remove': {
         if (queue === undefined) return [ResultCode.noQueue, 0, 0];
-        const count = queue.ready.length + queue.delayed.length;
+        const count = queue.ready.length + queue.delayed.length + this.#reservedOf(queue);
         if (command.ifEmpty && count + queue.leaving.length > 0) return [ResultCode.notEmpty, 0, 0];
         const used = this.consumers.some((other) => other.queue === queue && other.mode === 'active');
         if (command.ifUnused && used) return [ResultCode.inUse, 0, 0];
@@ -481,7 +510,7 @@ export class Twin {
       const hasGroups = table['x-message-groups'] === true && !singleActive && priorityMax === 0;
       const retry = retryOf(table);
       const terms = { failuresMax, singleActive, hasGroups, priorityMax, rankMax, rankUsual, retry };
-      const lists = { ready: [], waiting: [], timed: [], leaving: [], delayed: [], ids: new Map() };
+      const lists = { ready: [], waiting: [], reserving: [], timed: [], leaving: [], delayed: [], ids: new Map() };
       const empty = { sealed: false, single: null, look: Number.POSITIVE_INFINITY, ...lists };
       if (queue === undefined) this.queues.push({ uid, autoDelete, ...terms, ...empty });
     } else if (queue !== undefined) {
@@ -549,6 +578,7 @@ export class Twin {
     queue.leaving = [];
     queue.look = Number.POSITIVE_INFINITY;
     queue.waiting = [];
+    queue.reserving = [];
     if (pending) this.pending = [...this.pending, queue.uid].sort((a, b) => a - b);
   }
 
@@ -574,7 +604,7 @@ export class Twin {
     return ResultCode.ok;
   }
 
-  /** True if it has messages of groups: what was settled may have held up others. */
+  /** True if the queue has messages of groups: what was settled may have held up others. */
   #isGrouped(queue: TwinQueue): boolean {
     const leased = this.consumers.filter((other) => other.queue === queue).flatMap(({ leases }) => leases);
     const out = [...leased, ...queue.timed].map(({ message }) => message);
@@ -597,6 +627,10 @@ export class Twin {
     const consumer = this.consumer(node, settle.consumer);
     if (consumer === undefined) return;
     const { queue } = consumer;
+    if (settle.rest && settle.operation === 'release' && this.#bounds.fillsReserves) {
+      if (!consumer.isReceiver) this.#returnRest(consumer, settle.first);
+      return;
+    }
     const chosen = consumer.leases.filter(
       ({ ordinal }) => ordinal >= settle.first && ordinal < settle.first + settle.count,
     );
@@ -612,27 +646,64 @@ export class Twin {
       this.consumers = this.consumers.filter((other) => other !== consumer);
   }
 
-  /** Adds it at the end of the waiting list, or removes it. */
+  #returnRest(consumer: TwinConsumer, first: number): void {
+    const { queue } = consumer;
+    const chosen = consumer.leases.filter(({ ordinal }) => ordinal >= first);
+    consumer.leases = consumer.leases.filter(({ ordinal }) => ordinal < first);
+    for (const { message } of chosen) this.#return(queue, message, 'release', false);
+    consumer.reserveMax = 0;
+    consumer.next = Math.max(consumer.next, first + restOrdinals);
+    this.#update(consumer);
+    if (consumer.mode === 'draining' && consumer.leases.length === 0)
+      this.consumers = this.consumers.filter((other) => other !== consumer);
+  }
+
+  /** Adds the consumer at the end of the waiting list, or removes it. */
   #update(consumer: TwinConsumer, served = false): void {
     const { queue } = consumer;
     const below = consumer.unsettledMax === 0 || consumer.leases.length < consumer.unsettledMax;
     const should = consumer.mode === 'active' && below && consumer.next <= consumer.grantedTo;
     const waits = queue.waiting.includes(consumer);
+    this.#updateReserving(consumer, served);
     if (should && !waits) {
       queue.waiting.push(consumer);
       if (!served) this.#mark(queue);
     }
     if (should || !waits) return;
     queue.waiting = queue.waiting.filter((other) => other !== consumer);
-    // The active one got nothing while this one waited to replace it.
+    // The active consumer got nothing while another one waited to replace it.
     if (queue.single !== null && !served) this.#mark(queue);
+  }
+
+  /** Adds the consumer to the line of those whose reserve has room, or removes it. A consumer that was served moves to the end. */
+  #updateReserving(consumer: TwinConsumer, served: boolean): void {
+    const { queue, leases, unsettledMax, reserveMax, grantedTo } = consumer;
+    const isOver = unsettledMax > 0 && leases.length >= unsettledMax;
+    const hasRoom = leases.length < unsettledMax + reserveMax && consumer.next <= grantedTo;
+    const should = consumer.mode === 'active' && isOver && hasRoom;
+    const isIn = queue.reserving.includes(consumer);
+    if (isIn && (served || !should)) queue.reserving = queue.reserving.filter((other) => other !== consumer);
+    if (should && (served || !isIn)) queue.reserving.push(consumer);
+  }
+
+  /** Leases to reserves what nobody may have at once. */
+  #fillReserves(queue: TwinQueue): void {
+    for (;;) {
+      const own = this.consumers.filter((consumer) => consumer.queue === queue && consumer.mode === 'active');
+      const isMixed = own.some(({ priority }) => priority !== 0) || this.#isGrouped(queue);
+      const hasRanks = queue.ready.some(({ priority }) => priority !== queue.rankUsual);
+      const next = queue.reserving.find((consumer) => queue.single === null || consumer === queue.single);
+      if (next === undefined || queue.ready.length === 0 || queue.leaving.length > 0 || isMixed || hasRanks) return;
+      this.#lease(next);
+      this.#update(next, true);
+    }
   }
 
   #mark(queue: TwinQueue): void {
     if (!this.#dirty.includes(queue)) this.#dirty.push(queue);
   }
 
-  /** Returns it as a failed delivery, unless it exceeds the limit. */
+  /** Returns a message as a failed delivery, unless it exceeds the limit. */
   #giveBack(queue: TwinQueue, message: Message): void {
     this.#wasShown(message);
     message.count++;
@@ -667,6 +738,7 @@ export class Twin {
       }
       this.#dirty.shift();
     }
+    if (this.#bounds.fillsReserves) for (const queue of this.queues) this.#fillReserves(queue);
   }
 
   #next({ waiting, single }: TwinQueue): TwinConsumer | undefined {
@@ -682,7 +754,7 @@ export class Twin {
     const next = this.#next(queue);
     if (next === undefined || queue.ready.length === 0) return undefined;
     if (this.#firstFor(queue, undefined) !== undefined) return next;
-    // Nothing is free for everybody.
+    // No message is free for every consumer.
     const awaited = [...queue.ready].sort(inOrder).flatMap((message) => {
       return queue.waiting.filter((consumer) => this.#mayHave(consumer, message));
     });
@@ -705,11 +777,18 @@ export class Twin {
       .every((lease) => lease.holder === holder && inOrder(lease.message, message) < 0);
   }
 
-  /** The first message that a consumer may have; undefined stands for a new one. */
-  #firstFor({ ready }: TwinQueue, consumer: TwinConsumer | undefined): Message | undefined {
+  /** The first message that a consumer may have; undefined: a new consumer. */
+  #firstFor({ ready, timed }: TwinQueue, consumer: TwinConsumer | undefined): Message | undefined {
     const single = ready.find(({ group }) => group === undefined);
     const grouped = ready.filter((message) => message.group !== undefined && this.#mayHave(consumer, message));
     const first = grouped.sort(inOrder)[0];
+    if (this.#bounds.fillsFromOneGroup && consumer?.receive !== undefined) {
+      // A receive gets the rest of its groups first.
+      const holds = ({ group }: Message) =>
+        timed.some(({ message, holder }) => holder === consumer.receive && message.group === group);
+      const own = grouped.find(holds);
+      if (own !== undefined) return own;
+    }
     if (single === undefined || first === undefined) return single ?? first;
     const isDue = single.due > 0 && !single.isBack;
     return (isDue ? single.place <= first.index : inOrder(single, first) < 0) ? single : first;

@@ -114,7 +114,7 @@ describe('a consumer that ends with many leases', () => {
     const bytes = Buffer.concat(drain(script.machine.snapshot()));
     expect(ticks(script)).toBe(3);
     expect(script.machine.queueStatus(7)).toMatchObject({ ready: 340, unsettled: 0 });
-    // A replica that joins in the middle does the same.
+    // A replica that joins in the middle does the same work in each entry.
     const joined = new Script(undefined, bounds);
     joined.index = script.index - 3;
     joined.machine.restore(bytes);
@@ -206,7 +206,7 @@ describe('entries that follow each other closely', () => {
     return script;
   }
 
-  /** Work of the entries at these stamps. A replica that joins in the middle does the same. */
+  /** Work of the entries at these stamps. A replica that joins in the middle does the same work. */
   function works(script: Script, stamps: readonly number[]): number[] {
     return stamps.map((stamp, i) => {
       if (i === 2) script.roundTrip();

@@ -567,7 +567,7 @@ describe('many messages', () => {
     expect(machine.queueStatus(7)).toMatchObject({ unsettled: storeBounds.assignmentsPerEntryMax });
     rest();
     expect(machine.queueStatus(7)).toMatchObject({ ready: 0, unsettled: count });
-    // From the last to the first, one by one: the worst order for a heap.
+    // The messages are settled from the last to the first, one by one: the worst order for a heap.
     const settles = Array.from({ length: count / 2 }, (_, i) => settle('requeue', 1, count - 2 * i));
     script.send(other, [], settles);
     script.changes(8, { kind: 'fence', version: 8, node: 2, incarnation: 1 });

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { MetadataMachine } from '../../../cluster/machine/metadata.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
+import { newSeed } from '../../support/seed.ts';
 import { addAll, type Bench, bind, declareExchange, declareQueue, openNode, owner } from './metadata-support.ts';
 import {
   applyPolicies,
@@ -101,7 +102,7 @@ function randomCommand(bench: Bench, random: (bound: number) => number): Metadat
 
 describe('the state of tenants', () => {
   it('is the same after random commands on a replica that starts from snapshots', () => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
+    const seed = newSeed(1_000_000);
     let state = seed;
     const random = (bound: number): number => {
       state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
@@ -109,7 +110,7 @@ describe('the state of tenants', () => {
     };
     const kinds = new Set<string>();
     for (let round = 0; round < 12; round++) {
-      // So few that deleted virtual hosts are removed over many entries.
+      // The limits are so low that deleted virtual hosts are removed over many entries.
       const rules = { debtItemsPerEntry: 2, vhostItemsPerEntry: 1 };
       const options = { versions: Array.from({ length: 6 }, () => rules) };
       const [one, other] = [tenantsBench(3, options), tenantsBench(3, options)];

@@ -52,6 +52,25 @@ describe('before their version is in force', () => {
   });
 });
 
+it('users lose their SCRAM keys when machine version 8 begins, and nothing else', () => {
+  const [lived, restored] = [new Bench(), new Bench()];
+  lived.version = 7;
+  const password = { hash: 'h', algorithm: 'scrypt', scram: 'keys' };
+  lived.run(openNode(1), setUser('u', { password, tags: ['administrator'] }), setUser('without'));
+  expect(lived.machine.access.user('u')?.password).toEqual(password);
+  restored.machine.restore(Buffer.concat(drain(lived.machine.snapshot())));
+  Object.assign(restored, { index: lived.index, sequence: lived.sequence });
+  for (const bench of [lived, restored]) {
+    bench.version = 8;
+    bench.run(setUser('later'));
+    expect(bench.machine.access.user('u')).toMatchObject({
+      password: { ...password, scram: null },
+      tags: ['administrator'],
+    });
+  }
+  expect(restored.machine.stateHash()).toBe(lived.machine.stateHash());
+});
+
 describe('virtual hosts', () => {
   it('have exchanges, queues and bindings of their own', () => {
     const bench = tenantsBench();
@@ -132,7 +151,7 @@ describe('virtual hosts', () => {
     expect([...bench.machine.bindings(), ...bench.machine.access.permissions()]).toEqual([]);
     expect([...bench.machine.parameters.parameters()]).toEqual([]);
     expect(bench.code(declareQueue('q0', { vhost: 'v' }))).toBe(notFound);
-    // A new one takes the name while the queues of the first are being removed.
+    // A new virtual host takes the name while the queues of the first are being removed.
     expect(bench.machine.due).toBe(0);
     expect(bench.run(setVhost('v'), declareQueue('q0', { vhost: 'v' }))).toEqual([
       [ok, 3],

@@ -7,7 +7,7 @@ import { LiveCounts } from '../../../cluster/machine/messages/live.ts';
 import { TimedLeases } from '../../../cluster/machine/queue/timed-leases.ts';
 import { randomFrom } from './shard-random.ts';
 
-/** So that indices need more than 32 bits. */
+/** Added to indices, so that they need more than 32 bits. */
 const large = 0x12_3456_7890;
 const newLeases = () => new TimedLeases(7);
 
@@ -30,7 +30,7 @@ function restored(bytes: Buffer): TimedLeases {
   return leases;
 }
 
-/** For loops: `expect` alone would take most of their time. */
+/** Compares values in loops, where `expect` alone would take most of the time. */
 function same(actual: unknown, expected: unknown): void {
   if (actual !== expected) expect(actual).toBe(expected);
 }

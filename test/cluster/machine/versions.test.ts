@@ -20,7 +20,7 @@ import { consume, create, nodeOrigin, Script, settle } from './shard-support.ts'
 
 const me = { node: 1, incarnation: 1 };
 const first = { ...storeBounds, debtPerEntryMax: 10 };
-/** Does less work at a time. */
+/** Bounds of a version that does less work at a time. */
 const second = { ...storeBounds, debtPerEntryMax: 3 };
 
 const bytesOf = (machine: ShardMachine | MetadataMachine): Buffer => Buffer.concat(drain(machine.snapshot()));
@@ -91,7 +91,7 @@ describe('a shard that is raised to version 5', () => {
     priorities.map((priority) => ({ kind: 'publish', queues: [queue], bytes: 10, priority }) as const);
   const leases = (lines: readonly string[]) => lines.filter((line) => line.startsWith('lease'));
 
-  /** In both queues one message that returned, one that is leased, and some that wait. */
+  /** A machine of version 4 with two queues: each has one message that returned, one that is leased, and some that wait. */
   function atFour(): Script {
     const script = new Script(undefined, ...machineVersions.shard);
     script.version = 4;
@@ -104,7 +104,7 @@ describe('a shard that is raised to version 5', () => {
     return script;
   }
 
-  /** As the released code encodes it. */
+  /** The state as the released code encodes it. */
   const older = (script: Script) => bytesOf(script.machine);
 
   it('keeps the order of existing messages, and ranks new ones', () => {
@@ -155,7 +155,7 @@ describe('the metadata', () => {
   it('raises the version once every member has announced it, and never lowers it', () => {
     const bench = new Bench(3, { versions: two });
     bench.run(knows(2, 1), knows(2, 2));
-    // The third one has never opened.
+    // The third node has never opened.
     expect([bench.machine.knownVersion, bench.code(raise(2))]).toEqual([0, ResultCode.refused]);
     bench.runAs(3, 1, [openNode(1, 3)]);
     expect([bench.machine.knownVersion, bench.code(raise(2))]).toEqual([1, ResultCode.refused]);
@@ -184,7 +184,7 @@ describe('the metadata', () => {
     expect(joined.machine.machineVersion).toBe(2);
     for (const bench of [young, joined]) {
       bench.version = 2;
-      // Its queues are deleted with it, three with each entry.
+      // The earlier incarnation's queues are deleted with it, three with each entry.
       bench.runAs(1, 2, [knows(2, 1, 2)]);
       expect([bench.machine.version, bench.machine.due]).toEqual([2, 0]);
     }
@@ -213,10 +213,12 @@ describe('a closed version', () => {
   const third = { ...second, workPerMillisecond: 512 };
   const fourth = { ...third, heedsDeliveryTerms: true, tellsReturning: true };
   const fifth = { ...fourth, keepsRanks: true, keepsLetters: true };
-  const closed = [first, second, third, fourth, fifth, fifth];
+  const seventh = { ...fifth, hasWorkFeatures: true };
+  const closed = [first, second, third, fourth, fifth, fifth, seventh];
   const metadata = { debtItemsPerEntry: 4_096 };
-  const closedMetadata = [...Array(5).fill(metadata), { ...metadata, vhostItemsPerEntry: 1_024 }];
-  /** The first one that lists its features (`since`). */
+  const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
+  const closedMetadata = [...Array(5).fill(metadata), sixthMetadata, { ...sixthMetadata, delaysRetries: true }];
+  /** The first version that lists its features (`since`). */
   const firstGated = 5;
 
   it('never changes: replicas that replay its entries must get the same results', () => {

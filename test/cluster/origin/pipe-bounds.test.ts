@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { checkBatch, commandsPerBatchMax, readBatchHeader } from '../../../cluster/machine/batch.ts';
 import { ResultCode } from '../../../cluster/machine/commands.ts';
+import { newMessage } from '../../support/new-message.ts';
 import { createQuietPipe } from '../../support/quiet-pipe.ts';
 
 describe('a pipe', () => {
@@ -21,12 +22,10 @@ describe('a pipe', () => {
       confirmed: (first: number, last: number, ok: boolean) => void told.push(`${ok ? 'ok' : 'no'} ${first}-${last}`),
       unroutable: () => {},
     };
-    const [key, properties] = [Buffer.from([0, 0]), Buffer.alloc(2)];
     const count = 5_000;
-    // Alternating targets: a run each.
+    // The publishes alternate between two targets, so that each is a run of its own.
     const targets = [target, { ...target }];
-    for (let tag = 1; tag <= count; tag++)
-      pipe.publish(pipe, [1], 0, 0, 0xffff_ffff, key, properties, [Buffer.of(1)], 1, targets[tag % 2]!, tag);
+    for (let tag = 1; tag <= count; tag++) pipe.publish(pipe, [1], newMessage(Buffer.of(1)), targets[tag % 2]!, tag);
     const replies: (number | null)[] = [];
     for (let i = 0; i < 3; i++) pipe.purge(pipe, 1, 0, (result) => replies.push(result?.value ?? null));
     pipe.flush();

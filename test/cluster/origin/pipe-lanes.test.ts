@@ -14,11 +14,9 @@ import { viewMessage } from '../../../cluster/machine/message-view.ts';
 import { nodeOrigin, type Pipe } from '../../../cluster/origin/pipe.ts';
 import type { ConfirmTarget, PipeHost, PipeOptions } from '../../../cluster/origin/pipe-types.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
+import { newMessage } from '../../support/new-message.ts';
 import { createQuietPipe } from '../../support/quiet-pipe.ts';
 import { rounds } from '../../support/rounds.ts';
-
-const properties = Buffer.alloc(2);
-const noExpiration = 0xffff_ffff;
 
 /** The sender and its number of the message are the key. */
 const keyOf = (name: string, tag: number) => {
@@ -40,7 +38,7 @@ class Client implements ConfirmTarget {
   publish(bytes: number): void {
     const tag = ++this.tag;
     const key = keyOf(this.name, tag);
-    this.#pipe.publish(this, [1], 0, 0, noExpiration, key, properties, [Buffer.alloc(bytes, tag)], bytes, this, tag);
+    this.#pipe.publish(this, [1], newMessage(Buffer.alloc(bytes, tag), { key }), this, tag);
   }
   confirmed(first: number, last: number, ok: boolean): void {
     for (let tag = first; tag <= last; tag++) this.confirmedTags.push(ok ? tag : -tag);
@@ -280,7 +278,7 @@ describe('beside a message of many parts', () => {
     expect([ann, bob].map((client) => pipe.isCongestedFor(client))).toEqual([true, true]);
     while (ann.confirmedTags.length === 0) apply();
     expect([ann, bob].map((client) => pipe.isCongestedFor(client))).toEqual([false, true]);
-    // Once when it was full, and once for Ann.
+    // The pipe told of its congestion once when it was full, and once for Ann.
     expect(state.congestions).toBe(2);
   });
 
@@ -322,7 +320,12 @@ describe('beside a message of many parts', () => {
   test("with random batches every sender's order stays, and every message has its parts", () => {
     for (let seed = 1; seed <= rounds(15, 60); seed++) {
       const random = createMemoryRandom(seed);
-      const { pipe, payloads, state, apply, applyAll } = started({ batchesInFlightMax: 1 + random.integer(4) });
+      const limits = {
+        batchesInFlightMax: 1 + random.integer(4),
+        largeInFlightBytes: random.integer(9) * partBytesMax,
+      };
+      const host = { hasSmallMessages: () => random.integer(4) === 0 };
+      const { pipe, payloads, state, apply, applyAll } = started(limits, host);
       const clients = ['a', 'b', 'c', 'd'].map((name) => new Client(name, pipe));
       const told: { readonly key: string; readonly applied: number }[] = [];
       for (let step = 0; step < 60; step++) {
@@ -367,5 +370,62 @@ describe('beside a message of many parts', () => {
       }
       for (const { key, applied } of told) expect(sequenceOf.get(key), `seed ${seed}`).toBeLessThanOrEqual(applied);
     }
+  });
+});
+
+describe('large messages without small ones beside them', () => {
+  const alone = (options: Partial<PipeOptions> = {}) => {
+    const host = { isBusy: false, hasSmallMessages: false };
+    const limits = { batchesInFlightMax: 3, largeInFlightBytes: 8 * partBytesMax, ...options };
+    const parts = started(limits, { isBusy: () => host.isBusy, hasSmallMessages: () => host.hasSmallMessages });
+    return { ...parts, host };
+  };
+
+  test('are in flight up to their own limit, in parts or whole', () => {
+    for (const bytes of [partBytesMax, 4 * partBytesMax]) {
+      const { pipe, payloads, ann, applyAll } = alone();
+      for (let i = 0; i < 12; i++) ann.publish(bytes);
+      pipe.flush();
+      expect(payloads.length).toBe(8);
+      applyAll();
+      expect(payloads.length).toBe((12 * bytes) / partBytesMax);
+      expect(ann.confirmedTags.length).toBe(12);
+    }
+  });
+
+  test('leave the usual places to small requests', () => {
+    const { pipe, payloads, ann, bob, host } = alone();
+    for (let i = 0; i < 3; i++) ann.publish(4 * partBytesMax);
+    pipe.flush();
+    expect(payloads.length).toBe(8);
+    host.hasSmallMessages = true;
+    bob.publish(10);
+    pipe.flush();
+    pipe.purge(bob, 1, 0, () => {});
+    pipe.flush();
+    expect(payloads.slice(8).map(contentOf)).toEqual([['bob1']]);
+  });
+
+  test('have the usual limit as soon as there are small ones, or the node is busy', () => {
+    for (const reason of ['isBusy', 'hasSmallMessages'] as const) {
+      const { pipe, payloads, state, ann, apply, host } = alone();
+      for (let i = 0; i < 30; i++) ann.publish(partBytesMax);
+      pipe.flush();
+      host[reason] = true;
+      while (state.applied < 20) apply();
+      expect(payloads.length - state.applied).toBe(3);
+    }
+  });
+
+  test('take no extra places if small ones share their batch', () => {
+    const { pipe, payloads, ann, bob } = alone({ batchesInFlightMax: 1 });
+    const publishSome = () => {
+      ann.publish(partBytesMax / 4);
+      for (let i = 0; i < 8; i++) bob.publish(10);
+      pipe.flush();
+    };
+    publishSome();
+    publishSome();
+    expect(payloads.length).toBe(1);
   });
 });

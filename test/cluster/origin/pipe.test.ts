@@ -16,9 +16,8 @@ import { defaultLimits } from '../../../cluster/options.ts';
 import { nodeOrigin, Pipe } from '../../../cluster/origin/pipe.ts';
 import type { ConfirmTarget, PipeOptions, Source } from '../../../cluster/origin/pipe-types.ts';
 import type { BatchAnswer } from '../../../cluster/peers/wire.ts';
+import { newMessage } from '../../support/new-message.ts';
 
-const key = Buffer.from([0, 1, 0x71]);
-const properties = Buffer.alloc(2);
 const body = [Buffer.from('body')];
 const client = {};
 
@@ -49,6 +48,7 @@ function harness(options: Partial<PipeOptions> = {}) {
       now: () => state.now,
       dirty: () => {},
       isBusy: () => state.isBusy,
+      hasSmallMessages: () => true,
       after: (milliseconds, task) => void state.later.push({ milliseconds, task }),
       metadataVersion: () => 5,
       send: (_group, payload) => {
@@ -63,7 +63,7 @@ function harness(options: Partial<PipeOptions> = {}) {
     },
   );
   const publish = (tag: number, to: ConfirmTarget | null = target, source: Source = client) =>
-    pipe.publish(source, [1], 0, 0, 0xffff_ffff, key, properties, body, 4, to, tag);
+    pipe.publish(source, [1], newMessage(body), to, tag);
   const answer = (what: BatchAnswer, sequence: number, incarnation = 7) =>
     pipe.answered({ group: 3, answer: what, incarnation, sequence, leader: 0 });
   return { pipe, state, told, target, publish, answer };
@@ -131,7 +131,7 @@ describe('pipe', () => {
     ask('open');
     pipe.flush();
     ask('sealed');
-    // Waits until the first batch was applied, and would wait for others.
+    // The settlement waits until the first batch was applied, and would wait for others.
     pipe.settle(SettleOperation.accept, 0, 1, 1, 1, true);
     ask('behind it');
     pipe.flush();
@@ -234,7 +234,7 @@ describe('pipe', () => {
       pipe.flush();
     }
     expect(state.sent).toEqual([1, 2, 3, 4, 2, 3, 4]);
-    // Lost again: an answer after a while counts again.
+    // The batch is lost again: an answer after a while counts again.
     state.now += 500;
     answer('expected', 2);
     pipe.flush();
@@ -310,9 +310,9 @@ describe('pipe', () => {
 
   test('a full window pauses publishers, and half of it applied resumes them', () => {
     const { pipe, state, target } = harness({ windowBytes: 512 * 1024 });
-    const large = [Buffer.alloc(100 * 1024)];
+    const large = newMessage(Buffer.alloc(100 * 1024));
     for (let tag = 1; tag <= 6; tag++) {
-      pipe.publish(client, [1], 0, 0, 0xffff_ffff, key, properties, large, large[0]!.length, target, tag);
+      pipe.publish(client, [1], large, target, tag);
       pipe.flush();
     }
     expect(pipe.isCongestedFor()).toBe(true);
@@ -351,7 +351,7 @@ describe('pipe', () => {
   test('a large body leaves before its publish in parts, a batch each, and settlements pass between them', () => {
     const { pipe, state, told, target } = harness({ batchesInFlightMax: 1 });
     const pieces = Array.from({ length: 7 }, (_, i) => Buffer.alloc(100_000, i + 1));
-    pipe.publish(client, [1], 0, 0, 0xffff_ffff, key, properties, pieces, 700_000, target, 1);
+    pipe.publish(client, [1], newMessage(pieces), target, 1);
     for (let sequence = 1; sequence <= 4; sequence++) {
       pipe.flush();
       if (sequence === 1) pipe.settle(SettleOperation.accept, 0, 9, 1, 1);
@@ -377,7 +377,7 @@ describe('pipe', () => {
   test('a large mandatory message without a queue comes back whole', () => {
     const { pipe, state, told, target } = harness();
     const large = Buffer.alloc(partBytesMax + 1, 7);
-    pipe.publish(client, [1], PublishFlag.mandatory, 0, 0xffff_ffff, key, properties, [large], large.length, target, 1);
+    pipe.publish(client, [1], newMessage(large, { flags: PublishFlag.mandatory }), target, 1);
     pipe.flush();
     expect(state.sent).toEqual([1, 2]);
     pipe.result(2, 0, ResultCode.noQueue, 0, 0);
@@ -466,8 +466,7 @@ describe('pipe', () => {
     const { pipe, state } = harness();
     const answers: (number | null)[] = [];
     const place = { source: 2, after: 4, number: 9, queues: [5], isKept: false };
-    const row = { ...place, flags: 0, priority: 0, expiration: 0xffff_ffff, extras: null };
-    pipe.transfer({ ...row, key, properties, body }, (result) => answers.push(result?.code ?? null));
+    pipe.transfer({ ...place, ...newMessage(body) }, (result) => answers.push(result?.code ?? null));
     pipe.flush();
     const payload = state.payloads[0]!;
     expect(checkBatch(payload)).toBeNull();

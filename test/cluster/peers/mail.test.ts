@@ -35,6 +35,7 @@ function setting(log: Partial<Log> = {}) {
     bufferedBytes: (to) => 100 * to,
     isUp: (node) => up.has(node),
     incarnationOf: () => 1,
+    certificateProblem: () => null,
     setPeers: () => {},
     isolate: () => {},
     close: async () => {},
@@ -279,7 +280,7 @@ describe('a status', () => {
     up.delete(2);
     received().down(2);
     mail.flush();
-    // Also by the relay to the lost peer.
+    // The relay passes the status on to the lost peer, too.
     expect(statuses(sent).map(({ to, heard }) => [to, heard])).toEqual([[3, [3]]]);
     expect(sent.map(({ to, kind }) => [to, kind])).toEqual([
       [3, FrameKind.relay],
@@ -349,7 +350,7 @@ describe('appends to a learner', () => {
     expect(read).toEqual([[1, 1]]);
     mail.send(append(2, 2));
     mail.send(append(3, 3));
-    // Not answered: it asks from its second entry on.
+    // The learner does not answer, so the core resends from its second entry on.
     for (let i = 0; i < 5; i++) mail.send(append(2, 2 + (i % 2)));
     mail.send(append(3, 4));
     for (let tick = 0; tick < 100; tick++) mail.tick();

@@ -51,6 +51,19 @@ describe('the pace of learners', () => {
     expect(sent() - before).toBeLessThan(115_000);
   });
 
+  test('shares these bytes between learners of several groups, as long as each is sent something', () => {
+    const { pace, flow, ticks, sent } = setting();
+    for (const group of [1, 2, 3, 4]) pace.set(group, [4]);
+    let before = 0;
+    for (const group of [1, 2, 3]) {
+      flow(group, 4, 10);
+      ticks(10 * second);
+      expect(sent() - before, `${group} at once`).toBeGreaterThan(9_000);
+      expect(sent() - before, `${group} at once`).toBeLessThan(12_000);
+      before = sent();
+    }
+  });
+
   test('waits after a large piece before the next one; idle time is not saved up', () => {
     const { pace, ticks } = setting();
     const sent: string[] = [];

@@ -56,7 +56,7 @@ describe('a disk with little free space', () => {
     ]);
     for (const client of clients) client.publish('q', 'b');
     for (const { paused, blocked } of clients) expect([paused, blocked]).toEqual([true, 'low on disk space: node 2']);
-    // Messages that had arrived by then are accepted, and everything else continues: deliveries, acknowledgements, declarations, logins.
+    // Messages that arrived before the pause are accepted, and everything else continues: deliveries, acknowledgements, declarations, logins.
     expect(await cluster.until(() => clients.every(({ confirmed }) => confirmed.length > 0), 2_000)).toBe(true);
     const reader = new BrokerClient(brokers[2]!, cluster);
     await reader.consume('q');

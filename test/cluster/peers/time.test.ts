@@ -88,7 +88,7 @@ describe('a stamp', () => {
     }
     hasPeers = false;
     run(time, 200_050, 200_000 + 2 * fresh, hour);
-    // From then on it follows the clock here, by a twentieth of the passing time.
+    // Without other nodes, the time follows this node's clock, by a twentieth of the passing time.
     expect(time.stamp(200_000 + 2 * fresh, 0) - (wallAtStart + 200_000 + 2 * fresh)).toBeLessThan(fresh / 10);
   });
 
@@ -121,6 +121,16 @@ describe('a node that has heard no other', () => {
     expect(time.stamp(1_000, log.least(1_000, last))).toBe(last + 500);
     time.heard(2, wallAtStart + 1_100, 1_100);
     expect(time.stamp(1_100, log.least(1_100, last))).toBe(wallAtStart + 1_100);
+  });
+
+  test('goes on, if the node was alone, until the first other node was heard', () => {
+    let hasOthers = false;
+    const time = new ClusterTime(0, 50_000, 1_000, () => hasOthers);
+    expect(time.stamp(100, 50_050)).toBe(50_100);
+    hasOthers = true;
+    expect(time.stamp(20_000, 50_100)).toBe(70_000);
+    time.heard(2, 90_000, 20_000);
+    expect(time.stamp(20_000, 70_000)).toBe(70_000);
   });
 
   test('begins a log with its own clock, and so does a node without others', () => {

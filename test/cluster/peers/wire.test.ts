@@ -176,11 +176,11 @@ describe('peer frames', () => {
 
   test('a status for a node of an earlier release has the layout that it knows', () => {
     const [before, now] = [wire.encodeStatus(statuses[0]!), wire.encodeStatus(refusing, false)];
-    // One of the flags that such a node ignores.
+    // The new status sets one of the flags that a node of an earlier release ignores.
     expect([before[24], now[24]]).toEqual([1, 5]);
     now[24] = 1;
     expect(now).toEqual(before);
-    // The flag for questions is another one, and takes no room.
+    // The flag for questions is separate, and takes no room.
     const answering = wire.encodeStatus({ ...statuses[0]!, answersQuestions: true });
     expect(answering[24]).toBe(17);
     expect(wire.decodeStatus(answering)!.answersQuestions).toBe(true);

@@ -119,7 +119,7 @@ describe('a question to all nodes', () => {
     cluster.node(3).answersNoQuestions = true;
     await cluster.restart(3);
     answerWho(cluster);
-    // Also while that node has only just connected, and has not announced its features.
+    // Questions are not sent to a node that has only just connected, and has not announced its features.
     await cluster.until(() => cluster.node(1).cluster.status().nodes[2]!.up, 5_000);
     for (let i = 0; i < 5; i++) {
       const { answers, missing } = await ask(cluster, 1, 'who');

@@ -16,7 +16,7 @@ import { type Entry, type IncomingMessage, majority, type Raft, type ReplicaId }
 
 /** A replica, as far as the checker needs it. */
 interface CheckedReplica {
-  /** True if the disk has this entry, or lost it to damage that the replica knows of. */
+  /** True if the disk has the entry, or lost it to damage that the replica knows of. */
   isDurable(index: number, term: number): boolean;
 }
 
@@ -153,7 +153,7 @@ export class Checker {
       fail(`stale read ${context}: ${index}, but ${asked} was committed when it was asked`);
   }
 
-  /** A replica that was just added knows of none before that. */
+  /** Replicas with the same commit index have the same configuration. A replica that was just added may know none yet. */
   #checkConfiguration(id: ReplicaId, raft: Raft<string>): void {
     const configuration = raft.configurationAt(raft.commit);
     if (configuration.voters.length === 0) return;
@@ -190,7 +190,10 @@ export class Checker {
     }
   }
 
-  /** By the configuration of the entry, or by a later one that was appended before the entry was committed. */
+  /**
+   * Checks that a quorum has the entry at the commit index durably, by the configuration of the entry, or by a later one that was appended before the
+   * entry was committed.
+   */
   #checkDurable(id: ReplicaId, raft: Raft<string>): void {
     const term = raft.termAt(raft.commit)!;
     const isDurable = (voter: ReplicaId) => this.#replicas.get(voter)?.isDurable(raft.commit, term) ?? false;

@@ -126,7 +126,7 @@ describe('elections and votes', () => {
     world.get(2).damage(2);
     world.get(2).start();
     world.get(1).crash();
-    // Together with 3 alone it must elect no leader, although 3 has everything.
+    // Replica 2 together with 3 alone must elect no leader, although 3 has everything.
     world.get(2).run((raft) => raft.campaign());
     world.get(3).run((raft) => raft.leaderLost(0));
     world.settle();
@@ -240,7 +240,7 @@ describe('elections and votes', () => {
     world.get(1).run((raft) => raft.stepDown());
     world.settle();
     expect(world.leaders().map(({ id }) => id)).toEqual([2]);
-    // With its hanging disk it can neither vote nor win.
+    // With its hanging disk, replica 1 can neither vote nor win.
     world.get(1).run((raft) => raft.campaign());
     world.settle();
     expect(world.leaders().map(({ id }) => id)).toEqual([2]);
@@ -431,7 +431,7 @@ describe('the log and its durability', () => {
     const ready = to(raft, append(2, 2, [1, 1], [data(2, 2)]));
     expect(ready.write).toMatchObject({ truncateFrom: 2, entries: [{ index: 2, term: 2 }], hardState: { term: 2 } });
     expect(ready.messages).toEqual([]);
-    // A crash before that write leaves the old log on the disk.
+    // A crash before the write is durable leaves the old log on the disk.
     expect(raft.persistedIndex).toBe(1);
     raft.persisted(ready.write!.sequence);
     expect(raft.ready().messages).toMatchObject([{ kind: 'appendReply', index: 2, success: true }]);
@@ -628,7 +628,7 @@ describe('members', () => {
     ['new', [2, 3]],
     ['old', [3, 4, 5]],
   ])('15 the joint phase also needs the majority of the %s half', (_half, silent) => {
-    // From {1, 2, 3, 4, 5} to {1, 2, 3}: without 2 and 3 there is only the old majority, without 3, 4 and 5 only the new one.
+    // The group changes from {1, 2, 3, 4, 5} to {1, 2, 3}: without 2 and 3 there is only the old majority, without 3, 4 and 5 only the new one.
     const world = group(5);
     for (const id of silent) world.cut(id, 1);
     world.get(1).run((raft) => raft.proposeConfiguration([1, 2, 3], []));
@@ -844,7 +844,7 @@ describe('reads and snapshots', () => {
     const isHalf = () => world.network.some((message) => message.kind === 'snapshotReply' && message.offset === 24);
     for (let steps = 0; !isHalf() && steps < 100; steps++) world.deliver(0);
     expect(isHalf()).toBe(true);
-    // The answer is lost, and meanwhile the stream; the next one is shorter than the follower's part of this one.
+    // The answer is lost, and meanwhile the stream; the next stream is shorter than the part of the lost one that the follower has.
     world.network = [];
     world.get(1).loseStreams();
     padding = 0;
@@ -860,7 +860,7 @@ describe('reads and snapshots', () => {
     const old = to(raft, { ...chunk, snapshot: { index: 1, term: 1, configuration }, bytes });
     expect(old.snapshotWrites).toEqual([]);
     expect(old.messages).toMatchObject([{ kind: 'appendReply', success: true, index: 2 }]);
-    // In the log already, though not known as committed: it is not installed either.
+    // The log already has the snapshot's last entry, though not known as committed: the snapshot is not installed.
     const known = to(raft, { ...chunk, snapshot: { index: 3, term: 1, configuration }, bytes });
     expect(known.snapshotWrites).toEqual([]);
     expect(known).toMatchObject({ commit: 3, messages: [{ kind: 'appendReply', success: true, index: 3 }] });

@@ -1,6 +1,7 @@
 // Random lives of a group. A failure names its seed; `RAFT_SEED=n` runs that one alone, `RAFT_SECONDS=n` searches longer.
 
 import { expect, test } from 'vitest';
+import { newSeed } from '../../support/seed.ts';
 import { runSwarm } from './swarm.ts';
 
 const seconds = Number(process.env.RAFT_SECONDS ?? 3);
@@ -10,11 +11,11 @@ const wanted = ['snapshot installed', 'log truncated', 'joint phase', 'read answ
 
 test('random faults never break safety, and the group recovers', { timeout: seconds * 1000 + 60_000 }, () => {
   const marks = new Map<string, number>();
-  const first = only === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(only);
+  const first = only === undefined ? newSeed() : Number(only);
   const until = performance.now() + seconds * 1000;
   let runs = 0;
   let committed = 0;
-  // On a busy machine few runs fit into the time.
+  // Some marks may be missing, because few runs fit into the time on a busy machine.
   const isMissing = () => wanted.some((mark) => !marks.has(mark));
   do {
     const seed = first + runs;

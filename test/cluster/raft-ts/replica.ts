@@ -200,7 +200,7 @@ export class SimulatedReplica {
     }
     for (const read of ready.snapshotReads) {
       const { to, isFirst, offset, bytesMax } = read;
-      // A second request before it was opened returns the same one.
+      // A second request for a stream that is not open yet returns the same stream.
       if (isFirst && this.#streams.get(to)?.opened !== null) this.#streams.set(to, { opened: null });
       const stream = this.#streams.get(to);
       this.tasks.push(() => this.#readStream(to, stream, offset, bytesMax));
@@ -262,7 +262,7 @@ export class SimulatedReplica {
     return { ...rest, entries };
   }
 
-  /** The snapshots that it sends cannot be read any more. */
+  /** The snapshots that the replica sends cannot be read any more. */
   loseStreams(): void {
     this.#streams.clear();
   }

@@ -217,7 +217,7 @@ class Interpreter {
     return ({ from, to }) => from === Number(words[0]) && (words[1] === undefined || to === Number(words[1]));
   }
 
-  /** Only messages in flight now, not those that follow from them. */
+  /** Delivers, drops or repeats the messages in flight now, not those that follow from them. */
   #deliver(matches: (message: NetworkMessage) => boolean, how: 'deliver' | 'drop' | 'repeat'): void {
     const world = this.#world;
     const chosen = world.network.filter(matches);

@@ -390,7 +390,7 @@ class Swarm {
       world.tickAll();
       const leader = world.leaders().at(-1);
       if (leader === undefined || !leader.raft!.leaderReady) continue;
-      // A leader that ended may not have committed it.
+      // A leader that ended may not have committed the proposal.
       const { term } = leader.raft!;
       if (proposedIn !== term && world.propose(leader.id, data).ok) proposedIn = term;
       world.settle();

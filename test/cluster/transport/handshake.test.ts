@@ -1,6 +1,7 @@
 // The handshake: exact bytes, and every invalid introduction.
 
 import { describe, expect, it } from 'vitest';
+import type { Clock, Connection } from '../../../cluster/ports.ts';
 import {
   createAcceptHandshake,
   createDialHandshake,
@@ -8,6 +9,7 @@ import {
   type HandshakeParty,
   type HandshakeStep,
 } from '../../../cluster/transport/handshake.ts';
+import { negotiate } from '../../../cluster/transport/negotiate.ts';
 
 const party = (node: number, changes: Partial<HandshakeParty['self']> = {}, secret = 's'): HandshakeParty => ({
   self: { clusterId: 'c', node, name: `n${node}`, uuid: `u${node}`, incarnation: 3, ...changes },
@@ -52,6 +54,16 @@ describe('handshake', () => {
     expect(dialler(party(1)).start()!.toString('hex')).toBe(
       `5752524e${'01'}${'3b00'}${'01010202000000010000000300000000000000'}${'01'.repeat(32)}${'0163'}${'026e31'}${'027531'}`,
     );
+  });
+
+  it('takes another secret while the secret changes, and answers with that', () => {
+    const changing = { ...party(2, {}, 'new'), otherSecrets: ['old'] };
+    for (const secret of ['new', 'old']) {
+      const ends = converse(dialler(party(1, {}, secret)), createAcceptHandshake(changing));
+      expect([ends.dialler?.kind, ends.acceptor?.kind]).toEqual(['done', 'done']);
+    }
+    const ends = converse(dialler(party(1, {}, 'older')), createAcceptHandshake(changing));
+    expect(reasonOf(ends.acceptor)).toBe('wrong cluster secret');
   });
 
   it('refuses a peer of another cluster, name, target or secret', () => {
@@ -142,4 +154,22 @@ describe('handshake', () => {
     const refusal = Buffer.concat([Buffer.from(`WRRN\x03${String.fromCharCode(text.length)}\0`, 'latin1'), text]);
     expect(reasonOf(dialler(party(1)).receive(refusal))).toBe('refused by the other side: ?[31mred?');
   });
+});
+
+it('that takes too long ends without a word, because the other side may have opened the lane', () => {
+  const written: Uint8Array[] = [];
+  let isClosed = false;
+  let expire = () => {};
+  const connection = { write: (bytes: Uint8Array[]) => written.push(...bytes), close: () => (isClosed = true) };
+  const clock = { after: (_milliseconds: number, run: () => void) => ({ cancel: () => {}, run: (expire = run) }) };
+  const outcomes: unknown[] = [];
+  const [near, far] = [connection as unknown as Connection, createAcceptHandshake(party(2))];
+  negotiate(near, dialler(party(1)), clock as unknown as Clock, 1_000, (outcome) => outcomes.push(outcome));
+  near.onData((far.receive(Buffer.from(written[0]!)) as { readonly bytes: Buffer }).bytes);
+  expect(far.receive(Buffer.from(written[1]!)).kind).toBe('done');
+  expire();
+  expect([written.length, isClosed]).toEqual([2, true]);
+  expect(outcomes).toEqual([
+    { kind: 'failed', reason: 'handshake took too long', isGone: false, isByCertificate: false },
+  ]);
 });

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- What Round.java, Orders.java and Sqs.java need; .ci/toolchains copies it into the tests' cache. -->
+<!-- What the programs here need; .ci/toolchains copies it into the tests' cache. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>warren</groupId>
@@ -11,6 +11,11 @@
       <groupId>com.rabbitmq</groupId>
       <artifactId>amqp-client</artifactId>
       <version>5.25.0</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-clients</artifactId>
+      <version>3.9.2</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

@@ -22,7 +22,7 @@ const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const seen = new Set();
 let redelivered = false;
 
-/** Settles what it gets by hand, as one does who must not lose anything. */
+/** Settles each message by hand, as a program does that must not lose any. */
 class Orders {
   total(numbers, context) {
     ack(context);
@@ -97,7 +97,7 @@ say('redelivered');
 
 say('kill 1');
 assert.equal((await input.next()).value, 'done');
-// What is asked while the connection is lost may be lost with it; the client is asked until it has found another node.
+// A request that is sent while the connection is lost may be lost too: it is repeated until the client has found another node.
 let answer = null;
 for (const deadline = Date.now() + 30_000; answer === null && Date.now() < deadline; ) {
   await new Promise((resolve) => setTimeout(resolve, 200));

@@ -1,26 +1,28 @@
-// Logins: which password is accepted, how long the check takes, and how password guessing is slowed down.
+// Logins: which password is accepted, and how long the check takes.
 
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { AccessView, UserRecord } from '../../../cluster/index.ts';
-import { Accounts } from '../../../node/access/accounts.ts';
-import { FailedLogins, failedLoginLimits } from '../../../node/access/failed-logins.ts';
+import { createClock } from '../../../cluster/os-clock.ts';
+import { Accounts, checkLimits } from '../../../node/access/accounts.ts';
 import { exportHash, hashPassword, hashProblem, importHash, isPassword } from '../../../node/access/passwords.ts';
 import type { Outcome, Principal } from '../../../node/broker/api.ts';
-import { FakeClock } from '../amqp/harness.ts';
 
 const settings = { defaultUser: 'guest', defaultPassword: 'secret', loopbackUsers: ['guest'] };
 
-function world() {
-  const clock = new FakeClock();
+function world(limits = checkLimits) {
+  const clock = createClock();
   const users = new Map<string, UserRecord>();
   const access = { hadUsers: false, user: (name: string) => users.get(name) };
-  const accounts = new Accounts({
-    ...settings,
-    clock,
-    access: () => access as unknown as AccessView,
-    canHaveUsers: () => false,
-  });
+  const accounts = new Accounts(
+    {
+      ...settings,
+      clock,
+      access: () => access as unknown as AccessView,
+      canHaveUsers: () => false,
+    },
+    limits,
+  );
   const login = (user: string, password: string, address = '10.0.0.1:4000') =>
     new Promise<string>((resolve) => {
       accounts.login(user, password, address, (outcome: Outcome<Principal>) =>
@@ -33,7 +35,7 @@ function world() {
     users.set(name, record);
     return record;
   };
-  return { clock, users, access, login, add };
+  return { users, login, add };
 }
 
 describe('a password', () => {
@@ -56,7 +58,7 @@ describe('a password', () => {
   });
 
   it('matches hashes of RabbitMQ', async () => {
-    // Made by RabbitMQ 3.10.8 for "x".
+    // A hash that RabbitMQ 3.10.8 made for "x".
     const hash = 'lUxZUDa6VPGPcqYO8/6aoqnDwJ5VDf1cBnuPvMzii/D00H0K';
     const stored = { algorithm: 'rabbit_password_hashing_sha256', hash, scram: null };
     expect([await isPassword('x', stored), await isPassword('y', stored)]).toEqual([true, false]);
@@ -107,22 +109,55 @@ describe('a login', () => {
     expect(performance.now() - begun).toBeLessThan(5_000);
   });
 
-  it('waits after failures of its address, longer each time; other addresses and remembered passwords do not wait', async () => {
-    const clock = new FakeClock();
-    const failed = new FailedLogins(clock);
-    const isHeld = async (user: string, address: string) => {
-      let isAdmitted = false;
-      void failed.admit(user, address).then(() => {
-        isAdmitted = true;
-      });
-      await new Promise((resolve) => setImmediate(resolve));
-      return !isAdmitted;
-    };
-    for (let i = 0; i < failedLoginLimits.free; i++) failed.failed('ann', 'a');
-    expect(await isHeld('ann', 'a')).toBe(false);
-    failed.failed('ann', 'a');
-    expect([await isHeld('ann', 'a'), await isHeld('bob', 'a'), await isHeld('ann', 'b')]).toEqual([true, true, false]);
-    clock.advance(failedLoginLimits.forgetMilliseconds + 1);
-    expect(await isHeld('ann', 'a')).toBe(false);
+  it('with the right password gets in, however many failed from its address before', async () => {
+    const { login, add } = world({ ...checkLimits, restMillisecondsMax: 100 });
+    for (let i = 0; i < 8; i++) await add(`user-${i}`, `right-${i}`, i);
+    const failures = Array.from({ length: 12 }, (_, i) => login('user-0', `wrong-${i}`)).slice(0, 3);
+    const logins = await Promise.all(Array.from({ length: 30 }, (_, i) => login(`user-${i % 8}`, `right-${i % 8}`)));
+    expect(logins).toEqual(Array.from({ length: 30 }, (_, i) => `welcome ${i % 8}`));
+    expect(new Set(await Promise.all(failures))).toEqual(new Set(['wrong password']));
+  });
+
+  it('is judged by the password that the user has at the end of the check', async () => {
+    const { users, login, add } = world();
+    const changed = { ...(await add('ann', 'a')), password: await hashPassword('b') };
+    const [before, after] = [login('ann', 'a'), login('ann', 'b')];
+    users.set('ann', changed);
+    expect([await before, await after]).toEqual(['wrong password', 'welcome 1']);
+  });
+
+  it('is refused after the same time whether the user exists or not, and whatever its hash', async () => {
+    const { login, add, users } = world();
+    const stored = await add('ann', 'a');
+    users.set('bob', { ...stored, name: 'bob', password: null });
+    const hash = 'lUxZUDa6VPGPcqYO8/6aoqnDwJ5VDf1cBnuPvMzii/D00H0K';
+    const quick = { algorithm: 'rabbit_password_hashing_sha256', hash, scram: null };
+    users.set('cid', { ...stored, name: 'cid', password: quick });
+    expect(await login('cid', 'x')).toBe('welcome 1');
+    const times: Record<string, number> = {};
+    for (const user of ['ann', 'bob', 'cid', 'nobody']) {
+      let least = Infinity;
+      for (let i = 0; i < 4; i++) {
+        const begun = performance.now();
+        expect(await login(user, `wrong ${i}`)).not.toMatch('welcome');
+        least = Math.min(least, performance.now() - begun);
+      }
+      times[user] = least;
+    }
+    // A hash takes 30 ms at least on any machine of today; without the wait the other three took less than one.
+    for (const time of Object.values(times)) expect(time).toBeGreaterThan(times.ann! / 3);
+  });
+
+  it('of unknown users takes no processor time, and does not hold up others', async () => {
+    const { login, add } = world();
+    await add('ann', 'a');
+    await login('ann', 'wrong');
+    const strangers = Promise.all(Array.from({ length: 2_000 }, (_, i) => login(`stranger-${i}`, 'x')));
+    expect(await login('ann', 'a')).toBe('welcome 1');
+    const before = process.cpuUsage();
+    expect(new Set(await strangers)).toEqual(new Set(['there is no such user']));
+    // 2,000 hashes would take over a minute.
+    const { user, system } = process.cpuUsage(before);
+    expect((user + system) / 1e6).toBeLessThan(10);
   });
 });

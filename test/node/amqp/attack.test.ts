@@ -32,7 +32,7 @@ function expectClose(from: Client, replyCode: number, text: string | RegExp, met
   from.send(0, { kind: 'connection.close-ok' });
   expect(from.socket.isClosed).toBe(true);
   for (const connection of broker.backend.connections) expect(connection.closed).toBe(1);
-  expect(broker.server.connectionCount).toBe(0);
+  expect(broker.server.clients.size).toBe(0);
 }
 
 beforeEach(async () => {
@@ -67,7 +67,7 @@ describe('before login', () => {
       .send(0, startOk('guest', 'guest', fullCapabilities));
     broker.clock.advance(10_000);
     expect(other.socket.isClosed).toBe(true);
-    expect(broker.server.connectionCount).toBe(0);
+    expect(broker.server.clients.size).toBe(0);
     expect(broker.clock.timerCount).toBe(0);
   });
 

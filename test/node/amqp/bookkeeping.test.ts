@@ -42,7 +42,7 @@ describe('delivery tags', () => {
             for (let at = from; at < below; ) at = tags.withdraw(at, below, 1 + (last % 5), isLate);
             const wanted = [...model].filter(([tag, of]) => of.consumer === consumer && tag >= from && tag < below);
             expect(withdrawn).toEqual(wanted.map(([, { ordinal }]) => ordinal));
-            // These tags leave the counts, but the client may still settle them.
+            // Withdrawn tags leave the counts, but the client may still settle them.
             for (const [, entry] of wanted) Object.assign(entry, { consumer: 0, got: true });
           } else {
             while (tags.oldest <= now.tag) {
@@ -134,7 +134,7 @@ describe('confirms', () => {
         const client = new Map<number, boolean>();
         const sink = {
           confirm(_channel: number, tag: number, multiple: boolean, negative: boolean) {
-            // As clients understand it: multiple covers all open tags up to this one.
+            // Tags are settled as clients understand it: `multiple` covers all open tags up to the given one.
             for (let open = multiple ? 1 : tag; open <= tag; open++) {
               if (multiple && client.has(open)) continue;
               if (client.has(open)) throw new Error(`${open} was told twice`);

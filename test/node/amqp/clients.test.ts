@@ -6,11 +6,12 @@ import amqplib from 'amqplib';
 import { Connection as RabbitClient } from 'rabbitmq-client';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
-import { type AmqpServer, createAmqpServer } from '../../../node/amqp/server.ts';
+import { createAmqpServer } from '../../../node/amqp/server.ts';
+import type { Listener } from '../../../node/listener/listener.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { quietLog } from './harness.ts';
 
-let server: AmqpServer;
+let server: Listener;
 let backend: FakeBackend;
 let port: number;
 const url = () => `amqp://guest:guest@127.0.0.1:${port}`;
@@ -18,9 +19,9 @@ const url = () => `amqp://guest:guest@127.0.0.1:${port}`;
 beforeEach(async () => {
   backend = new FakeBackend();
   backend.recordPublishes = false;
-  const ports = { net: createNet(), clock: createClock(), random: createRandom() };
+  const ports = { clock: createClock(), random: createRandom() };
   server = createAmqpServer({ closeMilliseconds: 200 }, ports, backend, quietLog);
-  [port] = (await server.listen([{ host: '127.0.0.1', port: 0 }])) as [number];
+  port = await server.listen({ host: '127.0.0.1', port: 0 }, createNet());
 });
 afterEach(() => server.close());
 

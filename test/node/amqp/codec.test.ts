@@ -112,7 +112,7 @@ describe('methods', () => {
   });
 
   it('match another implementation, byte for byte', () => {
-    // That implementation's generated tables, which have no types and are not public.
+    // amqplib's generated tables, which have no types and are not public.
     const other = createRequire(import.meta.url)('../../../node_modules/amqplib/lib/defs.js') as {
       info(id: number): { args: { name: string; type: string }[] };
       decode(id: number, bytes: Buffer): Record<string, unknown>;

@@ -121,7 +121,7 @@ const scalar = fc.oneof(
 );
 const headers = fc.dictionary(fc.string({ maxLength: 8 }), scalar, { maxKeys: 4, noNullPrototype: true });
 
-/** In the order of their flags, from bit 15 down; `headers` is a table, three are numbers, the others short strings. */
+/** The properties in the order of their flags, from bit 15 down; `headers` is a table, three are numbers, the others short strings. */
 const names = [
   ...['contentType', 'contentEncoding', 'headers', 'deliveryMode', 'priority', 'correlationId', 'replyTo'],
   ...['expiration', 'messageId', 'timestamp', 'type', 'userId', 'appId', 'clusterId'],
@@ -161,7 +161,7 @@ function encode(given: Properties): Buffer {
   return Buffer.concat(pieces);
 }
 
-// ---- what is asked of them
+// ---- tests
 
 it('messages of several channels come out whole, whatever their frames, order and chunks', () => {
   const message: fc.Arbitrary<Message> = fc.record({
@@ -245,7 +245,7 @@ describe('the fourteen properties', () => {
         const { 'x-delivery-count': _, ...others } = table;
         const withCount = withDeliveryCounts(bytes, 7);
         expect({ ...readHeaders(withCount) }).toEqual(counted(others, { 'x-delivery-count': 7 }));
-        // Everything except the headers is unchanged: without them both are equal.
+        // Everything except the headers is unchanged: without them the properties before and after are equal.
         const { headers: _headers, ...rest } = given;
         const bare = withHeaders(withCount, [...Object.keys(table), 'x-delivery-count'], []);
         if (!bare.equals(encode({ ...rest, headers: {} }))) expect.fail('another property changed');

@@ -102,7 +102,7 @@ export interface Partner {
   connect(): Wire;
   /** Gives answers time to arrive. */
   wait(): Promise<void>;
-  /** Returns false if this broker cannot do it. */
+  /** Makes something happen at the broker. Returns false if this broker cannot do it. */
   happens(what: string): Promise<boolean>;
 }
 
@@ -211,9 +211,9 @@ export class TcpPartner implements Partner {
 
 // ---- talking
 
-/** Waits for an answer, in turns of `Partner.wait`. */
+/** Longest wait for an answer, in turns of `Partner.wait`. */
 const turnsMax = 400;
-/** Turns without a byte after which no more are expected. */
+/** After this many turns without a byte, no more bytes are expected. */
 const quietTurns = 3;
 
 interface Side {

@@ -1,6 +1,6 @@
 // A broker in memory with the minimum for the front-end's tests: exchanges by name, queues, leases, without disk and peers.
 //
-// It records its calls, can delay answers (`later`), and can hold confirms back (`holdConfirms`).
+// The broker records its calls, can delay answers (`later`), and can hold confirms back (`holdConfirms`).
 
 import type {
   BrokerApi,
@@ -9,12 +9,14 @@ import type {
   ChannelEvents,
   ConsumeRequest,
   Consuming,
-  HeldPublish,
   HeldSettlement,
+  Move,
+  MoveOutcome,
   Outcome,
   Peeked,
   Principal,
   Publication,
+  PublishRequest,
   Reply,
   SessionEvents,
   SessionInfo,
@@ -57,14 +59,19 @@ export function storedMessage(publication: Publication, properties: Buffer, body
 }
 
 export class FakeBackend implements BrokerApi {
+  readonly consumerGroups = {} as never;
+  readonly hasUser = {} as never;
+  readonly scramChallenge = {} as never;
+  readonly loginByProof = {} as never;
   readonly queues = new Map<string, FakeQueue>();
   /** Exchange → routing key → queues; fanout uses the key ''. */
   readonly exchanges = new Map<string, { type: string; bindings: Map<string, Set<string>> }>();
   readonly connections: FakeConnection[] = [];
   readonly calls: string[] = [];
   recordPublishes = true;
-  /** Delayed answers, and confirms held back. */
+  /** Delayed answers; null: the broker answers at once. */
   later: (() => void)[] | null = null;
+  /** True while the broker holds confirms back. */
   holdConfirms = false;
   nextName = 1;
   nextConsumer = 1;
@@ -76,12 +83,13 @@ export class FakeBackend implements BrokerApi {
       this.exchanges.set(`amq.${type}`, { type, bindings: new Map() });
   }
 
-  login(user: string, password: string, _remoteAddress: string, reply: Reply<Principal>): void {
+  login(user: string, password: string, _remoteAddress: string, reply: Reply<Principal>): () => void {
     const good = user === 'guest' && password === 'guest';
     this.answer(
       reply,
       good ? ok({ user, uid: null, tags: [] }) : failed('login-refused', `user '${user}' is not known`),
     );
+    return () => {};
   }
 
   openSession(info: SessionInfo, events: SessionEvents): Outcome<BrokerSession> {
@@ -145,6 +153,7 @@ export class FakeConnection implements BrokerSession {
   closed = 0;
   chunks = 0;
   isBusy = false;
+  readonly topics = {} as never;
 
   constructor(backend: FakeBackend, info: SessionInfo, events: SessionEvents) {
     this.backend = backend;
@@ -159,8 +168,14 @@ export class FakeConnection implements BrokerSession {
   received(): void {
     this.chunks++;
   }
+  renew(): null {
+    return null;
+  }
   receive(): never {
     throw new Error('the front-end leases nothing for a time');
+  }
+  readRecords(): never {
+    return this.receive();
   }
   settleLease(): never {
     return this.receive();
@@ -270,13 +285,8 @@ export class FakeChannel implements BrokerChannel {
     this.backend.answer(reply, ok(undefined));
   }
 
-  publish(
-    publication: Publication,
-    properties: Buffer,
-    body: readonly Buffer[],
-    bodyBytes: number,
-    confirmTag: number,
-  ): 'routed' | 'unroutable' | BrokerError {
+  publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError {
+    const { publication, properties, body, bodyBytes } = request;
     if (this.backend.recordPublishes) {
       const text = Buffer.concat(body).toString('latin1');
       if (text.length !== bodyBytes) throw new Error('body pieces do not add up');
@@ -306,12 +316,16 @@ export class FakeChannel implements BrokerChannel {
     return new BrokerError('not-found', `no exchange '${exchange}' in vhost '/'`);
   }
 
-  commit(publishes: readonly HeldPublish[], settlements: readonly HeldSettlement[], reply: Reply<void>): void {
+  commit(publishes: readonly PublishRequest[], settlements: readonly HeldSettlement[], reply: Reply<void>): void {
     this.#record('commit', publishes.length, settlements.length);
     for (const { settlement, consumer, first, count } of settlements) this.settle(settlement, consumer, first, count);
-    for (const { publication, properties, body, bodyBytes } of publishes)
-      this.publish(publication, properties, body, bodyBytes, 0);
+    for (const request of publishes) this.publish(request, 0);
     this.backend.answer(reply, ok(undefined));
+  }
+
+  move(moves: readonly Move[], reply: Reply<MoveOutcome>): void {
+    this.#record('move', moves.length);
+    this.backend.answer(reply, ok('moved'));
   }
 
   consume(request: ConsumeRequest, reply: Reply<Consuming>): void {

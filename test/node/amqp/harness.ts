@@ -3,8 +3,9 @@
 import type { Clock, Connection, Net, Random, Timer } from '../../../cluster/index.ts';
 import { encodeFrame, FrameReader, FrameType, protocolHeader } from '../../../node/amqp/frames.ts';
 import { encodeMethod, type Method, readMethod } from '../../../node/amqp/methods.ts';
-import { type AmqpLog, type AmqpOptions, type AmqpServer, createAmqpServer } from '../../../node/amqp/server.ts';
+import { type AmqpLog, type AmqpOptions, createAmqpServer } from '../../../node/amqp/server.ts';
 import type { Arguments, BrokerApi } from '../../../node/broker/api.ts';
+import type { Listener } from '../../../node/listener/listener.ts';
 import { FakeBackend } from './fake-backend.ts';
 
 export class FakeClock implements Clock {
@@ -274,7 +275,7 @@ export const quietLog = { debug() {}, info() {}, warn() {} };
 export interface Harness<Backend = FakeBackend> {
   readonly backend: Backend;
   readonly clock: FakeClock;
-  readonly server: AmqpServer;
+  readonly server: Listener;
   /** Returns a client whose socket the server has accepted. */
   connect(): Client;
 }
@@ -298,8 +299,8 @@ export async function serve<Backend extends BrokerApi>(
       throw new Error('the front-end connects to nobody');
     },
   };
-  const server = createAmqpServer(options, { net, clock, random: fakeRandom() }, backend, log);
-  await server.listen([{ host: '127.0.0.1', port: 5672 }]);
+  const server = createAmqpServer(options, { clock, random: fakeRandom() }, backend, log);
+  await server.listen({ host: '127.0.0.1', port: 5672 }, net);
   return {
     backend,
     clock,

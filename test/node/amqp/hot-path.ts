@@ -31,9 +31,10 @@ const channelBackend: BrokerChannel = {
   unbind: no,
   checkPublication: no,
   commit: no,
+  move: no,
   cancel: no,
   get: no,
-  publish(_publication, properties, body, bodyBytes, confirmTag) {
+  publish({ properties, body, bodyBytes }, confirmTag) {
     published++;
     bodyBytesSeen += body[0]!.length + properties.length - bodyBytes;
     if (confirmTag > 0) channelEvents.confirmed(confirmTag, confirmTag, true);
@@ -48,7 +49,14 @@ const channelBackend: BrokerChannel = {
   close() {},
 };
 const backend: BrokerApi = {
-  login: (user, _password, _address, reply) => reply({ ok: true, value: { user, uid: null, tags: [] } }),
+  consumerGroups: {} as never,
+  hasUser: {} as never,
+  scramChallenge: {} as never,
+  loginByProof: {} as never,
+  login(user, _password, _address, reply) {
+    reply({ ok: true, value: { user, uid: null, tags: [] } });
+    return () => {};
+  },
   openSession: () => ({
     ok: true,
     value: {
@@ -56,9 +64,12 @@ const backend: BrokerApi = {
         channelEvents = events;
         return channelBackend;
       },
+      renew: () => null,
       received() {},
       isBusy: false,
+      topics: {} as never,
       receive: no,
+      readRecords: no,
       settleLease: no,
       extendLease: no,
       renewLease: no,
@@ -77,7 +88,7 @@ const net: Net = {
   connect: no,
 };
 const random: Random = fakeRandom();
-await createAmqpServer({}, { net, clock, random }, backend, quietLog).listen([{ host: '', port: 0 }]);
+await createAmqpServer({}, { clock, random }, backend, quietLog).listen({ host: '', port: 0 }, net);
 
 function connect(): Client {
   const client = new Client(clock);

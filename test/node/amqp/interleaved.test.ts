@@ -27,7 +27,7 @@ it('bodies with alternating frames do not mix; an unfinished one delays no other
   expect(ready()).toBe(0);
   client.bytes(second.at(-1)!);
   expect(ready()).toBe(1);
-  // Not even the beginning of the unfinished body, however long it takes.
+  // The unfinished body is not passed on, not even its beginning, however long it takes.
   for (let turn = 0; turn < 10; turn++) broker.clock.advance(100);
   expect(ready()).toBe(1);
   client.bytes(third.at(-1)!, first.at(-1)!);

@@ -119,7 +119,7 @@ describe('unfinished messages', () => {
     const { buffers } = held(() => {
       for (const channel of channels) {
         if (client.received.length > 0) break;
-        // All but the last frame.
+        // The client sends all frames of the message but the last.
         const frames = publishFrames(channel, '', 'q', Buffer.alloc(MiB), { bodyMax: 100_000 });
         client.bytes(frames.subarray(0, frames.length - (MiB % 100_000) - frameOverheadBytes));
         most++;
@@ -140,7 +140,7 @@ describe('unfinished messages', () => {
       broker.backend.connections[0]!.isBusy = isBusy;
       const queue = broker.backend.queue('q');
       const frames = publishFrames(1, '', 'q', Buffer.alloc(8 * MiB), { bodyMax: 100_000 });
-      /** Up to the point where reading pauses. */
+      /** Sends frames from `from` on until reading pauses. */
       const read = (from: number) => {
         let at = from;
         while (at < frames.length && !client.socket.isPaused) {

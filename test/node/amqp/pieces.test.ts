@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { FrameWriter } from '../../../node/amqp/writer.ts';
 import type { StoredMessage } from '../../../node/broker/api.ts';
+import { newSeed } from '../../support/seed.ts';
 
 test.each([
   [[], 'whole'],
@@ -39,7 +40,7 @@ test.each([
 });
 
 test('large pieces lie between the writer’s own buffers, which end anywhere, and every frame is whole', () => {
-  const seed = Date.now() % 1_000_000;
+  const seed = newSeed(1_000_000);
   let state = seed;
   const random = (bound: number) => {
     state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;

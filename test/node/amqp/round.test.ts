@@ -48,7 +48,7 @@ describe('handshake', () => {
     });
     expect(tune).toEqual({ kind: 'connection.tune', channelMax: 2047, frameMax: 131_072, heartbeat: 60 });
     expect(open).toEqual({ kind: 'connection.open-ok', reserved1: '' });
-    expect(broker.server.connectionCount).toBe(1);
+    expect(broker.server.clients.size).toBe(1);
   });
 
   it('accepts the protocol header of 0-9 too', () => {
@@ -75,14 +75,14 @@ describe('handshake', () => {
       broker.clock.advance(2999);
       expect(client.socket.isClosed).toBe(false);
       client.socket.close();
-      expect([broker.server.connectionCount, broker.clock.timerCount]).toEqual([0, 0]);
+      expect([broker.server.clients.size, broker.clock.timerCount]).toEqual([0, 0]);
     });
 
     it('closes a socket that the client does not close, without sending more', () => {
       broker.clock.advance(3000);
       expect(client.socket.isClosed).toBe(true);
       expect(client.methods()).toEqual([]);
-      expect([broker.server.connectionCount, broker.clock.timerCount]).toEqual([0, 0]);
+      expect([broker.server.clients.size, broker.clock.timerCount]).toEqual([0, 0]);
     });
 
     it('does not delay the close of the server', async () => {
@@ -392,7 +392,7 @@ describe('order', () => {
     expect(client.socket.isPaused).toBe(true);
     const left = broker.backend.queue('q').ready.length;
     expect(left).toBeGreaterThan(2);
-    // Two answers to the last bytes that were read.
+    // The last bytes that are read demand two answers.
     client.send(
       1,
       ...Array.from({ length: 2 }, () => ({ kind: 'basic.get', ticket: 0, queue: 'q', noAck: true }) as const),
@@ -565,7 +565,7 @@ describe('heartbeats', () => {
     other.take();
     broker.clock.advance(4999);
     expect(other.take()).toEqual([]);
-    // Sent even after other frames: if the interval restarted with those, the next tick could be a whole interval away.
+    // A heartbeat is sent even after other frames: if the interval restarted with those, the next tick could be a whole interval away.
     broker.clock.advance(1);
     expect(other.take()).toEqual([{ heartbeat: true }]);
     broker.clock.advance(5000);

@@ -4,7 +4,8 @@ import { connect as dial, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
 import { encodeFrame, FrameType, heartbeatFrame, protocolHeader } from '../../../node/amqp/frames.ts';
-import { type AmqpServer, createAmqpServer } from '../../../node/amqp/server.ts';
+import { createAmqpServer } from '../../../node/amqp/server.ts';
+import type { Listener } from '../../../node/listener/listener.ts';
 import { FakeBackend } from './fake-backend.ts';
 import {
   type Client,
@@ -108,17 +109,17 @@ describe('a socket that takes no bytes', () => {
 });
 
 describe('a real socket', () => {
-  let server: AmqpServer;
+  let server: Listener;
   let port = 0;
   let socket: Socket | null = null;
   const body = Buffer.alloc(32 * 1024 * 1024, 'x');
   const milliseconds = 600;
 
   beforeEach(async () => {
-    const ports = { net: createNet(), clock: createClock(), random: createRandom() };
+    const ports = { clock: createClock(), random: createRandom() };
     const options = { heartbeatSeconds: 0, closeMilliseconds: 300, sendTimeoutMilliseconds: milliseconds };
     server = createAmqpServer(options, ports, new FakeBackend(), log);
-    [port = 0] = await server.listen([{ host: '127.0.0.1', port: 0 }]);
+    port = await server.listen({ host: '127.0.0.1', port: 0 }, createNet());
   });
   afterEach(async () => {
     socket?.destroy();
@@ -151,7 +152,7 @@ describe('a real socket', () => {
   it('that is not read is closed', async () => {
     await consumer();
     const began = Date.now();
-    await expect.poll(() => server.connectionCount, { timeout: 10_000, interval: 20 }).toBe(0);
+    await expect.poll(() => server.clients.size, { timeout: 10_000, interval: 20 }).toBe(0);
     expect(Date.now() - began).toBeGreaterThan(milliseconds / 2);
     expect(warnings.map(({ message }) => message)).toEqual(['client reads no data and is disconnected']);
   });

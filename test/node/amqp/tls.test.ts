@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer as createHttpsServer } from 'node:https';
 import { connect as dial } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,9 +12,12 @@ import amqplib from 'amqplib';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Connection, OsNet } from '../../../cluster/index.ts';
 import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
-import { type AmqpServer, createAmqpServer } from '../../../node/amqp/server.ts';
-import { readConfig } from '../../../node/config-sources.ts';
-import { readTls } from '../../../node/tls.ts';
+import type { AmqpOptions } from '../../../node/amqp/options.ts';
+import { createAmqpServer } from '../../../node/amqp/server.ts';
+import { BrokerError } from '../../../node/errors.ts';
+import type { Listener } from '../../../node/listener/listener.ts';
+import { readTls } from '../../../node/process/tls.ts';
+import { readConfig } from '../../../node/settings/config-sources.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { quietLog } from './harness.ts';
 
@@ -25,7 +29,18 @@ const read = (name: string) => readFileSync(path(name));
 function certify(name: string, authority?: string): void {
   const [key, request, certificate] = [path(`${name}.key`), path(`${name}.csr`), path(`${name}.pem`)];
   const openssl = (...more: string[]) => execFileSync('openssl', more, { stdio: 'pipe' });
-  const make = ['req', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout', key, '-subj'];
+  const make = [
+    'req',
+    '-utf8',
+    '-newkey',
+    'ec',
+    '-pkeyopt',
+    'ec_paramgen_curve:P-256',
+    '-nodes',
+    '-keyout',
+    key,
+    '-subj',
+  ];
   if (authority === undefined) {
     openssl(...make, `/CN=${name}`, '-x509', '-days', '2', '-out', certificate);
     return;
@@ -45,31 +60,38 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-let server: AmqpServer | null = null;
+let server: Listener | null = null;
 let port = 0;
 let net: OsNet;
 let logins: (string | null)[][] = [];
+let backend: FakeBackend;
 afterEach(() => server?.close());
 
-async function listen(asksClients: boolean, demandsCertificate = false): Promise<void> {
-  const backend = new FakeBackend();
+async function listen(
+  asksClients: boolean,
+  demandsCertificate = false,
+  more: Partial<AmqpOptions> = {},
+  handshakeMilliseconds = 10_000,
+): Promise<void> {
+  backend = new FakeBackend();
   backend.recordPublishes = false;
   logins = [];
   backend.login = (user, password, _address, reply) => {
     logins.push([user, password]);
     reply({ ok: true, value: { user, uid: null, tags: [] } });
+    return () => {};
   };
   const tls = {
     certificate: read('server.pem'),
     key: read('server.key'),
     authority: asksClients ? read('authority.pem') : null,
     demandsCertificate,
-    handshakeMilliseconds: 300,
+    handshakeMilliseconds,
   };
-  const ports = { net: createNet(), clock: createClock(), random: createRandom() };
-  server = createAmqpServer({ closeMilliseconds: 200 }, ports, backend, quietLog);
+  const ports = { clock: createClock(), random: createRandom() };
+  server = createAmqpServer({ closeMilliseconds: 200, ...more }, ports, backend, quietLog);
   net = createNet({ tls });
-  [port] = (await server.listen([{ host: '127.0.0.1', port: 0 }], net)) as [number];
+  port = await server.listen({ host: '127.0.0.1', port: 0 }, net, { hasTls: true });
 }
 
 /** Resolves with true if the protocol's answer arrived. */
@@ -106,7 +128,7 @@ describe('a client over TLS', () => {
 
   it('reports progress while the client takes a large write slowly', async () => {
     const tls = { certificate: read('server.pem'), key: read('server.key'), authority: null };
-    const net = createNet({ tls: { ...tls, demandsCertificate: false, handshakeMilliseconds: 1000 } });
+    const net = createNet({ tls: { ...tls, demandsCertificate: false, handshakeMilliseconds: 10_000 } });
     let near: Connection | null = null;
     const listener = await net.listen({ host: '127.0.0.1', port: 0 }, (connection) => void (near = connection));
     const far = dialTls({ host: '127.0.0.1', port: listener.port, ca: read('authority.pem') });
@@ -171,37 +193,68 @@ describe('a client over TLS', () => {
     expect(logins).toEqual([['CN=client', null]]);
   });
 
-  it("sees the node's new certificate after a change", async () => {
+  it('cannot log in by a password where the settings allow certificates only', async () => {
+    await listen(true, false, { mechanisms: ['EXTERNAL'] });
+    const own = { ca: [read('authority.pem')], cert: read('client.pem'), key: read('client.key') };
+    const url = `amqps://guest:guest@127.0.0.1:${port}`;
+    await expect(amqplib.connect(url, own)).rejects.toThrow('PLAIN');
+    await (await amqplib.connect(url, { ...own, credentials: amqplib.credentials.external() })).close();
+    expect(logins).toEqual([['CN=client', null]]);
+  });
+
+  it("is let in by the name that the first release gave to its certificate's user", async () => {
+    certify('Müller', 'authority');
+    await listen(true);
+    backend.login = (user, password, _address, reply) => {
+      logins.push([user, password]);
+      const error = new BrokerError('login-refused', 'no such user');
+      reply(user === 'CN=Müller' ? { ok: true, value: { user, uid: null, tags: [] } } : { ok: false, error });
+      return () => {};
+    };
+    const own = { ca: [read('authority.pem')], cert: read('Müller.pem'), key: read('Müller.key') };
+    const options = { ...own, credentials: amqplib.credentials.external() };
+    await (await amqplib.connect(`amqps://127.0.0.1:${port}`, options)).close();
+    expect(logins).toEqual([
+      ['CN=M\\C3\\BCller', null],
+      ['CN=Müller', null],
+    ]);
+  });
+
+  it("sees the node's new certificate after a change, by AMQP and HTTPS, at new addresses too", async () => {
     await listen(false);
-    const seen = async () => {
+    const web = createHttpsServer();
+    const webPort = await net.serve({ host: '127.0.0.1', port: 0 }, web);
+    const seen = async (port: number) => {
       const socket = dialTls({ host: '127.0.0.1', port, rejectUnauthorized: false });
       await once(socket, 'secureConnect');
       const { subject } = socket.getPeerCertificate();
       socket.destroy();
       return subject.CN;
     };
-    expect(await seen()).toBe('server');
+    expect([await seen(port), await seen(webPort)]).toEqual(['server', 'server']);
     const other = { certificate: read('stranger.pem'), key: read('stranger.key'), authority: null };
-    net.identify({ ...other, demandsCertificate: false, handshakeMilliseconds: 300 });
-    expect(await seen()).toBe('stranger');
+    net.identify({ ...other, demandsCertificate: false, handshakeMilliseconds: 10_000 });
+    expect([await seen(port), await seen(webPort)]).toEqual(['stranger', 'stranger']);
+    expect(await seen(await server!.listen({ host: '127.0.0.1', port: 0 }, net, { hasTls: true }))).toBe('stranger');
+    web.close();
   });
 
   it('that sends plain text or nothing is disconnected, without effect on others', async () => {
-    await listen(false);
+    await listen(false, false, {}, 1_500);
     const ends = ['AMQP\0\0\x09\x01', ''].map((words) => {
       const socket = dial(port, '127.0.0.1', () => void socket.write(words));
       socket.on('error', () => {});
       return new Promise<void>((resolve) => void socket.on('close', () => resolve()).resume());
     });
     await Promise.all(ends);
-    expect(server!.connectionCount).toBe(0);
+    expect(server!.clients.size).toBe(0);
     expect(await isWelcome(null)).toBe(true);
   });
 });
 
 describe('the settings', () => {
   const tls = (flags: Record<string, string>) => {
-    const files = { 'amqp.tls.certificate.file': path('server.pem'), 'amqp.tls.key.file': path('server.key') };
+    const files = { 'tls.certificate.file': path('server.pem'), 'tls.key.file': path('server.key') };
     const all = Object.entries({ 'amqp.tls.port': '5671', ...files, ...flags });
     const config = readConfig({ flags: all.map(([key, value]) => `--${key}=${value}`), environment: {} });
     if (!config.ok) return config.error;
@@ -211,43 +264,86 @@ describe('the settings', () => {
 
   it('give an identity if the files are valid', () => {
     expect(tls({})).toMatchObject({ authority: null, demandsCertificate: false });
-    const asking = { 'amqp.tls.ca.file': path('authority.pem'), 'amqp.tls.clients': 'required' };
+    const asking = { 'tls.ca.file': path('authority.pem'), 'tls.clients': 'required' };
     expect(tls(asking)).toMatchObject({ authority: read('authority.pem'), demandsCertificate: true });
-    expect(tls({ 'amqp.tls.port': '0', 'amqp.tls.key.file': '' })).toBeNull();
+    expect(tls({ 'amqp.tls.port': '0', 'tls.key.file': '' })).toBeNull();
+  });
+
+  it('take certificates and keys as they were saved', () => {
+    const openssl = (...words: string[]) => execFileSync('openssl', words, { cwd: folder, stdio: 'pipe' });
+    const [server, authority, stranger] = ['server', 'authority', 'stranger'].map((name) =>
+      read(`${name}.pem`).toString(),
+    );
+    const given = (flags: Record<string, string>) => tls({ 'tls.ca.file': path('authority.pem'), ...flags });
+    const expected = given({});
+    expect(expected).toMatchObject({ certificate: read('server.pem'), authority: read('authority.pem') });
+    openssl('x509', '-in', 'authority.pem', '-outform', 'der', '-out', 'authority.cer');
+    expect(given({ 'tls.ca.file': path('authority.cer') })).toEqual(expected);
+    // The certificates are joined without a line end, the authority first, with text and the line ends of Windows.
+    writeFileSync(path('joined.pem'), `${authority!.trimEnd()}${stranger!.trimEnd()}`);
+    expect(given({ 'tls.ca.file': path('joined.pem') })).toMatchObject({
+      authority: Buffer.from(authority! + stranger!),
+    });
+    writeFileSync(path('chain.pem'), `subject=CN=authority\n${authority}\n${server}`.replaceAll('\n', '\r\n'));
+    const chain = { certificate: Buffer.from(server! + authority!) };
+    expect(given({ 'tls.certificate.file': path('chain.pem') })).toMatchObject(chain);
+    // PKCS#8 is what `certify` makes.
+    openssl('ec', '-in', 'server.key', '-out', 'sec1.pem');
+    openssl('pkcs8', '-topk8', '-nocrypt', '-in', 'server.key', '-outform', 'der', '-out', 'key.der');
+    openssl('pkcs8', '-topk8', '-in', 'server.key', '-out', 'locked.pem', '-passout', 'pass:open sesame');
+    for (const name of ['sec1.pem', 'key.der']) expect(given({ 'tls.key.file': path(name) })).toEqual(expected);
+    const locked = { 'tls.key.file': path('locked.pem') };
+    expect(given({ ...locked, 'tls.key.password': 'open sesame' })).toEqual(expected);
+    expect(given(locked)).toMatch(/^tls.key.file = .*has a passphrase: .*tls.key.password.file$/);
+    expect(given({ ...locked, 'tls.key.password': 'open' })).toMatch(/does not open with tls.key.password/);
+    openssl(
+      'pkcs12',
+      '-export',
+      '-in',
+      'server.pem',
+      '-inkey',
+      'server.key',
+      '-out',
+      'server.pfx',
+      '-passout',
+      'pass:x',
+    );
+    expect(given({ 'tls.certificate.file': path('server.pfx') })).toMatch(/it is PKCS#12\. "openssl pkcs12 /);
+  });
+
+  it('tell the problems of all files at once', () => {
+    const none = { 'tls.key.file': path('none'), 'tls.ca.file': path('names') };
+    expect(`${tls(none)}`.split('\n')).toHaveLength(2);
   });
 
   it.each<[string, () => Record<string, string>, RegExp]>([
     [
       'a file that is not there',
-      () => ({ 'amqp.tls.key.file': path('none') }),
-      /^amqp\.tls\.key\.file = ".*none": cannot be read \(ENOENT\)$/,
+      () => ({ 'tls.key.file': path('none') }),
+      /^tls\.key\.file = ".*none": cannot be read \(ENOENT\)$/,
     ],
-    ['a folder', () => ({ 'amqp.tls.ca.file': folder }), /^amqp\.tls\.ca\.file = .*: cannot be read \(EISDIR\)$/],
+    ['a folder', () => ({ 'tls.ca.file': folder }), /^tls\.ca\.file = .*: cannot be read \(EISDIR\)$/],
     [
       'no certificate',
-      () => ({ 'amqp.tls.certificate.file': path('names') }),
-      /^amqp\.tls\.certificate\.file = .*: is no certificate in PEM/,
+      () => ({ 'tls.certificate.file': path('names') }),
+      /^tls\.certificate\.file = .*: is no certificate in PEM/,
     ],
     [
       'another key',
-      () => ({ 'amqp.tls.key.file': path('client.key') }),
-      /^amqp\.tls\.key\.file = .*: is not the key of that certificate/,
+      () => ({ 'tls.key.file': path('client.key') }),
+      /^tls\.key\.file = .*: is not the key of that certificate/,
     ],
-    [
-      'no authority',
-      () => ({ 'amqp.tls.ca.file': path('names') }),
-      /^amqp\.tls\.ca\.file = .*: is no certificate in PEM/,
-    ],
+    ['no authority', () => ({ 'tls.ca.file': path('names') }), /^tls\.ca\.file = .*: is no certificate in PEM/],
     [
       'a port and no file',
-      () => ({ 'amqp.tls.key.file': '' }),
-      /^amqp\.tls\.key\.file = "" .*must be a path, as amqp\.tls\.port is given/,
+      () => ({ 'tls.key.file': '' }),
+      /^tls\.key\.file = "" .*must be a path, as amqp\.tls\.port is given/,
     ],
     ['a port that is taken', () => ({ 'amqp.tls.port': '5672' }), /^amqp\.tls\.port = "5672" .*must be another port/],
     [
       'clients that must, and nobody to trust',
-      () => ({ 'amqp.tls.clients': 'required' }),
-      /^amqp\.tls\.ca\.file = "" .*must be a path/,
+      () => ({ 'tls.clients': 'required' }),
+      /^tls\.ca\.file = "" .*must be a path/,
     ],
   ])('name the problem: %s', (_, flags, error) => {
     expect(tls(flags())).toMatch(error);

@@ -17,7 +17,7 @@ test('a consumer has room to spare while the machine too knows half of its limit
   expect(hasRoomToSpare(some, 1, 7)).toBe(true);
   // Three messages are unsettled, and the machine has not heard of three acknowledgements.
   expect(hasRoomToSpare(some, 1, 7)).toBe(false);
-  // These acknowledgements have left with the previous batch.
+  // The three acknowledgements have left with the previous batch.
   expect(hasRoomToSpare(some, 1, 8)).toBe(true);
 });
 

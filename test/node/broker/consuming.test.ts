@@ -17,7 +17,7 @@ describe('consumers', () => {
     await client.declare('q');
     client.publish('q', 'first');
     expect(await cluster.until(() => client.confirmed.length === 1, 5_000)).toBe(true);
-    // Like a feed whose frame ends between the leases of an entry and the end of its batch.
+    // Ends the turn after each lease, like a feed whose frame ends between the leases of an entry and the end of its batch.
     const { lease } = Broker.prototype;
     const turns: number[] = [];
     broker.lease = (...told) => {

@@ -65,7 +65,7 @@ describe('an existing queue, exchange or binding', () => {
       await publisher.publish('', 'q', 'm');
       published++;
       expect(kinds(publisher.methods())).toEqual(['basic.ack']);
-      // Once at once, and once more while nothing is in flight.
+      // The counts are asked for at once, and once more while nothing is in flight.
       expect(counts(await asker.send(passive('q'), declareQueue('q')))).toEqual([published, published]);
     }
   });
@@ -82,7 +82,7 @@ describe('a leader', () => {
     const old = cluster.leaderOf(shard)!;
     const asker = world.connect(old.node);
     expect(counts(await asker.send(passive('q'), passive('q')))).toEqual([0, 0]);
-    // Its followers no longer hear it, and elect another leader, which accepts a message. The old one still has its metadata lease.
+    // The leader's followers no longer hear it, and elect another leader, which accepts a message. The old one still has its metadata lease.
     const others = cluster.nodes.filter((row) => row !== old);
     for (const { node } of others) cluster.network.partition(`n${old.node}`, `n${node}`, 'drop');
     const publisher = world.connect(others[0]!.node);

@@ -5,7 +5,7 @@ import { machineVersions, since } from '../../../cluster/machine/versions.ts';
 import type { Method } from '../../../node/amqp/methods.ts';
 import type { Arguments } from '../../../node/broker/api.ts';
 import { encodeTable } from '../../../node/message/table.ts';
-import { AmqpWorld, declareQueue, get, type Speaker } from '../../support/amqp-world.ts';
+import { AmqpWorld, declareQueue, get, headersOf, type Speaker } from '../../support/amqp-world.ts';
 
 const declare = (exchange: string, type: string, args: Arguments = {}): Method => ({
   kind: 'exchange.declare',
@@ -53,7 +53,7 @@ test('a message with x-delay is delivered after that time, through any exchange 
   expect(await bodiesIn(other, 'q')).toEqual([]);
   await world.run(1_000);
   expect(await bodiesIn(other, 'q')).toEqual(['first', 'second', 'third']);
-  // Without a queue it comes back at once, as any other.
+  // A delayed message without a queue comes back at once, as any other.
   await client.publish('later', 'nothing', 'lost', headers({ 'x-delay': 700 }), true);
   expect(client.bodies()).toEqual(['lost']);
 });
@@ -70,6 +70,67 @@ test('a dead letter is not delayed again, though it has the header', async () =>
   expect(await bodiesIn(client, 'dead')).toEqual([]);
   await world.run(800);
   expect(await bodiesIn(client, 'dead')).toEqual(['a']);
+});
+
+test('an exchange keeps its delayed messages: they find queues that are made, or bound, meanwhile', async () => {
+  const world = await AmqpWorld.start(3, 78);
+  await world.run(300);
+  const [client, other] = [world.connect(1), world.connect(2)];
+  await client.send(declare('later', 'x-delayed-message', { 'x-delayed-type': 'direct' }));
+  await client.send(declareQueue('q'), bind('q', 'later', 'k'), declareQueue('r'), bind('r', 'later', 'k'));
+  for (const [body, delay] of [
+    ['2', 1_500],
+    ['1', 1_200],
+  ] as const)
+    await client.publish('later', 'k', body, headers({ 'x-delay': delay }));
+  await client.publish('later', 'unbound', '3', headers({ 'x-delay': 1_500 }));
+  await client.publish('later', 'nothing', 'lost', headers({ 'x-delay': 700 }));
+  // A delayed message is published in a transaction with a message for a queue.
+  await client.send({ kind: 'tx.select' });
+  await client.publish('later', 'k', 'in a transaction', headers({ 'x-delay': 1_800 }));
+  await client.publish('', 'r', 'at once');
+  expect(await client.send({ kind: 'tx.commit' })).toEqual([{ kind: 'tx.commit-ok' }]);
+  expect(await bodiesIn(other, 'r')).toEqual(['at once']);
+  await other.send({ kind: 'queue.delete', ticket: 0, queue: 'q', ifUnused: false, ifEmpty: false, nowait: false });
+  await other.send(declareQueue('q'), bind('q', 'later', 'k'), declareQueue('s'), bind('s', 'later', 'unbound'));
+  expect(await bodiesIn(other, 'q')).toEqual([]);
+  await world.run(2_200);
+  for (const queue of ['q', 'r']) expect(await bodiesIn(other, queue)).toEqual(['1', '2', 'in a transaction']);
+  expect(await bodiesIn(other, 's')).toEqual(['3']);
+});
+
+test('an exchange keeps large messages too, which come in parts', async () => {
+  const world = await AmqpWorld.start(1, 79);
+  await world.run(200);
+  const client = world.connect();
+  await client.send(declare('later', 'x-delayed-message', { 'x-delayed-type': 'fanout' }), declareQueue('q'));
+  await client.send(bind('q', 'later', ''));
+  const large = 'a large message, '.repeat(40_000);
+  await client.publish('later', '', large, headers({ 'x-delay': 400 }));
+  await client.publish('later', '', 'small', headers({ 'x-delay': 500 }));
+  expect(await bodiesIn(client, 'q')).toEqual([]);
+  await world.run(900);
+  const bodies = await bodiesIn(client, 'q');
+  expect(bodies.map((body) => body.length)).toEqual([large.length, 5]);
+  expect(bodies[0] === large).toBe(true);
+});
+
+test('a header x-delay that is not a number closes a channel only where delays are promised', async () => {
+  const world = await AmqpWorld.start(1, 77);
+  await world.run(200);
+  const client = world.connect();
+  const topic = { 'x-delayed-type': 'topic' };
+  await client.send(declare('later', 'x-delayed-message', topic), declareQueue('q'), bind('q', 'later', '#'));
+  await client.publish('', 'q', 'a', headers({ 'x-delay': '5s' }));
+  expect(client.methods()).toEqual([]);
+  await client.send(get('q'));
+  const [message] = client.messages();
+  expect(message).toMatchObject({ body: 'a' });
+  expect(headersOf(message!)).toEqual({ 'x-delay': '5s' });
+  await client.publish('later', 'k', 'b', headers({ 'x-delay': '5s' }));
+  expect(replyText(client.methods())).toEqual([
+    'PRECONDITION_FAILED - header x-delay is "5s", but must be a whole number of milliseconds',
+  ]);
 });
 
 test('a queue delays retries as it was declared', async () => {
@@ -145,6 +206,6 @@ test('before all nodes know delays, they are refused or ignored', async () => {
   const retries = declareQueue('r', { 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 5 });
   for (const wanted of [later, retries])
     expect(replyText(await world.connect().send(wanted))).toEqual([
-      expect.stringContaining(`machine version ${since.workFeatures}`),
+      expect.stringContaining('once every node runs this release (not yet: n1)'),
     ]);
 });

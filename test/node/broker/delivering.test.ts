@@ -12,6 +12,7 @@ import type { Broker } from '../../../node/broker/broker.ts';
 import type { Consumer } from '../../../node/broker/context.ts';
 import { Delivering } from '../../../node/broker/delivering.ts';
 import { Tallies } from '../../../node/broker/tallies.ts';
+import { newLease, newMessage } from '../../support/new-message.ts';
 
 const shard = 3;
 const origin = { kind: OriginKind.node, id: 1, incarnation: 1 } as const;
@@ -19,17 +20,7 @@ const origin = { kind: OriginKind.node, id: 1, incarnation: 1 } as const;
 /** Returns an entry with these bodies, by ordinal. */
 function entry(bodies: readonly string[], flags = 0): Buffer {
   const builder = new BatchBuilder();
-  for (const body of bodies)
-    builder.addPublish(
-      [1],
-      flags,
-      0,
-      0xffff_ffff,
-      Buffer.from([0, 0]),
-      Buffer.alloc(2),
-      [Buffer.from(body)],
-      body.length,
-    );
+  for (const body of bodies) builder.addPublish([1], newMessage(Buffer.from(body), { flags }));
   return builder.seal(origin, 1, 1, 0);
 }
 
@@ -90,7 +81,7 @@ class World {
 
   consumer(number: number): Consumer {
     const tally = this.#tallies.newConsumer(1, false);
-    const state = { outstanding: 0, attached: true, cancelling: false };
+    const state = { outstanding: 0, lined: 0, reserve: null, attached: true, cancelling: false };
     const consumer = { number, shard, tally, noAck: false, ...state } as Consumer;
     this.#consumers.set(number, consumer);
     return consumer;
@@ -103,7 +94,7 @@ class World {
     return bodies;
   }
   lease(consumer: Consumer, index: number, ordinal: number): void {
-    this.delivering.leased(consumer, ++this.#lease, index, ordinal, false, 0);
+    this.delivering.leased(consumer, newLease({ leaseOrdinal: ++this.#lease, entryIndex: index, ordinal }));
   }
 }
 

@@ -24,8 +24,11 @@ const options = {
   loopbackUsers: [],
   consumerWindow: 100,
   consumerRestMillisecondsMax: 20,
+  reserveMax: 16,
+  reserveMilliseconds: 10,
   parkedMilliseconds: 100,
   lettersMilliseconds: 100,
+  unpackedBytesMax: 1024 * 1024,
   argumentsBytesMax: 64 * 1024,
   consumerTimeoutMilliseconds: 0,
   removalMilliseconds: 10_000,
@@ -99,8 +102,9 @@ class Client {
 
   publish(channel: BrokerChannel, to: Publication, body: string, confirm = true): string {
     const bytes = Buffer.from(body);
-    const outcome = channel.publish(to, properties, [bytes], bytes.length, confirm ? this.#nextTag++ : 0);
-    // These buffers belong to the caller, which reuses them.
+    const request = { publication: to, properties, body: [bytes], bodyBytes: bytes.length, traits: null };
+    const outcome = channel.publish(request, confirm ? this.#nextTag++ : 0);
+    // The publish's buffers belong to the caller, which reuses them.
     bytes.fill(0);
     return typeof outcome === 'string' ? outcome : outcome.code;
   }
@@ -195,7 +199,7 @@ describe('without a lease', () => {
     client.publish(channel, publication('', 'q'), 'without a confirm', false);
     await cluster.clock.run(200);
     expect(client.heard.splice(0)).toEqual(['nack 3']);
-    // This one has no callback for a refusal: it keeps waiting.
+    // A publish without a confirm has no callback for a refusal: it keeps waiting.
     expect(client.paused).toBe(true);
     await heal();
     // The node was cut off too long: its sessions have ended.
@@ -231,6 +235,19 @@ describe('without a lease', () => {
     const client = new Client(broker);
     expect(client.publish(client.channel(), publication('', 'q'), 'x', false)).toBe('routed');
     expect(client.paused).toBe(true);
+  });
+
+  test('a login waits, unless the users that the node knew last may decide', async () => {
+    const { cluster, broker, heal } = await cutOff(76);
+    const answers: string[] = [];
+    const login = (name: string, isStaleEnough: boolean) =>
+      broker.login('guest', 'guest', '127.0.0.1', ({ ok }) => answers.push(`${name} ${ok}`), isStaleEnough);
+    login('to publish', false);
+    login('to rebuild', true);
+    expect(answers).toEqual(['to rebuild true']);
+    await heal();
+    expect(await cluster.until(() => answers.length === 2, 1_000)).toBe(true);
+    expect(answers[1]).toBe('to publish true');
   });
 
   test('acknowledgements and cancels do not wait', async () => {

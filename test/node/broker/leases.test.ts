@@ -193,7 +193,7 @@ it('is refused until every node knows it', async () => {
       metadata: machineVersions.metadata.slice(0, before),
     };
   });
-  await expect(take()).rejects.toThrow(`machine version ${since.workFeatures}`);
+  await expect(take()).rejects.toThrow('once every node runs this release (not yet: n1)');
 });
 
 it('leases outlive the leader of their shard and the node that received them', async () => {

@@ -33,12 +33,12 @@ interface Stage {
   readonly name: string;
 }
 
-/** These tests wait only for answers to clients, not for the end of an operation. */
+/** What happens to a queue before it is declared again. The tests wait only for answers to clients, not for the end of an operation. */
 interface Ending {
   /** Events that affect all queues at once. */
   readonly toNode?: (cluster: MemoryCluster, owners: readonly BrokerClient[]) => Promise<void>;
   readonly toQueue?: (stage: Stage) => Promise<void> | void;
-  /** Other kinds stay with their owner, which is alive. */
+  /** Tells which kinds of queues are affected. Other kinds stay with their owner, which is alive. */
   readonly concerns?: (kind: string) => boolean;
 }
 const endings: Readonly<Record<string, Ending>> = {

@@ -1,7 +1,14 @@
 // The broker's client for doors that handle single requests: publishes of one moment, and where their messages are stored.
 
 import { expect, test } from 'vitest';
-import type { BrokerApi, ChannelEvents, SessionEvents, SessionInfo } from '../../../node/broker/api.ts';
+import type {
+  BrokerApi,
+  ChannelEvents,
+  LeasedMessage,
+  Reply,
+  SessionEvents,
+  SessionInfo,
+} from '../../../node/broker/api.ts';
 import { RequestClient } from '../../../node/broker/client.ts';
 import { BrokerError } from '../../../node/errors.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
@@ -106,8 +113,37 @@ test('messages are taken in order, many at a time, up to the number and the byte
   const upTo = (from: number, to: number) => Array.from({ length: to - from }, (_, at) => from + at);
   expect(await take(1, 1e6)).toEqual([0]);
   expect(await take(60, 1e6)).toEqual(upTo(1, 61));
-  // The last one may exceed the bytes.
+  // The last message may exceed the limit for bytes.
   expect(await take(60, 95)).toEqual(upTo(61, 71));
   expect(await take(60, 1e6)).toEqual(upTo(71, 100));
   expect(await take(60, 1e6)).toEqual([]);
+});
+
+test('messages whose client hung up in the same moment return as never delivered', async () => {
+  let answer: Reply<readonly LeasedMessage[]> | null = null;
+  const settled: unknown[] = [];
+  const session = {
+    openChannel: () => ({}),
+    received: () => {},
+    receive: (_request: unknown, reply: typeof answer) => {
+      answer = reply;
+      return () => {};
+    },
+    settleLease: (lease: unknown, settlement: unknown, reply: Reply<string>) => {
+      settled.push([lease, settlement]);
+      reply({ ok: true, value: 'done' });
+    },
+  };
+  const broker = { openSession: () => ({ ok: true, value: session }) } as unknown as BrokerApi;
+  const client = new RequestClient(broker, info);
+  const request = { queue: 'work', count: 1, bytesMax: 100, waitMilliseconds: 1_000, leaseMilliseconds: 1_000 };
+  const message = { handle: 'h1' } as LeasedMessage;
+  for (const hangsUp of [false, true]) {
+    const connection = new AbortController();
+    const received = client.receive(request, connection.signal);
+    answer!({ ok: true, value: [message] });
+    if (hangsUp) connection.abort();
+    expect(await received).toEqual(hangsUp ? [] : [message]);
+  }
+  expect(settled).toEqual([[{ queue: 'work', handle: 'h1' }, 'release']]);
 });

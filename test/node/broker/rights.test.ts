@@ -2,8 +2,10 @@
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { isInForce, ResultCode, type TenantCommand } from '../../../cluster/index.ts';
+import { type OperationName, operations, type Thing } from '../../../node/access/operations.ts';
 import type { BrokerChannel, Outcome, Principal } from '../../../node/broker/api.ts';
 import type { Broker } from '../../../node/broker/broker.ts';
+import { answerPeeks } from '../../../node/broker/peek.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
@@ -18,45 +20,103 @@ const request = { queue: 'q', tag: 't', noAck: false, exclusive: false, prefetch
 function publish(channel: BrokerChannel, name: string, reply: (outcome: Outcome<unknown>) => void): void {
   const key = Buffer.from([name.length, ...Buffer.from(name), 1, 0x6b]);
   const publication = { exchange: name, routingKey: 'k', key, mandatory: false, route: null };
-  const result = channel.publish(publication, Buffer.alloc(2), [Buffer.from('x')], 1, 1);
+  const message = { properties: Buffer.alloc(2), body: [Buffer.from('x')], bodyBytes: 1, traits: null };
+  const result = channel.publish({ publication, ...message }, 1);
   reply(result instanceof Error ? { ok: false, error: result } : { ok: true, value: undefined });
 }
 
-/** As in the table of `node/broker/rights.ts`. In alphabetical order no operation disturbs the next one. */
-const operations: readonly (readonly [
+/** Operations of `node/access/operations.ts` with the names of what they work with. In this order no operation disturbs the next one. */
+const calls: readonly (readonly [
   string,
-  Needs,
+  { readonly [O in OperationName]?: { readonly [T in Thing]?: string } },
   (channel: BrokerChannel, reply: (outcome: Outcome<unknown>) => void) => void,
 ])[] = [
-  ['declare a queue', { configure: 'q' }, (channel, reply) => channel.declareQueue({ name: 'q', ...queue }, reply)],
+  [
+    'declare a queue',
+    { 'declare and delete queues': { queue: 'q' } },
+    (channel, reply) => channel.declareQueue({ name: 'q', ...queue }, reply),
+  ],
   [
     'declare a queue with a dead-letter exchange',
-    { configure: 'new', read: 'new', write: 'dlx' },
+    {
+      'declare and delete queues': { queue: 'new' },
+      'declare a queue with a dead-letter exchange': { queue: 'new', target: 'dlx' },
+    },
     (channel, reply) =>
       channel.declareQueue({ name: 'new', ...queue, arguments: { 'x-dead-letter-exchange': 'dlx' } }, reply),
   ],
-  ['delete a queue', { configure: 'gone' }, (channel, reply) => channel.deleteQueue('gone', false, false, reply)],
-  ['purge a queue', { read: 'q' }, (channel, reply) => channel.purgeQueue('q', reply)],
-  ['get from a queue', { read: 'q' }, (channel, reply) => channel.get('q', true, reply)],
-  ['consume from a queue', { read: 'q' }, (channel, reply) => channel.consume(request, reply)],
+  [
+    'delete a queue',
+    { 'declare and delete queues': { queue: 'gone' } },
+    (channel, reply) => channel.deleteQueue('gone', false, false, reply),
+  ],
+  ['purge a queue', { 'delete waiting messages': { queue: 'q' } }, (channel, reply) => channel.purgeQueue('q', reply)],
+  [
+    'look at a queue',
+    { 'look at waiting messages': { queue: 'q' } },
+    (channel, reply) => channel.peekQueue('q', 1, 9, reply),
+  ],
+  ['get from a queue', { 'receive messages': { queue: 'q' } }, (channel, reply) => channel.get('q', true, reply)],
+  ['consume from a queue', { 'receive messages': { queue: 'q' } }, (channel, reply) => channel.consume(request, reply)],
+  [
+    'move dead letters',
+    { 'move messages to other queues': { queue: 'q', target: 'amq.default' } },
+    (channel, reply) => channel.redriveQueue('q', null, 1, reply),
+  ],
   [
     'declare an exchange',
-    { configure: 'e' },
+    { 'declare and delete exchanges': { exchange: 'e' } },
     (channel, reply) => channel.declareExchange({ name: 'e', ...exchange }, reply),
   ],
   [
     'declare an exchange with an alternate one',
-    { configure: 'more', read: 'more', write: 'ae' },
+    {
+      'declare and delete exchanges': { exchange: 'more' },
+      'declare an exchange with an alternate exchange': { exchange: 'more', target: 'ae' },
+    },
     (channel, reply) =>
       channel.declareExchange({ name: 'more', ...exchange, arguments: { 'alternate-exchange': 'ae' } }, reply),
   ],
-  ['delete an exchange', { configure: 'gone' }, (channel, reply) => channel.deleteExchange('gone', false, reply)],
-  ['bind a queue', { write: 'q', read: 'e' }, (channel, reply) => channel.bind(binding, reply)],
-  ['unbind a queue', { write: 'q', read: 'e' }, (channel, reply) => channel.unbind(binding, reply)],
-  ['bind an exchange', { write: 'f', read: 'e' }, (channel, reply) => channel.bind(between, reply)],
-  ['publish to an exchange', { write: 'e' }, (channel, reply) => publish(channel, 'e', reply)],
-  ['publish to the default exchange', { write: 'amq\\.default' }, (channel, reply) => publish(channel, '', reply)],
+  [
+    'delete an exchange',
+    { 'declare and delete exchanges': { exchange: 'gone' } },
+    (channel, reply) => channel.deleteExchange('gone', false, reply),
+  ],
+  [
+    'bind a queue',
+    { 'bind and unbind': { destination: 'q', source: 'e' } },
+    (channel, reply) => channel.bind(binding, reply),
+  ],
+  [
+    'unbind a queue',
+    { 'bind and unbind': { destination: 'q', source: 'e' } },
+    (channel, reply) => channel.unbind(binding, reply),
+  ],
+  [
+    'bind an exchange',
+    { 'bind and unbind': { destination: 'f', source: 'e' } },
+    (channel, reply) => channel.bind(between, reply),
+  ],
+  [
+    'publish to an exchange',
+    { 'publish messages': { exchange: 'e' } },
+    (channel, reply) => publish(channel, 'e', reply),
+  ],
+  [
+    'publish to the default exchange',
+    { 'publish messages': { exchange: 'amq.default' } },
+    (channel, reply) => publish(channel, '', reply),
+  ],
 ];
+
+/** The patterns that the table asks for. */
+function needsOf(names: (typeof calls)[number][1]): Needs {
+  const needs: Record<string, string> = {};
+  for (const [operation, things] of Object.entries(names))
+    for (const [thing, right] of Object.entries<string>(operations[operation as OperationName].on))
+      needs[right] = things[thing as Thing]!.replaceAll('.', '\\.');
+  return needs;
+}
 
 let cluster: MemoryCluster;
 let broker: Broker;
@@ -83,7 +143,7 @@ async function clientWith({ configure = '', write = '', read = '' }: Needs): Pro
   return new BrokerClient(broker, cluster, principal);
 }
 
-const outcomeOf = (client: BrokerClient, run: (typeof operations)[number][2]): Promise<string> =>
+const outcomeOf = (client: BrokerClient, run: (typeof calls)[number][2]): Promise<string> =>
   client
     .ask<unknown>((reply) => run(client.channel, reply))
     .then(
@@ -97,14 +157,17 @@ beforeAll(async () => {
   const { metadata } = cluster.node(1).cluster;
   expect(await cluster.until(() => isInForce('tenants', metadata.machineVersion), 10_000)).toBe(true);
   broker = createBroker(cluster.node(1), cluster);
+  answerPeeks(cluster.node(1).cluster);
   const owner = new BrokerClient(broker, cluster);
   await owner.declare('q');
   for (const name of ['e', 'f'])
     await owner.ask<void>((reply) => owner.channel.declareExchange({ name, ...exchange }, reply));
 });
 
-describe.each(operations)('to %s', (_name, needs, run) => {
-  it('needs exactly these permissions', async () => {
+describe.each(calls)('to %s', (_name, names, run) => {
+  it('needs exactly the permissions of the table', async () => {
+    const needs = needsOf(names);
+    expect(Object.keys(needs)).not.toEqual([]);
     for (const right of Object.keys(needs)) {
       const less = Object.fromEntries(Object.entries(needs).filter(([name]) => name !== right));
       expect([right, await outcomeOf(await clientWith(less), run)]).toEqual([right, 'access-refused']);
@@ -133,6 +196,46 @@ it('a routing key of a topic exchange can be refused alone, and a change clears 
   expect(await outcomeOf(client, publishing)).toBe('done');
   await change({ kind: 'clearPermission', user, vhost: '/' });
   expect(await outcomeOf(client, publishing)).toBe('access-refused');
+});
+
+it('a consumer ends with the permission to read its queue, and its client settles what it has', async () => {
+  const owner = new BrokerClient(broker, cluster);
+  for (const name of ['kept', 'lost']) await owner.declare(name);
+  const client = await clientWith({ read: '(kept|lost)' });
+  const user = `user-${users}`;
+  const [kept, lost] = [await client.consume('kept'), await client.consume('lost')];
+  owner.publish('lost', 'before');
+  expect(await cluster.until(() => client.bodies.length === 1, 5_000)).toBe(true);
+
+  await change({ kind: 'setPermission', user, vhost: '/', configure: 'x', write: '', read: '^(kept|lost)$' });
+  await cluster.until(() => false, 200);
+  expect(client.cancelled).toEqual([]);
+  await change({ kind: 'setPermission', user, vhost: '/', configure: '', write: '', read: '^kept$' });
+  expect(await cluster.until(() => client.cancelled.length > 0, 1_000)).toBe(true);
+  for (const name of ['kept', 'lost']) owner.publish(name, 'after');
+  expect(await cluster.until(() => client.bodies.length === 2, 5_000)).toBe(true);
+  await cluster.until(() => false, 200);
+  expect([client.cancelled, client.delivered.map(({ consumer }) => consumer)]).toEqual([[lost], [lost, kept]]);
+  client.acceptAll();
+  expect((await owner.get('lost'))!.remaining).toBe(0);
+  await change({ kind: 'clearPermission', user, vhost: '/' });
+  expect(await cluster.until(() => client.cancelled.includes(kept), 1_000)).toBe(true);
+  expect(client.shutdowns).toBe(0);
+});
+
+it('a receive that waits is refused once its user may not read the queue any more', async () => {
+  const client = await clientWith({ read: 'q' });
+  const request = { queue: 'q', count: 1, bytesMax: 100, waitMilliseconds: 20_000, leaseMilliseconds: 1000 };
+  await client.ask((reply) => client.channel.purgeQueue('q', reply));
+  let outcome: Outcome<unknown> | undefined;
+  client.connection.receive(request, (answer) => {
+    outcome = answer;
+  });
+  await cluster.until(() => outcome !== undefined, 200);
+  expect(outcome).toBeUndefined();
+  await change({ kind: 'clearPermission', user: `user-${users}`, vhost: '/' });
+  await cluster.until(() => outcome !== undefined, 1_000);
+  expect(outcome).toMatchObject({ ok: false, error: { code: 'access-refused' } });
 });
 
 it('names in a topic pattern are taken literally', async () => {

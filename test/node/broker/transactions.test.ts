@@ -20,7 +20,7 @@ beforeEach(async () => {
   await client.send(select, declareQueue('a'), declareQueue('b'), declareQueue('c'));
 });
 
-/** As another node sees it, within a tick. */
+/** Returns the queues' ready messages as another node sees them, within a tick. */
 const ready = async () => {
   await world.run(100);
   const methods = await other.send(...['a', 'b', 'c'].map((name) => declareQueue(name)));
@@ -71,6 +71,32 @@ describe('a transaction', () => {
     expect(other.bodies()).toEqual(['4']);
   });
 
+  test('settles what a cancelled consumer still holds, and leaves the rest of it to a later one', async () => {
+    for (const body of ['1', '2', '3']) await other.publish('', 'a', body);
+    await client.send({ kind: 'basic.qos', prefetchSize: 0, prefetchCount: 3, global: false }, consume('a', 'c'));
+    await client.send({ kind: 'basic.cancel', consumerTag: 'c', nowait: false });
+    expect(client.bodies()).toEqual(['1', '2', '3']);
+    expect(await client.send(ack(2), commit)).toEqual([{ kind: 'tx.commit-ok' }]);
+    await client.publish('', 'b', 'result');
+    expect(await client.send(ack(1), ack(3), commit)).toEqual([{ kind: 'tx.commit-ok' }]);
+    expect(await ready()).toEqual([0, 1, 0]);
+  });
+
+  test('that a full queue refuses returns what a cancelled consumer held', async () => {
+    const names = Array.from({ length: 12 }, (_, i) => `full ${i}`);
+    await other.send(...names.map((name) => declareQueue(name, { 'x-max-length': 0, 'x-overflow': 'reject-publish' })));
+    const shardOf = (name: string) => world.cluster.node(1).cluster.metadata.queue('/', name)!.shard;
+    const full = names.find((name) => shardOf(name) === shardOf('a'))!;
+    await other.publish('', 'a', '1');
+    await client.send(consume('a', 'c'));
+    await client.send({ kind: 'basic.cancel', consumerTag: 'c', nowait: false });
+    await client.publish('', full, 'result');
+    expect(await client.send(ack(1), commit)).toMatchObject([
+      { replyText: 'PRECONDITION_FAILED - nothing was committed: a queue is full and refuses a message' },
+    ]);
+    expect(await ready()).toEqual([1, 0, 0]);
+  });
+
   test('is one batch in each shard: settlements and publishes together', async () => {
     await other.publish('', 'a', 'in');
     await client.send(get('a', false));
@@ -106,7 +132,7 @@ describe('a transaction', () => {
     await other.publish('', 'a', 'in');
     await client.send(get('a', false));
     for (const queue of ['d', 'e', 'd', 'a']) await client.publish('', queue, `for ${queue}`);
-    // Everything has arrived when the client hears of it.
+    // All messages of a transaction have arrived when the client hears of its commit.
     expect(await client.send(ack(1), commit)).toEqual([{ kind: 'tx.commit-ok' }]);
     expect(await counts()).toEqual([1, 2, 1]);
     await other.send(get('d'));

@@ -24,7 +24,7 @@ class World {
     const broker = {
       clock: { after },
       cluster: { isBusy, pipe: () => ({ credit }) },
-      options: { consumerWindow: 100, consumerRestMillisecondsMax },
+      options: { consumerWindow: 100, consumerRestMillisecondsMax, reserveMax: 16, reserveMilliseconds: 10 },
     } as unknown as Broker;
     this.windows = new Windows(broker, {} as ChannelEvents, this.delivering as Delivering, () => this.grant());
     this.consumer.grantedTo = 100;
@@ -52,7 +52,7 @@ describe('a consumer without a limit of its own', () => {
     world.delivered(20, 1);
     expect([world.granted, world.rests.map(({ milliseconds }) => milliseconds)]).toEqual([[], [3]]);
     world.rests[0]!.over();
-    // Deliveries during the pause count for the next one.
+    // Deliveries during a pause count for the next pause.
     expect([world.granted, world.rests.map(({ milliseconds }) => milliseconds)]).toEqual([[], [3, 1]]);
     world.rests[1]!.over();
     expect([world.granted, world.rests.length]).toEqual([[180], 2]);

@@ -2,9 +2,10 @@
 
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, describe, expect, it, vi } from 'vitest';
-import { joinText, parseClusterFlags, runClusterCommand, statusText } from '../../../node/cli/cluster.ts';
+import { afterEach, describe, expect, it } from 'vitest';
+import { joinText, statusText } from '../../../node/cli/commands/cluster.ts';
 import type { ClusterView } from '../../../node/cli/find-cluster.ts';
+import { runLine } from '../../support/command-line.ts';
 
 const view: ClusterView = {
   clusterName: 'warren',
@@ -31,30 +32,19 @@ describe('warren cluster', () => {
     for (const each of [server, ...servers]) each?.close();
     server = null;
     servers = [];
-    vi.restoreAllMocks();
   });
 
-  it.each<[string[], object]>([
-    [[], { action: 'status', http: null }],
-    [['status', '--http', 'h:1'], { action: 'status', http: 'h:1' }],
-    [['join'], { action: 'join', name: '' }],
-    [['join', 'n9'], { action: 'join', name: 'n9' }],
-    [['leave', '3'], { action: 'leave', node: '3' }],
-    [['replace', 'n2', 'n9'], { action: 'replace', node: 'n2', name: 'n9' }],
-  ])('accepts %j', (flags, expected) => {
-    expect(parseClusterFlags(flags)).toMatchObject({ ok: true, ...expected });
-  });
-
-  it.each<[string[], string]>([
-    [['grow'], 'unknown action "grow"'],
-    [['leave'], 'a node must follow'],
-    [['leave', 'a', 'b'], 'unexpected "b"'],
-    [['leave', 'a b'], 'must be the name or number'],
-    [['status', '--http', 'h'], '--http: must be HOST:PORT'],
-    [['--node'], "Unknown option '--node'"],
-  ])('refuses %j', (flags, error) => {
-    const parsed = parseClusterFlags(flags);
-    expect(parsed.ok ? '' : parsed.error).toContain(error);
+  it.each<[string, string]>([
+    ['grow', 'unknown action "grow"'],
+    ['leave', 'NODE is missing'],
+    ['leave a b', 'unexpected "b"'],
+    ['leave a/b', 'must be the name or number of a node'],
+    ['status --force', '--force has no meaning here'],
+    ['status --http h', 'must be HOST:PORT or a URL'],
+    ['--node', 'unknown flag --node'],
+  ])('refuses "%s", and asks no node', async (line, error) => {
+    const { code, errors } = await runLine(`cluster ${line}`, {});
+    expect([code, errors]).toEqual([2, expect.stringContaining(error)]);
   });
 
   it('shows nodes, their leaderships and replicas, and moving shards', () => {
@@ -86,13 +76,6 @@ describe('warren cluster', () => {
     );
   });
 
-  const listen = (): string[] => {
-    const told: string[] = [];
-    for (const stream of ['log', 'error'] as const)
-      vi.spyOn(console, stream).mockImplementation((line: string) => void told.push(line));
-    return told;
-  };
-
   /** Starts a fake node that answers GET /cluster; returns its address. */
   const answering = async (clusterId: string, milliseconds = 0): Promise<string> => {
     const node = createServer((_, response) => {
@@ -103,60 +86,86 @@ describe('warren cluster', () => {
     return `127.0.0.1:${(node.address() as AddressInfo).port}`;
   };
 
+  const run = (line: string, ...local: string[][]) => runLine(`cluster ${line}`.trim().split(' '), {}, '', () => local);
+
   it("finds this machine's cluster by any node that answers", async () => {
     const http = await answering('c1');
-    const told = listen();
-    expect(await runClusterCommand([], () => [['127.0.0.1:1', http]])).toBe(0);
-    expect(told[0]).toContain('cluster warren (c1)');
-    expect(await runClusterCommand([], () => [['127.0.0.1:1']])).toBe(1);
-    expect(told[1]).toMatch(
+    expect(await run('', ['127.0.0.1:1', http])).toMatchObject({ code: 0, out: expect.stringContaining('(c1)') });
+    const { code, errors } = await run('', ['127.0.0.1:1']);
+    expect(code).toBe(3);
+    expect(errors).toMatch(
       /^warren: no answer from 127.0.0.1:1: .*"warren start" starts a cluster here; --http HOST:PORT/,
     );
   });
 
   it('is patient with the last node that it can ask', async () => {
     const [slow, quick] = [await answering('slow', 3500), await answering('quick')];
-    const told = listen();
-    expect(await Promise.all([[slow], [slow, quick]].map((nodes) => runClusterCommand([], () => [nodes])))).toEqual([
-      0, 0,
-    ]);
-    expect(told.sort()).toEqual([expect.stringContaining('(quick)'), expect.stringContaining('(slow)')]);
+    const runs = await Promise.all([run('', [slow]), run('', [slow, quick])]);
+    expect(runs.map(({ out }) => /\((.*)\)/.exec(out)?.[1])).toEqual(['slow', 'quick']);
   });
 
   it('shows the first of several clusters, and changes none until the user names one', async () => {
     const [one, two] = [await answering('c1'), await answering('c2')];
-    const told = listen();
-    expect(await runClusterCommand(['status'], () => [[one], [two], [one]])).toBe(0);
-    expect(told[0]).toContain(`This is ${one}; for another add --http ${two}`);
-    expect(told[1]).toContain('cluster warren (c1)');
-    expect(await runClusterCommand(['leave', 'n3'], () => [[one], [two]])).toBe(1);
-    expect(told[2]).toContain(`add --http ${one} or --http ${two}`);
+    const shown = await run('status', [one], [two], [one]);
+    expect(shown.errors).toContain(`This is ${one}; for another add --http ${two}`);
+    expect([shown.code, shown.out]).toEqual([0, expect.stringContaining('cluster warren (c1)')]);
+    const refused = await run('leave n3', [one], [two]);
+    expect([refused.code, refused.errors]).toEqual([2, expect.stringContaining(`add --http ${one} or --http ${two}`)]);
   });
 
-  it('sends a request to a node, and prints its answer', async () => {
+  it('asks the node that a flag or variable names, as its user, and for its cluster alone', async () => {
     const asked: string[] = [];
     server = createServer((request, response) => {
-      asked.push(`${request.method} ${request.url}`);
-      const refused = request.url === '/cluster/nodes/1/leave';
-      response.writeHead(request.method === 'GET' ? 200 : refused ? 409 : 202);
-      response.end(JSON.stringify(request.method === 'GET' ? view : refused ? { error: 'refused', reason: 'no' } : {}));
+      const { method, url, headers } = request;
+      asked.push(`${method} ${url} ${Buffer.from(headers.authorization!.slice('Basic '.length), 'base64')}`);
+      const refused = url!.startsWith('/cluster/nodes/1/leave');
+      response.writeHead(method === 'GET' ? 200 : refused ? 409 : 202);
+      response.end(
+        JSON.stringify(method === 'GET' ? view : refused ? { error: 'refused', reason: 'no' } : { node: 2 }),
+      );
     });
     await new Promise<void>((resolve) => server!.listen(0, '127.0.0.1', resolve));
     const http = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const told = listen();
-    expect(await runClusterCommand(['status', '--http', http])).toBe(0);
-    expect(await runClusterCommand(['leave', 'n2', '--http', http])).toBe(0);
-    expect(await runClusterCommand(['leave', '1', '--http', http])).toBe(1);
-    expect(await runClusterCommand(['leave', 'n9', '--http', http])).toBe(1);
-    expect(await runClusterCommand(['replace', '2', '--http', http])).toBe(0);
-    expect(await runClusterCommand(['status', '--http', '127.0.0.1:1'])).toBe(1);
-    expect(await runClusterCommand(['leave'])).toBe(1);
+    const other = [await answering('c2')];
+    const variables = { WARREN_CLI_HTTP: http, WARREN_CLI_USER: 'ann', WARREN_CLI_PASSWORD: 'x' };
+    const ask = (line: string, environment: Record<string, string> = {}) =>
+      runLine(`cluster ${line}`, environment, '', () => [other]);
+    for (const url of [http, `http://${http}`, `http://${http}/`])
+      expect((await ask(`status --http ${url}`)).code, url).toBe(0);
+    expect((await ask('leave n2', variables)).out).toContain('n2 leaves');
+    expect(JSON.parse((await ask(`leave n2 --json --http ${http}`)).out)).toEqual({ node: 2 });
+    expect((await ask('leave 3 --force', variables)).code).toBe(0);
+    expect(await ask('leave 1', variables)).toMatchObject({ code: 1, errors: 'warren: n1 cannot leave: no\n' });
+    expect((await ask('leave n9', variables)).errors).toBe('warren: the cluster has no node "n9": n1, n2, n3\n');
+    expect((await ask('replace 2', variables)).out).toContain('--cluster.replaces n2');
+    expect(await ask('status --http 127.0.0.1:1', variables)).toMatchObject({ code: 3 });
     const once = 'GET /cluster';
-    expect(asked).toEqual([once, once, 'POST /cluster/nodes/2/leave', once, 'POST /cluster/nodes/1/leave', once, once]);
-    expect(told[1]).toContain('n2 leaves');
-    expect(told[2]).toBe('warren: n1 cannot leave: no');
-    expect(told[3]).toBe('warren: the cluster has no node "n9": n1, n2, n3');
-    expect(told[4]).toContain('--cluster.replaces n2');
-    expect(told[5]).toContain('no answer from 127.0.0.1:1');
+    const leave = (node: number) => `POST /cluster/nodes/${node}/leave?cluster=c1`;
+    expect(asked).toEqual([
+      ...[once, once, once].map((line) => `${line} guest:guest`),
+      `${once} ann:x`,
+      `${leave(2)} ann:x`,
+      `${once} guest:guest`,
+      `${leave(2)} guest:guest`,
+      `${once} ann:x`,
+      `${leave(3)}&force=true ann:x`,
+      `${once} ann:x`,
+      `${leave(1)} ann:x`,
+      ...[once, once].map((line) => `${line} ann:x`),
+    ]);
+  });
+});
+
+describe('warren rebuild', () => {
+  it('asks the node that the user names, and no other', async () => {
+    for (const [line, error] of [
+      ['', 'GROUP is missing'],
+      ['shard-3', '--http HOST:PORT must name the node'],
+      ['shards --http h:1', 'must be a group'],
+      ['3 4 --http h:1', 'unexpected "4"'],
+    ]) {
+      const { code, errors } = await runLine(`rebuild ${line}`.trim(), {}, '', () => [['127.0.0.1:1']]);
+      expect([code, errors], line).toEqual([2, expect.stringContaining(error!)]);
+    }
   });
 });

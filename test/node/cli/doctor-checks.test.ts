@@ -129,14 +129,14 @@ describe('the doctor', () => {
 });
 
 describe('a node is needed by the shards', () => {
-  /** Led by this node, 1. `behind`: entries that the replicas of nodes 2 and 3 lack. */
+  /** A shard that this node leads, which is node 1. `behind`: entries that the replicas of nodes 2 and 3 lack. */
   const led = (name: string, behind: readonly number[]) => ({
     ...{ name, role: 'leader' },
     lag: behind.map((entries, at) => ({ node: at + 2, match: 0, behind: entries })),
   });
   const neededWith = (node: number, groups: object[], down: readonly number[] = []) => {
     const known = numbers.map((number) => ({ node: number, up: !down.includes(number) }));
-    return needed({ node: 1, nodes: known, groups } as unknown as Parameters<typeof needed>[0], node);
+    return needed({ node: 1, nodes: known, groups } as unknown as Parameters<typeof needed>[0], [node]);
   };
 
   it('whose other replicas are down or far behind', () => {

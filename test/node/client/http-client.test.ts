@@ -127,11 +127,34 @@ describe('errors', () => {
     await wrong.close();
   });
 
+  it('come before a request that would go to another path, without a name', async () => {
+    await expect(client.publish('', 'x')).rejects.toMatchObject({ code: 'bad-request', status: null });
+    expect(() => new WarrenClient({ urls: world.urls, vhost: '' })).toThrow('vhost is empty');
+  });
+
   it('of a batch tell of each message', async () => {
     const bad = { body: 'x', priority: 1, replyTo: 'amq.rabbitmq.reply-to' };
     const error = await client.publishAll('orders', [{ body: 'good' }, bad]).catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'bad-request', outcomes: [{ isRepeat: false }, { code: 'bad-request' }] });
     expect((await take('orders', 1))[0]!.text()).toBe('good');
+  });
+});
+
+describe('a login', () => {
+  const urlsOf = (login: string) => world.urls.map((url) => url.replace('://', `://${login}@`));
+
+  it('is that of the URLs, unless an option names another user', async () => {
+    const wrong = new WarrenClient({ urls: urlsOf('guest:not%20it') });
+    await expect(wrong.publish('orders', 'x')).rejects.toMatchObject({ code: 'login-refused' });
+    const right = new WarrenClient({ urls: urlsOf('nobody:wrong'), user: 'guest' });
+    await right.publish('orders', 'by guest');
+    await Promise.all([wrong.close(), right.close()]);
+    expect((await take('orders', 1))[0]!.text()).toBe('by guest');
+  });
+
+  it('is one for all nodes', () => {
+    const urls = [...urlsOf('guest:guest').slice(1), ...urlsOf('other:x').slice(0, 1)];
+    expect(() => new WarrenClient({ urls })).toThrow('urls name several users');
   });
 });
 

@@ -84,9 +84,9 @@ describe('definitions', () => {
     for (let seed = 1; seed <= 1_500; seed++) {
       const item = anything(createMemoryRandom(seed), 0);
       if (typeof item !== 'object' || item === null || Array.isArray(item)) continue;
-      // Each password takes tens of milliseconds, by design.
+      // Passwords are left out, because each takes tens of milliseconds, by design.
       const { password: _, ...rest } = item as { readonly password?: unknown };
-      const plan = new TenantPlan(metadata, seed % 2 === 0 ? '/' : null, () => {});
+      const plan = new TenantPlan(metadata, { lengthMin: 0, pattern: '' }, seed % 2 === 0 ? '/' : null, () => {});
       try {
         await plan.read(kind, rest, 'item');
       } catch (error) {

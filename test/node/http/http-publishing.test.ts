@@ -1,6 +1,7 @@
 // Publishing to queues by HTTP: what is stored, and what publishers hear.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { machineVersions, since } from '../../../cluster/machine/versions.ts';
 import { readStored } from '../../../node/message/stored.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { HttpWorld } from '../../support/http-world.ts';
@@ -96,10 +97,24 @@ describe('a message', () => {
     const statuses = many.map(({ status }) => status).sort();
     expect([statuses[0], statuses[3]]).toEqual([200, 429]);
     expect(many.find(({ status }) => status === 429)!.headers.get('retry-after')).toBe('1');
-    // Nothing keeps the memory.
+    // All memory for bodies is free again.
     expect((await world.ask('POST', 'orders/messages', Buffer.alloc(1000_000))).status).toBe(200);
     while ((await next()) !== null);
   });
+});
+
+it('a message with a delay is refused while a node does not know delays', async () => {
+  const before = since.workFeatures - 1;
+  const { shard, metadata } = machineVersions;
+  const versions = { shard: shard.slice(0, before), metadata: metadata.slice(0, before) };
+  const older = await HttpWorld.start(1, 13, {}, 5, versions);
+  expect((await older.ask('PUT', 'orders', { durable: true })).status).toBe(201);
+  expect(await older.ask('POST', 'orders/messages', 'a', { 'x-delay': '1000' })).toMatchObject({
+    status: 400,
+    body: { reason: expect.stringContaining('a delay is available once every node runs this release (not yet: n1)') },
+  });
+  expect(await older.ask('POST', 'orders/messages', 'a', { 'x-delay': '0' })).toMatchObject({ status: 200 });
+  await older.close();
 });
 
 describe('a batch', () => {
@@ -119,10 +134,17 @@ describe('a batch', () => {
       message!.properties,
     ]);
     expect(got).toEqual([
-      ['{"order":1}', { contentType: 'application/json', deliveryMode: 2, headers: { 'x-deduplication-id': 'a' } }],
+      [
+        '{"order":1}',
+        {
+          contentType: 'application/json',
+          deliveryMode: 2,
+          headers: { 'x-deduplication-id': 'a', 'x-deduplicated': 1 },
+        },
+      ],
       [Buffer.from('höflich').toString('latin1'), { deliveryMode: 2, type: 'text', headers: { n: 1 } }],
       ['\x00\xff', { deliveryMode: 2, contentType: 'x/y' }],
-      ['longlonglong', { deliveryMode: 2, headers: { n: 2, 'x-deduplication-id': 'b' } }],
+      ['longlonglong', { deliveryMode: 2, headers: { n: 2, 'x-deduplication-id': 'b', 'x-deduplicated': 1 } }],
     ]);
   });
 

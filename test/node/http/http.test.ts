@@ -3,21 +3,25 @@
 import { createHash } from 'node:crypto';
 import { createServer, request, type Server } from 'node:http';
 import { connect } from 'node:net';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { createNet } from '../../../cluster/index.ts';
-import { parseRebuildFlags, rebuildGroup } from '../../../node/cli/rebuild.ts';
-import { isMissingAddress } from '../../../node/errors.ts';
-import { type HttpServer, startHttpServer } from '../../../node/http/server.ts';
-import { listenAddresses } from '../../../node/listen-check.ts';
-import { type Measures, ProcessWatch } from '../../../node/measures.ts';
+import { Changes } from '../../../node/access/changes.ts';
+import type { BrokerApi } from '../../../node/broker/api.ts';
+import { BrokerError, isMissingAddress } from '../../../node/errors.ts';
+import { Authentication } from '../../../node/http/management/authentication.ts';
+import type { Sessions } from '../../../node/http/ui/sessions.ts';
+import { listenAddresses } from '../../../node/process/listen-check.ts';
+import type { OpenDoors } from '../../../node/process/open-doors.ts';
+import { healthOf, type Phase, readinessOf, reasonsMax, type StatusView } from '../../../node/process/status.ts';
 import type { Finding } from '../../../node/statistics/counts.ts';
-import { healthOf, type Phase, readinessOf, reasonsMax, type StatusView } from '../../../node/status.ts';
+import { type Measures, ProcessWatch } from '../../../node/statistics/measures.ts';
+import { runLine } from '../../support/command-line.ts';
+import { openHttp } from '../../support/http-door.ts';
+import { quietLog } from '../amqp/harness.ts';
 import { freeHttpPort } from '../ports.ts';
 
 const group = (name: string, leader: number, halted: string | null = null) => ({ name, leader, halted });
 const fine: StatusView = { ready: true, groups: [group('meta', 1), group('shard-1', 2)] };
-
-const ui = { milliseconds: 1000, streamsMax: 4, streamsOfLoginMax: 2, answerLengthMax: 65_536 };
 
 describe('health', () => {
   it.each<[string, Phase, StatusView | null, string[]]>([
@@ -91,7 +95,7 @@ describe('health', () => {
 });
 
 describe('the HTTP port', () => {
-  let server: HttpServer | null = null;
+  let server: OpenDoors | null = null;
   let blocker: Server | null = null;
   const closing: ({ close(): Promise<void> } | null)[] = [];
   afterEach(async () => {
@@ -108,11 +112,29 @@ describe('the HTTP port', () => {
     return group === 0 ? 'this node leads it' : null;
   };
 
+  const logged: object[] = [];
+  const warned: object[] = [];
+  const log = {
+    ...quietLog,
+    info: (details: object) => void logged.push(details),
+    warn: (details: object) => void warned.push(details),
+  };
+  const changes = new Changes(log, () => 0);
+  /** `ann` is an administrator, `bob` is none; the password of each is the user's name. */
+  const login: BrokerApi['login'] = (user, password, _remoteAddress, reply) => {
+    const tags = user === 'ann' ? ['administrator'] : ['monitoring'];
+    if (password === user) reply({ ok: true, value: { user, uid: 1, tags } });
+    else reply({ ok: false, error: new BrokerError('login-refused', 'wrong password') });
+    return () => {};
+  };
+  const authentication = new Authentication({ login } as BrokerApi, { cookie: 'c' } as Sessions, [], log);
+  const as = (user: string) => ({ authorization: `Basic ${Buffer.from(`${user}:${user}`).toString('base64')}` });
+
   let found: readonly Finding[] = [];
-  const left: number[] = [];
+  const left: (readonly [node: number, isForced: boolean])[] = [];
   /** Node 1 refuses to leave. */
-  const leave = async (node: number) => {
-    left.push(node);
+  const leave = async (node: number, isForced: boolean) => {
+    left.push([node, isForced]);
     return node === 1 ? 'it is the last node' : null;
   };
 
@@ -130,16 +152,21 @@ describe('the HTTP port', () => {
     const sources = {
       phase,
       status,
+      access: () => ({ authentication, changes }),
       measures,
       findings,
       management,
       sqs,
+      view: async () => status(),
+      process: () => null,
+      metricsOfOthers: async () => [],
+      others: () => [],
       formingWith,
       rebuild,
       leave,
       failed: () => {},
     };
-    server = await startHttpServer({ hosts, port, connectionsMax: 10, ui }, sources);
+    server = await openHttp(sources, { 'http.host': hosts, 'http.port': port }, log);
     return `http://127.0.0.1:${port}`;
   }
 
@@ -161,7 +188,10 @@ describe('the HTTP port', () => {
       expect([status, headers.get('x-content-type-options')], file).toEqual([200, 'nosniff']);
       expect(headers.get('content-type')).toMatch(/^(text\/(javascript|css)|image\/svg)/);
     }
-    expect((await fetch(`${url}/health`)).headers.get('content-type')).toBe('application/json');
+    const health = await fetch(`${url}/health`);
+    expect(health.headers.get('content-type')).toBe('application/json');
+    // Longer than load balancers keep idle connections.
+    expect(health.headers.get('keep-alive')).toBe('timeout=75');
     expect((await fetch(`${url}/`)).status).toBe(404);
   });
 
@@ -251,18 +281,34 @@ describe('the HTTP port', () => {
     expect((await fetch(`${url}/metrics`, { method: 'POST' })).status).toBe(405);
   });
 
-  it('removes a node on request, or gives the reason of the refusal', async () => {
-    const url = await start(() => fine);
+  it('removes a node for an administrator of its cluster, or gives the reason of the refusal', async () => {
+    const url = await start(() => ({ ...fine, clusterId: 'c1' }));
     const post = async (path: string, headers = {}) => {
-      const response = await fetch(`${url}${path}`, { method: 'POST', headers });
+      const response = await fetch(`${url}${path}`, { method: 'POST', headers: { ...as('ann'), ...headers } });
       return [response.status, await response.json()];
     };
-    expect(await post('/cluster/nodes/3/leave')).toEqual([202, { node: 3, status: 'leaving' }]);
+    expect((await fetch(`${url}/cluster/nodes/3/leave`, { method: 'POST' })).status).toBe(401);
+    expect((await post('/cluster/nodes/3/leave', as('bob')))[1]).toMatchObject({
+      reason: "user 'bob' needs the tag administrator for this",
+    });
+    expect(await post('/cluster/nodes/3/leave?cluster=another')).toEqual([
+      409,
+      { error: 'refused', reason: "this node belongs to cluster 'c1', not to 'another'" },
+    ]);
+    expect(logged).toEqual([]);
+    expect(await post('/cluster/nodes/3/leave?cluster=c1')).toEqual([202, { node: 3, status: 'leaving' }]);
+    const details = { node: 3 };
+    expect(logged).toEqual([{ event: 'removeNode', user: 'ann', remoteAddress: '127.0.0.1', details }]);
     expect(await post('/cluster/nodes/1/leave')).toEqual([409, { error: 'refused', reason: 'it is the last node' }]);
     expect((await fetch(`${url}/cluster/nodes/3/leave`)).status).toBe(405);
     expect((await post('/cluster/nodes/3/leave', { origin: 'http://elsewhere.example' }))[0]).toBe(403);
     expect((await post('/cluster/nodes/x/leave'))[0]).toBe(404);
-    expect(left).toEqual([3, 1]);
+    expect((await post('/cluster/nodes/2/leave?force=true'))[0]).toBe(202);
+    expect(left).toEqual([
+      [3, false],
+      [1, false],
+      [2, true],
+    ]);
   });
 
   it('explains how to rebuild a halted replica, and rebuilds one on request', async () => {
@@ -276,7 +322,7 @@ describe('the HTTP port', () => {
       groups: [{ ...halted.groups[0], command }],
     });
     const post = async (path: string, headers = {}) => {
-      const response = await fetch(`${url}${path}`, { method: 'POST', headers });
+      const response = await fetch(`${url}${path}`, { method: 'POST', headers: { ...as('ann'), ...headers } });
       return [response.status, await response.json()];
     };
     expect(await post('/groups/3/rebuild')).toEqual([202, { group: 3, status: 'rebuilding' }]);
@@ -287,32 +333,14 @@ describe('the HTTP port', () => {
     expect((await post('/groups/3/rebuild', { origin: 'http://elsewhere.example' }))[0]).toBe(403);
     expect(rebuilt).toEqual([3, 0]);
     const address = url.slice('http://'.length);
-    expect(parseRebuildFlags(['shard-3', '--http', address])).toEqual({ ok: true, group: 3, http: address });
-    expect(parseRebuildFlags(['meta', '--http', address])).toMatchObject({ group: 0 });
-    expect(parseRebuildFlags(['3', '--http=h:1'])).toMatchObject({ group: 3 });
-    const told: string[] = [];
-    const tell = (line: string) => void told.push(line);
-    const spies = [
-      vi.spyOn(console, 'log').mockImplementation(tell),
-      vi.spyOn(console, 'error').mockImplementation(tell),
-    ];
-    expect(await rebuildGroup(['shard-3', '--http', address])).toBe(0);
-    expect(await rebuildGroup(['meta', '--http', address])).toBe(1);
-    expect(await rebuildGroup(['meta', '--http', '127.0.0.1:1'])).toBe(1);
-    expect(await rebuildGroup([])).toBe(1);
-    for (const spy of spies) spy.mockRestore();
+    const variables = { WARREN_CLI_USER: 'ann', WARREN_CLI_PASSWORD: 'ann\r\n' };
+    const done = await runLine(`rebuild shard-3 --http ${address}`, variables);
+    expect([done.code, done.out]).toEqual([0, expect.stringContaining('being rebuilt')]);
+    const refused = await runLine('rebuild meta', { ...variables, WARREN_CLI_HTTP: `http://${address}` });
+    expect(refused).toMatchObject({ code: 1, errors: 'warren: refused: this node leads it\n' });
+    expect((await runLine(`rebuild 3 --http ${address} --user bob`, variables)).errors).toContain('refuses the login');
+    expect((await runLine('rebuild meta --http 127.0.0.1:1', variables)).code).toBe(3);
     expect(rebuilt).toEqual([3, 0, 3, 0]);
-    expect(told[0]).toContain('being rebuilt');
-    expect(told[1]).toBe('warren: refused: this node leads it');
-    expect(told[2]).toContain('no answer from 127.0.0.1:1');
-    for (const wrong of [
-      [],
-      ['shard-3'],
-      ['shards', '--http', address],
-      ['3', '4', '--http', address],
-      ['3', '--http', 'h'],
-    ])
-      expect(parseRebuildFlags(wrong).ok, wrong.join(' ')).toBe(false);
   });
 
   it('refuses other paths and methods, and survives a failing status', async () => {
@@ -339,8 +367,9 @@ describe('the HTTP port', () => {
   });
 
   it('starts without an address that the machine lacks, if it has another', async () => {
+    warned.length = 0;
     const url = await start(() => fine, ['127.0.0.1', '203.0.113.7']);
-    expect(server?.unavailable).toEqual(['203.0.113.7']);
+    expect(warned).toEqual([{ host: '203.0.113.7' }]);
     expect((await fetch(`${url}/health`)).status).toBe(200);
     await expect(start(() => fine, ['203.0.113.7'])).rejects.toMatchObject({ code: 'EADDRNOTAVAIL' });
   });
@@ -352,15 +381,29 @@ describe('the HTTP port', () => {
     findings: () => [],
     management: () => null,
     sqs: () => null,
+    view: async () => fine,
+    process: () => null,
+    metricsOfOthers: async () => [],
+    others: () => [],
     formingWith: () => null,
+    access: () => null,
     rebuild,
     leave,
     failed: () => {},
   };
 
+  it('answers Amazon SQS in its own words while the node starts, so that SDKs try again', async () => {
+    const url = await start(() => null);
+    const json = await fetch(url, { method: 'POST', headers: { 'x-amz-target': 'AmazonSQS.ListQueues' }, body: '{}' });
+    expect([json.status, json.headers.get('x-amzn-query-error')]).toEqual([503, 'ServiceUnavailable;Receiver']);
+    expect(await json.json()).toMatchObject({ __type: 'com.amazon.coral.service#ServiceUnavailable' });
+    const xml = await fetch(`${url}/?Action=ListQueues`);
+    expect([xml.status, await xml.text()]).toEqual([503, expect.stringContaining('<Code>ServiceUnavailable</Code>')]);
+  });
+
   it('announces each port with what it serves', async () => {
     const [port, metricsPort, sqsPort] = [await freeHttpPort(), await freeHttpPort(), await freeHttpPort()];
-    server = await startHttpServer({ hosts: ['127.0.0.1'], port, metricsPort, sqsPort, connectionsMax: 10, ui }, idle);
+    server = await openHttp(idle, { 'http.port': port, 'prometheus.port': metricsPort, 'sqs.port': sqsPort });
     expect(server.endpoints.map(({ protocol, port: announced }) => [protocol, announced])).toEqual([
       ['http', port],
       ['http/prometheus', metricsPort],
@@ -372,7 +415,7 @@ describe('the HTTP port', () => {
     const port = await freeHttpPort();
     blocker = createServer();
     await new Promise<void>((resolve) => blocker?.listen(port, '127.0.0.1', resolve));
-    const starting = startHttpServer({ hosts: ['::1', '127.0.0.1'], port, connectionsMax: 10, ui }, idle);
+    const starting = openHttp(idle, { 'http.host': ['::1', '127.0.0.1'], 'http.port': port });
     await expect(starting).rejects.toMatchObject({ code: 'EADDRINUSE' });
   });
 });

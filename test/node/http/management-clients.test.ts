@@ -4,7 +4,7 @@ import amqplib, { type ChannelModel } from 'amqplib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { AnswerQuestion, Answers, Cluster, MissingReason } from '../../../cluster/index.ts';
 import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
-import { type AmqpServer, createAmqpServer } from '../../../node/amqp/server.ts';
+import { createAmqpServer } from '../../../node/amqp/server.ts';
 import type { Principal } from '../../../node/broker/api.ts';
 import { ByteRates } from '../../../node/http/management/byte-rates.ts';
 import { answerForClients, listQuestion, type Page } from '../../../node/http/management/client-answers.ts';
@@ -14,24 +14,32 @@ import { Rows } from '../../../node/http/management/lists.ts';
 import { type Answer, namesOf } from '../../../node/http/management/routes.ts';
 import { Turns } from '../../../node/http/management/turns.ts';
 import type { ClientFacts, ClientSocket } from '../../../node/listener/client-socket.ts';
+import type { Listener } from '../../../node/listener/listener.ts';
 import type { ChannelFacts } from '../../../node/listener/protocol.ts';
 import { FakeBackend } from '../amqp/fake-backend.ts';
 import { quietLog } from '../amqp/harness.ts';
 
 type Row = { readonly [name: string]: unknown };
 const turns = new Turns(2);
-type Listener = Pick<AmqpServer, 'clients'>;
+type WithClients = Pick<Listener, 'clients'>;
 
 /** Nodes that only ask each other: n1, n2, … `missing`: errors of further nodes. */
-function nodesWith(listeners: readonly Listener[], missing: readonly MissingReason[] = []) {
+function nodesWith(listeners: readonly WithClients[], missing: readonly MissingReason[] = []) {
   const asked: { readonly name: string; readonly length: number }[] = [];
   const functions = listeners.map((listener, i) => {
     const answers = new Map<string, AnswerQuestion>();
-    const singleActive = { arguments: { 'x-single-active-consumer': true } };
-    const metadata = { queue: (_: string, name: string) => (name === 'single' ? singleActive : undefined) };
+    const single = { uid: 1, shard: 1, arguments: { 'x-single-active-consumer': true } };
+    const metadata = {
+      queue: (_: string, name: string) => (name === 'single' ? single : undefined),
+      effectiveArguments: () => single.arguments,
+    };
     const cluster = {
       alarm: null,
       metadata,
+      status: () => ({ node: i + 1 }),
+      /** A consumer of another node is the active one. */
+      queueStatus: (_: number, __: number, done: (status: object) => void) =>
+        done({ active: { node: 9, consumer: 1 } }),
       answer: (name: string, answer: AnswerQuestion) => answers.set(name, answer),
     };
     answerForClients(cluster as unknown as Cluster, `n${i + 1}`, [listener], turns);
@@ -82,17 +90,17 @@ it('a rate of bytes is that since the last look, five seconds ago or more', () =
 });
 
 describe('clients of several nodes', () => {
-  let servers: AmqpServer[];
+  let servers: Listener[];
   let clients: ChannelModel[];
 
   beforeEach(async () => {
     servers = [];
     clients = [];
     for (let i = 0; i < 2; i++) {
-      const ports = { net: createNet(), clock: createClock(), random: createRandom() };
+      const ports = { clock: createClock(), random: createRandom() };
       const server = createAmqpServer({ closeMilliseconds: 200 }, ports, new FakeBackend(), quietLog);
       servers.push(server);
-      const [port] = await server.listen([{ host: '127.0.0.1', port: 0 }]);
+      const port = await server.listen({ host: '127.0.0.1', port: 0 }, createNet());
       const clientProperties = { connection_name: `client ${i + 1}` };
       clients.push(await amqplib.connect(`amqp://guest:guest@127.0.0.1:${port}?heartbeat=7`, { clientProperties }));
     }
@@ -134,7 +142,7 @@ describe('clients of several nodes', () => {
     });
     expect(connection.connected_at).toBeGreaterThan(before);
     expect(connection.recv_oct).toBeGreaterThan(300);
-    // Nagios adds these up.
+    // Nagios adds up the rates of all connections.
     expect(connection).toMatchObject({ recv_oct_details: { rate: expect.any(Number) } });
     expect((connection.send_oct_details as { rate: number }).rate).toBeGreaterThan(0);
 
@@ -155,10 +163,8 @@ describe('clients of several nodes', () => {
         ...{ prefetch_count: 3, arguments: { 'x-priority': 4 }, channel_details: { name, number: 1, node: 'n2' } },
         ...plain,
       },
-      { consumer_tag: 'of single', exclusive: false },
+      { consumer_tag: 'of single', exclusive: false, active: false, activity_status: 'waiting', consumer_timeout: 0 },
     ]);
-    // Only the queue's shard knows which of its consumers is active.
-    expect(consumers[1]).not.toHaveProperty('active');
     const one = await call('GET', `channels/${encodeURIComponent(name)}`);
     expect(one.body).toMatchObject({
       name,
@@ -234,11 +240,11 @@ describe('nodes that do not answer', () => {
 });
 
 describe('a node with many clients', () => {
-  const consumer = { queue: 'q', noAck: false, exclusive: false, prefetch: 0, arguments: {} };
+  const consumer = { queue: 'q', noAck: false, exclusive: false, prefetch: 0, arguments: {}, timeoutMilliseconds: 0 };
   const channel = (number: number, consumers: number): ChannelFacts => ({
     ...{ number, hasConfirms: false, isTransactional: false, prefetch: 0, channelPrefetch: 0 },
     ...{ unsettled: 0, unconfirmed: 0, heldPublishes: 0, heldSettlements: 0 },
-    consumers: Array.from({ length: consumers }, (_, i) => ({ ...consumer, tag: `${number}.${i}` })),
+    consumers: Array.from({ length: consumers }, (_, i) => ({ ...consumer, number: i, tag: `${number}.${i}` })),
   });
   const client = (number: number, channels: number, clientProperties = {}): ClientSocket => {
     const addresses = { remoteAddress: `10.0.0.1:${number}`, localAddress: '10.0.0.2:5672' };

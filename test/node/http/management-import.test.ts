@@ -5,11 +5,12 @@ import { PassThrough } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Document, readDocument, readObject } from '../../../node/http/management/body.ts';
+import { findJsonProblem } from '../../../node/http/management/json-problem.ts';
 import { Turns } from '../../../node/http/management/turns.ts';
 
 const turns = new Turns(1);
 const limits = { bodyBytesMax: 1 << 20, valueBytesMax: 1 << 16 };
-/** So small that everything is read part by part. */
+/** Limits so low that everything is read part by part. */
 const narrow = { ...limits, valueBytesMax: 64 };
 
 function request(body: Buffer | string, type = 'application/json'): IncomingMessage {
@@ -70,6 +71,15 @@ describe('definitions', () => {
     await expect(readDocument(request(body, type), limits, turns)).rejects.toThrow(reason);
   });
 
+  it('joined by hand, with a section twice, are read whole', async () => {
+    const twice = `{"queues": [{"name": "a"}], "users": [], "queues": [{"name": "b"}, {"name": "c"}]}`;
+    for (const some of [limits, narrow])
+      expect(await contents(await readDocument(request(twice), some, turns))).toEqual({
+        queues: [{ name: 'a' }, { name: 'b' }, { name: 'c' }],
+        users: [],
+      });
+  });
+
   it("with one item that is too large are refused with the item's name and the limit", async () => {
     const large = { queues: [{ name: 'a' }, { name: 'b'.repeat(100) }] };
     const reading = readDocument(request(JSON.stringify(large)), narrow, turns).then(contents);
@@ -109,5 +119,56 @@ describe('a JSON text read part by part', () => {
   ])('%s is refused', async (json) => {
     expect(() => JSON.parse(json)).toThrow();
     await expect(read(json)).rejects.toThrow(/the body is no JSON/);
+  });
+});
+
+describe('an error in JSON names line, column and what stands there', () => {
+  it.each([
+    ['{"a": [\n  {"b": 1},\n]}', "line 2, column 11 has a comma before ']': remove it"],
+    ['{"ü": [{"b": 1},\n\t]}', "line 1, column 16 has a comma before ']': remove it"],
+    ['{"a": [{"b": 1,}]}', "line 1, column 15 has a comma before '}': remove it"],
+    ['{"a": 1,\n}', "line 1, column 8 has a comma before '}': remove it"],
+    ['{"a": [{"b": 1} {"c": 2}]}', "line 1, column 17 has '{' where a comma is missing"],
+    ['{"a": 1 "b": 2}', `line 1, column 9 has '"' where a comma is missing`],
+    ['{"a": {"b" 1}}', "line 1, column 12 has '1' where a colon is missing"],
+    ['{"a": [{"b": }]}', "line 1, column 14 has '}' where a value is missing"],
+    ["{'a': 1}", "line 1, column 2 has ''': names and texts stand in"],
+    ['{"a": [{“b”: 1}]}', "line 1, column 9 has '“': names and texts stand in"],
+    ['{\n  // queues\n  "a": 1}', 'line 2, column 3 has a comment: JSON has none'],
+    ['{"a": [{"b": True}]}', "line 1, column 14 has 'True': values are true, false"],
+    ['{"a": ["^x\\.y$"]}', 'line 1, column 11 has a single backslash in a text'],
+    ['{"a": ["x\n"]}', 'line 1, column 10 has the end of a line in a text'],
+    // Brackets and quotes seem to fit until much later.
+    ['{"a": [{"b": "c}, {"d": 1}], "e": [{"f": "g"}]}', "line 1, column 21 has 'd' where a comma is missing"],
+    ['{"a": [{"b": 1}, {"c": 2]}', "line 1, column 25 has ']' where a comma is missing, or a bracket is wrong"],
+    ['{"a": [{"b": 1}', 'line 1, column 16 has its end, in the middle of a list'],
+    ['// queues\n{}', 'line 1, column 1 has a comment: JSON has none'],
+    ['{"a": 1} {"b": 2}', "line 1, column 10 has '{' after the end of the JSON"],
+  ])('%s', async (json, reason) => {
+    const contentsOf = async () => contents(await readDocument(request(json), limits, turns));
+    await expect(contentsOf()).rejects.toThrow(reason);
+    await expect(readObject(request(json), limits, turns)).rejects.toThrow(reason);
+  });
+
+  it('and is found in each text that is no JSON, and in no other', () => {
+    const isJson = (text: string): boolean => {
+      try {
+        JSON.parse(text);
+        return true;
+      } catch {
+        return false;
+      }
+    };
+    const inserted = fc.constantFrom('', ',', ']', '}', '{', '"', '\\', '1', '\n', 'a');
+    const texts = fc.tuple(fc.jsonValue({ maxDepth: 3 }), fc.nat(60), inserted).map(([value, at, more]) => {
+      const json = JSON.stringify(value);
+      return json.slice(0, at) + more + json.slice(at + (at % 2));
+    });
+    fc.assert(
+      fc.property(texts, (text) => {
+        expect(findJsonProblem(text, 0, 'end') === null).toBe(isJson(text));
+      }),
+      { numRuns: 2000 },
+    );
   });
 });

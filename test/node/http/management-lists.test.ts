@@ -65,7 +65,7 @@ describe('a list', () => {
     for (; !isDone; others++) await nextTurn();
     const { items } = (await asked) as { items: Row[] };
     expect(items.at(-1)?.name).toBe('q9999');
-    // It takes dozens of milliseconds, and each turn one or two.
+    // The answer takes dozens of milliseconds, and each turn one or two.
     expect(others).toBeGreaterThan(20);
   });
 

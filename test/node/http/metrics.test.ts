@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { renderMetrics } from '../../../node/http/metrics.ts';
-import { type Measures, ProcessWatch } from '../../../node/measures.ts';
+import { type Measures, ProcessWatch } from '../../../node/statistics/measures.ts';
 import { AmqpWorld, declareQueue, get } from '../../support/amqp-world.ts';
 import { consume } from '../amqp/harness.ts';
 

@@ -1,9 +1,11 @@
 // Amazon SQS: signatures, checksums and both protocols, without a broker. `test/interop/sqs.test.ts` has the real clients.
 
+import { createHash, createHmac } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import { KeySealer } from '../../../node/access/access-keys.ts';
-import { SqsError } from '../../../node/http/sqs/errors.ts';
+import { BrokerError } from '../../../node/errors.ts';
+import { SqsError, toSqsError } from '../../../node/http/sqs/errors.ts';
 import {
   attributesMd5,
   fromHeaders,
@@ -12,9 +14,15 @@ import {
   wantedOf,
 } from '../../../node/http/sqs/message-attributes.ts';
 import { isSqsRequest, type RawRequest, readCall } from '../../../node/http/sqs/protocol.ts';
-import { describeAttributes, readAttributes, wantedAttributes } from '../../../node/http/sqs/queue-attributes.ts';
-import { checkSignature, readSignature, signingKey } from '../../../node/http/sqs/signature.ts';
+import {
+  describeAttributes,
+  readAttributes,
+  readRedriveAllowPolicy,
+  wantedAttributes,
+} from '../../../node/http/sqs/queue-attributes.ts';
+import { readSignature, signatureProblem, signingKey } from '../../../node/http/sqs/signature.ts';
 import { SigningKeys } from '../../../node/http/sqs/signing-keys.ts';
+import { wishHeaders } from '../../../node/message/extras.ts';
 
 const secret = 'wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY';
 
@@ -35,12 +43,12 @@ describe('a signature', () => {
   const now = Date.parse('2015-08-30T12:36:00Z');
   const check = (request: RawRequest, by = secret, at = now) => {
     const signature = readSignature(request)!;
-    checkSignature(request, signature, signingKey(by, signature.scope), at);
+    return signatureProblem(request, signature, signingKey(by, signature.scope), at);
   };
 
   it('is right for the request, the secret and the time, and for no others', () => {
     expect(readSignature(vanilla())).toMatchObject({ keyId: 'AKIDEXAMPLE', region: 'us-east-1' });
-    check(vanilla());
+    expect(check(vanilla())).toBeNull();
     for (const bad of [
       () => check(vanilla(), 'another'),
       () => check(vanilla({ host: 'elsewhere.example' })),
@@ -49,12 +57,47 @@ describe('a signature', () => {
       () => check(vanilla(), secret, now + 301_000),
       () => check(vanilla(), secret, now - 301_000),
     ])
-      expect(bad).toThrow(SqsError);
+      expect(bad()).toMatch(/does not match|expired/);
+  });
+
+  it('covers path, query and headers as Amazon writes them: queries sorted and encoded, spaces in headers single', () => {
+    const time = '20150830T123600Z';
+    const scope = '20150830/us-east-1/service/aws4_request';
+    const empty = createHash('sha256').update('').digest('hex');
+    /** A request signed by its canonical text. */
+    const signed = (url: string, text: string, note = 'a') => {
+      const canonical = createHash('sha256').update(text).digest('hex');
+      const covered = ['AWS4-HMAC-SHA256', time, scope, canonical].join('\n');
+      const Signature = createHmac('sha256', signingKey(secret, scope)).update(covered).digest('hex');
+      const authorization = `AWS4-HMAC-SHA256 Credential=K/${scope}, SignedHeaders=host;x-note, Signature=${Signature}`;
+      return { ...vanilla({ authorization, 'x-note': note }), url };
+    };
+    const rest = (note: string) => `host:example.amazonaws.com\nx-note:${note}\n\nhost;x-note\n${empty}`;
+    for (const [url, note, canonical] of [
+      ['/', 'a', `GET\n/\n\n${rest('a')}`],
+      ['/a%20b', 'a', `GET\n/a%20b\n\n${rest('a')}`],
+      ['/?', 'a', `GET\n/\n\n${rest('a')}`],
+      ['/?b=2&a=x*y%20z&a', 'a', `GET\n/\na=&a=x%2Ay%20z&b=2\n${rest('a')}`],
+      ['/?a=b?c', 'a', `GET\n/\na=b%3Fc\n${rest('a')}`],
+      ['/', '  "a   b  c" d ', `GET\n/\n\n${rest('"a b c" d')}`],
+    ] as const) {
+      const request = signed(url, canonical, note);
+      expect([url, note, check(request)]).toEqual([url, note, null]);
+      expect(check({ ...request, url: `${url}x` })).toMatch(/does not match/);
+      expect(check({ ...request, header: (name) => (name === 'x-note' ? 'b' : request.header(name)) })).toMatch(
+        /does not match/,
+      );
+    }
   });
 
   it('may be missing', () => {
     expect(readSignature(vanilla({ authorization: 'Basic Z3Vlc3Q6Z3Vlc3Q=' }))).toBeNull();
   });
+});
+
+it('errors of the broker come without the words of AMQP', () => {
+  const { shape, message } = toSqsError(new BrokerError('access-refused', 'no right'));
+  expect([shape, message]).toEqual(['AccessDeniedException', 'no right']);
 });
 
 it('an access key can be read with the secret of its cluster only, and not under another id', () => {
@@ -104,11 +147,50 @@ describe('message attributes', () => {
       count: { DataType: 'Number', StringValue: '3' },
     });
     expect(Object.keys(wantedOf(more, ['car.*', 'raw']))).toEqual(['carrier', 'raw']);
+    expect(wantedOf(more, ['*'])).toEqual(more);
+  });
+
+  const text = (StringValue: string) => ({ DataType: 'String', StringValue });
+  const sent = { 'x-sqs-sent': 1 };
+
+  it('never act as headers of the broker, and come back whatever their names', () => {
+    const names = [
+      ...['CC', 'BCC', ...wishHeaders, 'x-death', 'x-first-death-queue'],
+      ...['x-sqs-sent', 'x-sqs-types', 'x-death-message-id', 'x-warren-deaths', 'x-delivery-count'],
+      ...['constructor', '__proto__', 'toString', 'x-request-id', 'n'.repeat(256)],
+    ];
+    for (const name of names) {
+      const given = Object.fromEntries([[name, { DataType: 'String.x', StringValue: 'v' }]]);
+      const headers = { ...toHeaders(readMessageAttributes(given)), ...sent };
+      expect([name, Object.entries(fromHeaders(headers))]).toEqual([name, Object.entries(given)]);
+    }
+    const acting = Object.fromEntries(names.slice(0, 8).map((name) => [name, text('v')]));
+    expect(Object.keys(toHeaders(acting))).toEqual(['x-sqs-attributes']);
+    expect(toHeaders({ 'x-request-id': text('7') })).toMatchObject({ 'x-request-id': '7' });
+    expect(fromHeaders({ ...sent, 'x-by-a-broker': 1, 'x-deduplicated': 1 })).toEqual({});
+  });
+
+  it('are read from messages that version 0.1 stored', () => {
+    const headers = {
+      carrier: 'rail',
+      weight: '12',
+      'x-sqs-types': '{"weight":"Number.kg"}',
+      'x-sqs-sender': 'ann',
+      ...sent,
+    };
+    expect(fromHeaders(headers)).toEqual({ ...carrier, weight: { DataType: 'Number.kg', StringValue: '12' } });
+  });
+
+  it('leave out what an AMQP client put in their place', () => {
+    const forged = '{"a":5,"b":{"DataType":"String"},"c":null,"d":{"DataType":"String","StringValue":"v"}}';
+    expect(fromHeaders({ ...sent, 'x-sqs-types': '7', 'x-sqs-attributes': forged })).toEqual({ d: text('v') });
+    expect(fromHeaders({ ...sent, 'x-sqs-types': 'no JSON', 'x-sqs-attributes': '[]' })).toEqual({});
   });
 
   it.each([
     { a: { DataType: 'String', StringValue: '' } },
     { a: { DataType: 'Number', StringValue: 'ten' } },
+    { a: { DataType: 'String', StringValue: 'a\u0008b' } },
     { a: { DataType: 'Text', StringValue: 'x' } },
     { 'AWS.x': { DataType: 'String', StringValue: 'x' } },
     Object.fromEntries(Array.from({ length: 11 }, (_, i) => [`a${i}`, { DataType: 'String', StringValue: 'x' }])),
@@ -127,6 +209,13 @@ describe('queue attributes', () => {
       [{ Colour: 'red' }, 'InvalidAttributeName'],
     ] as const)
       expect(() => readAttributes(attributes, false)).toThrow(expect.objectContaining({ shape }));
+    expect(readAttributes({ FifoQueue: 'True', ContentBasedDeduplication: 'FALSE' }, true)).toEqual({
+      FifoQueue: 'true',
+      ContentBasedDeduplication: 'false',
+    });
+    const limit = { FifoThroughputLimit: 'perMessageGroupId' };
+    expect(() => readAttributes(limit, true)).toThrow('needs DeduplicationScope');
+    expect(readAttributes(limit, true, { DeduplicationScope: 'messageGroup' })).toEqual(limit);
     const all = wantedAttributes(['All']);
     expect(describeAttributes({ DelaySeconds: '9' }, false, all)).toMatchObject({
       DelaySeconds: '9',
@@ -135,6 +224,20 @@ describe('queue attributes', () => {
     expect(describeAttributes({}, false, all)).not.toHaveProperty('ContentBasedDeduplication');
     expect(describeAttributes({}, true, all)).toHaveProperty('ContentBasedDeduplication', 'false');
   });
+});
+
+it.each([
+  ['null', true],
+  ['{"redrivePermission":"denyAll"}', true],
+  ['{"redrivePermission":"byQueue","sourceQueueArns":["arn:aws:sqs:a:0:b"]}', true],
+  ['{"redrivePermission":"byQueue"}', false],
+  ['{"redrivePermission":"allowAll","sourceQueueArns":["arn:aws:sqs:a:0:b"]}', false],
+  ['{"redrivePermission":"perhaps"}', false],
+  ['{"redrivePermission":"byQueue","sourceQueueArns":"arn:aws:sqs:a:0:b"}', false],
+])('the policy %s for dead letters of others is valid: %s', (policy, isValid) => {
+  const read = () => readRedriveAllowPolicy(policy);
+  if (isValid) expect(read()).toHaveProperty('redrivePermission');
+  else expect(read).toThrow(expect.objectContaining({ shape: 'InvalidParameterValueException' }));
 });
 
 describe('the older protocol', () => {
@@ -161,6 +264,34 @@ describe('the older protocol', () => {
       call('Action=CreateQueue&QueueName=q&Attribute.1.Name=DelaySeconds&Attribute.1.Value=5&Tag.1.Key=k&Tag.1.Value=v')
         .input,
     ).toEqual({ QueueName: 'q', Attributes: { DelaySeconds: '5' }, Tags: { k: 'v' } });
+  });
+
+  it.each([
+    ['more parameters than any request has', `Action=SendMessage${'&a'.repeat(2_000)}`],
+    ['a name of many parts', `Action=SendMessage&a${'.'.repeat(4 * 1024 * 1024)}=1`],
+    ['a name that is longer than any of SQS', `Action=SendMessage&${'a'.repeat(1_000)}=1`],
+  ])('refuses %s', (_, form) => {
+    expect(() => call(form)).toThrow(expect.objectContaining({ shape: 'SerializationException' }));
+  });
+
+  it('takes the largest batch', () => {
+    const entry = (i: number) =>
+      Array.from({ length: 10 }, (_, j) => {
+        const attribute = `SendMessageBatchRequestEntry.${i}.MessageAttribute.${j + 1}`;
+        return `${attribute}.Name=${'n'.repeat(256)}${j}&${attribute}.Value.DataType=String&${attribute}.Value.StringValue=v`;
+      }).join('&');
+    const { input } = call(`Action=SendMessageBatch&${Array.from({ length: 10 }, (_, i) => entry(i + 1)).join('&')}`);
+    expect(input.Entries).toHaveLength(10);
+  });
+
+  it('keeps names that mean something to JavaScript', () => {
+    const attribute = (i: number, name: string) =>
+      `&MessageAttribute.${i}.Name=${name}&MessageAttribute.${i}.Value.StringValue=v`;
+    const { input } = call(
+      `Action=SendMessage${attribute(1, '__proto__')}${attribute(2, 'constructor')}&constructor=1`,
+    );
+    expect(Object.keys(input.MessageAttributes as object)).toEqual(['__proto__', 'constructor']);
+    expect(Object.entries(input)).toContainEqual(['constructor', '1']);
   });
 
   it('answers with XML, errors too', () => {

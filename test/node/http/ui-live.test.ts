@@ -3,6 +3,7 @@
 import type { ServerResponse } from 'node:http';
 import { Writable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { Principal } from '../../../node/broker/api.ts';
 import { Live } from '../../../node/http/ui/live.ts';
 
 /** A response whose client reads only while `reads`. */
@@ -34,24 +35,29 @@ class Client extends Writable {
   }
 }
 
-const principal = { user: 'ann', uid: 1, tags: ['administrator'] };
-
-function scene(answer: (path: string) => Promise<string>) {
+function scene(answer: (path: string, principal: Principal) => Promise<string>) {
   const asked: string[] = [];
-  const read = async (_: unknown, path: string) => {
+  const read = async (principal: Principal, path: string) => {
     asked.push(path);
-    return { status: 200, json: await answer(path) };
+    return { status: 200, json: await answer(path, principal) };
   };
+  const audienceOf = ({ tags }: Principal) => tags.join();
   const options = { milliseconds: 1000, streamsMax: 3, streamsOfLoginMax: 2 };
-  const live = new Live(options, { read, failed: (_, error) => expect.fail(`${error}`) });
+  const live = new Live(options, { read, audienceOf, failed: (_, error) => expect.fail(`${error}`) });
   let isSignedIn = true;
+  /** The tags that the users of an audience have now. */
+  const changed = new Map<string, string>();
   const open = (paths: readonly string[], login = 'a', view = 'all') => {
     const client = new Client();
-    const watcher = { principal, login, view, isSignedIn: () => isSignedIn };
-    const isOpen = live.open(client as unknown as ServerResponse, watcher, paths);
+    const viewer = () => ({
+      principal: { user: 'ann', uid: 1, tags: [changed.get(view) ?? view] },
+      version: changed.size,
+    });
+    const watcher = { login, viewer: () => (isSignedIn ? viewer() : null) };
+    const isOpen = live.open(client as unknown as ServerResponse, watcher, viewer(), paths);
     return { client, isOpen };
   };
-  return { asked, open, signOut: () => (isSignedIn = false) };
+  return { asked, open, changed, signOut: () => (isSignedIn = false) };
 }
 
 describe('live figures', () => {
@@ -112,6 +118,15 @@ describe('live figures', () => {
     expect(opened.map(({ isOpen }) => isOpen)).toEqual([true, true, false, true, false]);
     expect(opened.map(({ client }) => client.status)).toEqual([200, 200, 0, 200, 0]);
     opened[0]!.client.destroy();
+  });
+
+  it('are those of another audience once the rights of their user change', async () => {
+    const { open, changed } = scene(async (_, { tags }) => `"for ${tags}"`);
+    const [first, second] = [open(['/a']).client, open(['/a'], 'b', 'few').client];
+    await vi.advanceTimersByTimeAsync(1500);
+    changed.set('all', 'few');
+    await vi.advanceTimersByTimeAsync(1000);
+    expect([first.bodies, second.bodies]).toEqual([['for all', 'for few'], ['for few']]);
   });
 
   it('end with the login', async () => {

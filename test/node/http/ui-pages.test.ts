@@ -54,7 +54,7 @@ describe('the cause', () => {
       'held',
     ],
     [
-      'Grows by 316 messages a second: more comes than its consumers take',
+      'Grows by 316 messages a second: more messages arrive than its consumers take',
       slow,
       { growth: 316, outRate: 96, prefetch: 3000 },
       'ready',

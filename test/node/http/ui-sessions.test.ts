@@ -1,5 +1,6 @@
 // The login of the web UI, and how a node recognises requests from its own pages.
 
+import { hostname } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import type { AccessView, UserRecord } from '../../../cluster/index.ts';
 import { isLocalName, senderOf } from '../../../node/http/ui/origin.ts';
@@ -109,7 +110,8 @@ describe('the sender of a request', () => {
     expect(senderOf(headers)).toBe(sender);
   });
 
-  it('accepts names that no DNS server resolves', () => {
+  it('accepts names that no DNS server resolves, and the own name of the machine', () => {
+    expect(isLocalName({ host: `${hostname().toUpperCase()}:15672` })).toBe(true);
     const names = [
       '127.0.0.1:15672',
       'localhost',

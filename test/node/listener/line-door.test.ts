@@ -2,20 +2,12 @@
 
 import { connect, type Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { createClock, createNet } from '../../../cluster/os.ts';
-import { Counters } from '../../../node/amqp/counters.ts';
-import { Listener } from '../../../node/listener/listener.ts';
+import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
+import { defaultSettings } from '../../../node/settings/config.ts';
 import { createBroker } from '../../support/broker-client.ts';
-import { LineConnection } from '../../support/line-door.ts';
+import { lineDoor } from '../../support/line-door.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
-const options = {
-  connectionsMax: 10,
-  handshakeMilliseconds: 5_000,
-  closeMilliseconds: 1_000,
-  sendTimeoutMilliseconds: 5_000,
-  socketBufferBytesMax: 65_536,
-};
 const quiet = { debug() {}, info() {}, warn() {} };
 const sockets: Socket[] = [];
 afterEach(() => {
@@ -26,10 +18,9 @@ test('a door for lines of text publishes, consumes and acknowledges', async () =
   const cluster = new MemoryCluster(1, 5);
   await cluster.start();
   const broker = createBroker(cluster.node(1), cluster);
-  const open = (host: ConstructorParameters<typeof LineConnection>[1]) => new LineConnection(broker, host);
-  const listener = new Listener('lines', options, createClock(), new Counters(), quiet, open);
-  const [port] = await listener.listen([{ host: '127.0.0.1', port: 0 }], createNet(), false);
-  expect(listener.endpoints).toEqual([{ protocol: 'lines', host: '127.0.0.1', port, hasTls: false }]);
+  const node = { host: '127.0.0.1', broker, clock: createClock(), random: createRandom(), log: quiet };
+  const listener = await lineDoor.open(defaultSettings(), node);
+  const port = await listener.listen({ host: '127.0.0.1', port: 0 }, createNet());
 
   const client = () => {
     const socket = connect(port!, '127.0.0.1');

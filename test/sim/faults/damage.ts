@@ -4,6 +4,7 @@
 // Two places are spared, because their damage cannot be detected. Only one of the manifest's two copies is hit, always the same: without both a node
 // cannot know its data, and must be replaced. The end of the log is never hit: a cut or changed end looks like the effect of a crash.
 
+import { streamsFolder } from '../../../cluster/node-log.ts';
 import { copyFiles, damageFile, liveDamages, restDamages } from '../../support/disk/damage.ts';
 import type { MemoryDisk } from '../../support/memory-disk.ts';
 import type { Details, FaultContext, FaultKind } from './target.ts';
@@ -27,7 +28,9 @@ function mayHit(disk: MemoryDisk, { oneIn }: FaultContext): (path: string) => bo
   const newest = sequences[newestFiles - 1] ?? 0;
   return (path) => {
     if (isLogFile(path)) return sequenceOf(path) < newest;
-    return path === manifest || /^(log\/\d+\.kept|snapshots\/[\w-]+)$/.test(path);
+    if (path === manifest || /^(log\/\d+\.kept|snapshots\/[\w-]+)$/.test(path)) return true;
+    // Of streams: their segments.
+    return /^streams\/ranges\/[\d-]+\.range$/.test(path);
   };
 }
 
@@ -118,6 +121,51 @@ const stale: FaultKind = {
     });
     return {
       details: { node, files: copies.size, milliseconds },
+      milliseconds: milliseconds + 1,
+      end: () => {
+        isOver = true;
+      },
+    };
+  },
+};
+
+/**
+ * The machine loses power, and returns without the log of its streams and their segments, as if they were on a disk of their own. Meanwhile another replica
+ * was behind, and the one that has everything stays away: the two must not form a majority.
+ */
+export const lostStreams: FaultKind = {
+  kind: 'lost-streams',
+  profiles: ['disk'],
+  separateSeeds: 6,
+  everyMilliseconds: 9_000,
+  begin(context) {
+    const { target, pick, between, keepDown, report } = context;
+    const node = pickVictim(context);
+    if (node === null || target.nodes().some((other) => target.state(other) !== 'up')) return null;
+    const streams = () =>
+      target
+        .disk(node)
+        .paths()
+        .filter(({ path }) => path.startsWith(`${streamsFolder}/`));
+    if (streams().length === 0) return null;
+    const behind = pick(target.nodes().filter((other) => other !== node));
+    const milliseconds = between(200, 2_000);
+    target.kill(behind);
+    keepDown(behind, milliseconds);
+    let isOver = false;
+    target.clock.after(milliseconds, () => {
+      if (isOver || !target.nodes().includes(node)) return;
+      for (const other of target.nodes()) {
+        if (other === behind) continue;
+        target.crash(other);
+        keepDown(other, other === node ? 0 : between(2_000, 6_000));
+      }
+      const lost = streams();
+      for (const { path } of lost) target.disk(node).put(path, null);
+      report('streams-lost', { node, files: lost.length });
+    });
+    return {
+      details: { node, behind, milliseconds },
       milliseconds: milliseconds + 1,
       end: () => {
         isOver = true;

@@ -2,12 +2,13 @@
 // disks are slow, in the middle of such a change.
 
 import { metadataGroup } from '../../../cluster/machine/groups.ts';
-import type { FaultKind } from './target.ts';
+import type { FaultKind, FaultTarget } from './target.ts';
+
+const countNodes = (target: FaultTarget, members: readonly number[]): number =>
+  new Set(members.map((member) => target.nodeOf(member))).size;
 
 /** Without one of these no fault of this file happens. */
 export const changeKinds = ['join', 'leave', 'replace'];
-
-const nodesMax = 5;
 
 const join: FaultKind = {
   kind: 'join',
@@ -15,7 +16,8 @@ const join: FaultKind = {
   everyMilliseconds: 6_000,
   begin({ target }) {
     const { membership } = target;
-    if (membership === null || target.nodes().length >= nodesMax || membership.isBusy()) return null;
+    if (membership === null || countNodes(target, target.nodes()) >= target.nodesMax || membership.isBusy())
+      return null;
     return { details: { node: membership.join() }, milliseconds: 0 };
   },
 };
@@ -28,7 +30,7 @@ const leave: FaultKind = {
     const { membership } = target;
     const through = pickNode('up');
     if (membership === null || through === null || membership.isBusy()) return null;
-    const left = target.nodes().length - 1;
+    const left = countNodes(target, target.nodes()) - 1;
     // A group of one has no second copy to repair it from.
     if (left < 1 || (left < 3 && (hasDamage || !oneIn(3)))) return null;
     const node = pick(target.nodes());
@@ -110,4 +112,16 @@ const slowDisks: FaultKind = {
   },
 };
 
-export const membershipKinds: readonly FaultKind[] = [join, leave, replace, cutOff, slowDisks];
+/** An operator changes how many shards there are for each node: some are made, or sealed and dropped. */
+const regroup: FaultKind = {
+  kind: 'regroup',
+  profiles: ['network', 'disk', 'membership'],
+  separateSeeds: 3,
+  everyMilliseconds: 5_000,
+  begin({ target, pick }) {
+    target.shardsPerNode = pick([0, 1, 2, 3].filter((count) => count !== target.shardsPerNode));
+    return { details: { shardsPerNode: target.shardsPerNode }, milliseconds: 0 };
+  },
+};
+
+export const membershipKinds: readonly FaultKind[] = [join, leave, replace, cutOff, slowDisks, regroup];

@@ -199,4 +199,25 @@ function shuffled({ between }: FaultContext, nodes: readonly number[]): number[]
   return circle;
 }
 
+/** All nodes of one zone are cut off from the others, and from the clients. */
+export const cutZone: FaultKind = {
+  kind: 'cut-zone',
+  profiles: everywhere,
+  separateSeeds: 2,
+  everyMilliseconds: 8_000,
+  begin({ target, pick, between }) {
+    const zone = target.zoneOf(pick(target.nodes()));
+    const [inside, outside] = [true, false].map((isInside) =>
+      target.nodes().flatMap((node) => ((target.zoneOf(node) === zone) === isInside ? [target.place(node)] : [])),
+    );
+    if (zone === '' || outside!.length === 0) return null;
+    for (const from of inside!)
+      for (const to of [...outside!, ...target.clientPlaces()]) {
+        target.network.cut(from, to, 'drop');
+        target.network.cut(to, from, 'drop');
+      }
+    return { details: { zone }, milliseconds: between(500, 15_000), end: () => target.network.heal() };
+  },
+};
+
 export const networkKinds: readonly FaultKind[] = [delay, loss, narrow, clog, reset, refuse, partition];

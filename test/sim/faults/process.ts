@@ -129,7 +129,8 @@ const wallJump: FaultKind = {
     let milliseconds = oneIn(2) ? between(1, longest) : -between(1, longest);
     if (target.timeIsSteady) {
       // Nodes that join have higher numbers, so the wrong clock changes only once its node is gone.
-      if (target.nodes().length === 1) return null;
+      // One node alone trusts its clock, also while a second one is joining, and once that has left.
+      if (target.nodes().length < 3) return null;
       node = Math.min(...target.nodes());
       milliseconds = Math.abs(milliseconds);
     }

@@ -17,6 +17,8 @@ export interface FaultTarget {
   readonly network: MemoryNetwork;
   /** Present machines, running or not. Excludes nodes that left the cluster or were replaced. */
   nodes(): readonly number[];
+  /** The first process of a process's node: the process itself if its node has no other. */
+  nodeOf(process: number): number;
   /** Its name in the network. */
   place(node: number): string;
   /** Names of clients in the network. */
@@ -37,12 +39,22 @@ export interface FaultTarget {
   restart(node: number): void;
   pause(node: number): void;
   resume(node: number, clockStood?: boolean): void;
+  /** How long a node may route after another one has heard it, in milliseconds of `clock`, if its own clock is right. */
+  readonly contactMilliseconds: number;
+  /** Fails the run if one of these processes still routes by its metadata. */
+  expectNoRouting(processes: readonly number[]): void;
   /** The longest timeout of a node, in milliseconds of `clock`. */
   readonly electionMilliseconds: number;
   /** A workload depends on leases, and these on clocks whose rates differ by at most one in a hundred. */
   readonly clocksAgree: boolean;
   /** A workload depends on the cluster's time, which never leaps while no clock stands, and at most one is wrong: ahead. */
   readonly timeIsSteady: boolean;
+  /** The zone of a node; '': the nodes have none. */
+  zoneOf(node: number): string;
+  /** No further node joins beyond this number. */
+  readonly nodesMax: number;
+  /** A setting of all nodes, which an operator changes: shards are made, sealed and dropped. */
+  shardsPerNode: number;
   /** Null: the cluster's members are fixed. */
   readonly membership: MembershipTarget | null;
 }
@@ -51,8 +63,8 @@ export interface FaultTarget {
 export interface MembershipTarget {
   /** True while a change is pending. */
   isBusy(): boolean;
-  /** A new machine starts and asks to join. Returns its number in `nodes()`. */
-  join(): number;
+  /** A new machine, or a further process of a node, starts and asks to join. Returns its number in `nodes()`. */
+  join(processOf?: number): number;
   /** Asks `through` to remove `node`. Its machine disappears once the node has left, and has ended itself or was down. */
   leave(through: number, node: number): void;
   /** The machine is lost with its disk; a new one joins in its place. */

@@ -22,7 +22,7 @@ export interface Edit {
 export interface Mutant extends Edit {
   readonly name: string;
   /**
-   * The number of a pitfall of Raft and its storage (1 to 37, as in `test/cluster/raft-ts/pitfalls.test.ts`), the row of a scenario in `cluster/README.md`
+   * The number of a pitfall of Raft and its storage (1 to 37, as in `test/cluster/raft-ts/pitfalls.test.ts`), a scenario of `test/cluster/scenarios.md`
    * (A1 to C5), or the violation that clients see.
    */
   readonly pitfall: string;
@@ -41,6 +41,8 @@ export interface Mutant extends Edit {
   readonly nodes?: 1 | 3 | 5;
   /** Kinds of faults that every run includes, besides the random ones: without them the bug never shows. */
   readonly besides?: readonly string[];
+  /** Every run has streams. */
+  readonly streams?: boolean;
   /** Seeds without any of these kinds of faults cannot show it, and are skipped. Default: all are run. */
   readonly faults?: readonly string[];
   /** The same for workloads. */

@@ -19,6 +19,7 @@ export interface Search {
   /** Null: the seed decides. */
   readonly nodes: number | null;
   readonly besides: readonly string[];
+  readonly streams: boolean;
   readonly first: number;
   readonly seeds: number;
 }
@@ -43,7 +44,7 @@ async function simulatorOf(search: Search): Promise<Simulate> {
   }
   if (simulation === 'log') {
     const { runLogSeed } = await import('../../cluster/log/seed.ts');
-    return throwing(runLogSeed);
+    return throwing((seed) => runLogSeed(seed));
   }
   const { runSeed } = await import('../run.ts');
   const { planOf } = await import('../plan.ts');
@@ -51,11 +52,12 @@ async function simulatorOf(search: Search): Promise<Simulate> {
   return async (seed) => (await runSeed(planOf(seedOptions(search, seed)), new Trace())).violation;
 }
 
-const seedOptions = ({ profile, nodes, besides }: Search, seed: number): SeedOptions => ({
+const seedOptions = ({ profile, nodes, besides, streams }: Search, seed: number): SeedOptions => ({
   seed,
   profile,
   nodes,
   besides,
+  streams,
 });
 
 /** The error of a simulation that throws. */

@@ -6,11 +6,21 @@ import { logMutants } from './log.ts';
 import { membershipMutants, membershipNoMutants } from './membership.ts';
 import { raftMutants, raftNoMutants } from './raft.ts';
 import { seeds } from './seeds.ts';
+import { streamMutants, streamNoMutants } from './streams.ts';
 
-export const mutants: readonly Mutant[] = [...raftMutants, ...logMutants, ...clusterMutants, ...membershipMutants].map(
-  (mutant) => {
-    const seed = seeds[mutant.name];
-    return seed === undefined ? mutant : { ...mutant, seed };
-  },
-);
-export const noMutants: readonly NoMutant[] = [...raftNoMutants, ...clusterNoMutants, ...membershipNoMutants];
+export const mutants: readonly Mutant[] = [
+  ...raftMutants,
+  ...logMutants,
+  ...clusterMutants,
+  ...membershipMutants,
+  ...streamMutants,
+].map((mutant) => {
+  const seed = seeds[mutant.name];
+  return seed === undefined ? mutant : { ...mutant, seed };
+});
+export const noMutants: readonly NoMutant[] = [
+  ...raftNoMutants,
+  ...clusterNoMutants,
+  ...membershipNoMutants,
+  ...streamNoMutants,
+];

@@ -80,7 +80,7 @@ const consensus: readonly Row[] = [
     name: 'order-of-a-map-decides',
     pitfall: '26',
     mistake: 'consumers of an ended node are removed in the order of a map, not of their numbers',
-    file: 'cluster/machine/queue/store.ts',
+    file: 'cluster/machine/queue/consumers.ts',
     find: 'for (const consumer of [...owner.consumers.values()].sort((a, b) => a.number - b.number)) if (!consumer.gone) this.withdraw(consumer);',
     replace:
       'for (const consumer of [...owner.consumers.values()].reverse()) if (!consumer.gone) this.withdraw(consumer);',
@@ -203,7 +203,7 @@ const metadata: readonly Row[] = [
     pitfall: 'A3',
     mistake: 'a fenced node keeps its leased messages',
     file: 'cluster/machine/queue/store.ts',
-    find: 'this.messages.tickets.end(node); this.endOwner(node);',
+    find: 'this.messages.tickets.end(node); this.consumers.endOwner(node);',
     replace: 'this.messages.tickets.end(node);',
     faults: ['kill', 'crash', 'pause', 'partition', 'power-loss', 'rolling-restart'],
   },
@@ -231,6 +231,15 @@ const queues: readonly Row[] = [
     workloads: ['delaying'],
   },
   {
+    name: 'exchange-forgets-delayed-messages',
+    pitfall: 'lost',
+    mistake: 'of the messages that an exchange keeps, only the last one that is due is routed',
+    file: 'cluster/machine/messages/postponed.ts',
+    find: 'this.#schedule.shift(); route(first);',
+    replace: 'this.#schedule.shift(); if (this.#schedule.time > now) route(first);',
+    workloads: ['delaying'],
+  },
+  {
     name: 'delayed-retry-is-forgotten',
     pitfall: 'lost',
     mistake: 'a retry that becomes due does not return to its queue',
@@ -251,7 +260,7 @@ const queues: readonly Row[] = [
     name: 'requeued-message-goes-to-the-end',
     pitfall: 'order',
     mistake: 'a message that returns unseen goes to the end of the queue',
-    file: 'cluster/machine/queue/store.ts',
+    file: 'cluster/machine/queue/settlements.ts',
     find: 'queue.giveBack(index, ordinal, leases.bytes, next, standing);',
     replace:
       'if (operation === SettleOperation.release && queue.stamps === null) queue.fifo.push(index, ordinal, leases.bytes); else queue.giveBack(index, ordinal, leases.bytes, next, standing);',
@@ -261,7 +270,7 @@ const queues: readonly Row[] = [
     name: 'requeued-message-is-dropped',
     pitfall: 'lost',
     mistake: 'a returned message is dropped',
-    file: 'cluster/machine/queue/store.ts',
+    file: 'cluster/machine/queue/settlements.ts',
     find: 'const returns = isReturn(operation); const before',
     replace: 'const returns = operation === SettleOperation.release; const before',
   },
@@ -269,7 +278,7 @@ const queues: readonly Row[] = [
     name: 'ack-settles-one-too-few',
     pitfall: 'back',
     mistake: 'of several messages acked together the last one stays leased',
-    file: 'cluster/machine/queue/store.ts',
+    file: 'cluster/machine/queue/settlements.ts',
     find: 'for (let more = leases.seek(first, first + count); more; more = leases.advance()) {',
     replace:
       'for (let more = leases.seek(first, first + (count > 2 && operation === SettleOperation.accept ? count - 1 : count)); more; more = leases.advance()) {',
@@ -278,7 +287,7 @@ const queues: readonly Row[] = [
     name: 'settled-message-is-leased-again',
     pitfall: 'back',
     mistake: 'an ack sometimes counts as a return',
-    file: 'cluster/machine/queue/store.ts',
+    file: 'cluster/machine/queue/settlements.ts',
     find: 'const returns = isReturn(operation); const before',
     replace: 'const returns = isReturn(operation) || first % 64 === 63; const before',
   },
@@ -336,10 +345,40 @@ const queues: readonly Row[] = [
     name: 'leased-message-stays-in-the-queue',
     pitfall: 'two holders',
     mistake: 'a leased message sometimes stays in the queue as well',
-    file: 'cluster/machine/queue/store.ts',
-    find: 'if (group > 0) queue.pushOut(index, ordinal, bytes, group, consumer); this.#lease(queue, consumer, index, ordinal, bytes, 0, standing);',
+    file: 'cluster/machine/queue/arrivals.ts',
+    find: 'if (group > 0) queue.pushOut(index, ordinal, bytes, group, consumer); this.#assignment.lease(queue, consumer, index, ordinal, bytes, 0, standing);',
     replace:
-      'this.#lease(queue, consumer, index, ordinal, bytes, 0, standing); if (index % 16 === 5) { this.messages.retain(index, ordinal); queue.bytes += bytes; queue.fifo.push(index, ordinal, bytes); }',
+      'this.#assignment.lease(queue, consumer, index, ordinal, bytes, 0, standing); if (index % 16 === 5) { this.#host.messages.retain(index, ordinal); queue.bytes += bytes; queue.fifo.push(index, ordinal, bytes); }',
+  },
+];
+
+const reserves: readonly Row[] = [
+  {
+    name: 'reserve-is-lost',
+    pitfall: 'lost',
+    mistake: 'messages that a quick worker had in reserve count as accepted when they return',
+    file: 'node/broker/consumer.ts',
+    find: 'settle(SettleOperation.release, settleRest, number, first, 1);',
+    replace: 'settle(SettleOperation.accept, 0, number, first, 64);',
+    workloads: ['working'],
+  },
+  {
+    name: 'reserve-is-delivered-after-its-return',
+    pitfall: 'two holders',
+    mistake: 'a late worker still gets the messages that its node has returned',
+    file: 'node/broker/reserves.ts',
+    find: 'while (waiting.length > 0) waiting.shift();',
+    replace: '',
+    workloads: ['working'],
+  },
+  {
+    name: 'reserve-waits-for-ever',
+    pitfall: 'stuck',
+    mistake: 'a worker that got stuck keeps its reserve from the others',
+    file: 'node/broker/reserves.ts',
+    find: 'else if (now - consumer.reserve.movedAt > this.#lateAfter(consumer, consumer.reserve)) this.release(consumer);',
+    replace: '',
+    workloads: ['working'],
   },
 ];
 
@@ -368,12 +407,22 @@ const workFeatures: readonly Row[] = [
     name: 'redriven-message-stays-behind',
     pitfall: 'duplicate',
     mistake: 'a redriven message sometimes stays in the dead-letter queue as well',
-    file: 'cluster/machine/queue/store.ts',
-    find: "this.messages.letters.keep(policy, index, ordinal, 'rejected', bytes);",
+    file: 'cluster/machine/queue/redriving.ts',
+    find: "store.messages.letters.keep(policy, index, ordinal, 'rejected', bytes);",
     replace:
-      "this.messages.letters.keep(policy, index, ordinal, 'rejected', bytes); if (index % 8 === 3) { this.messages.retain(index, ordinal); queue.bytes += bytes; queue.fifo.push(index, ordinal, bytes); }",
+      "store.messages.letters.keep(policy, index, ordinal, 'rejected', bytes); if (index % 8 === 3) { store.messages.retain(index, ordinal); queue.bytes += bytes; queue.fifo.push(index, ordinal, bytes); }",
     seedsMax: 60,
     workloads: ['redriving'],
+  },
+  {
+    name: 'moved-message-stays-behind',
+    pitfall: 'duplicate',
+    mistake: 'a message that a transaction moves sometimes stays in its queue as well',
+    file: 'cluster/machine/shard/commits.ts',
+    find: 'if (consumer.gone) continue;',
+    replace: 'if (consumer.gone || (isMove && index % 8 === 3)) continue;',
+    seedsMax: 60,
+    workloads: ['moving'],
   },
 ];
 
@@ -395,6 +444,7 @@ export const clusterMutants: readonly Mutant[] = [
   ...pipes,
   ...metadata,
   ...queues,
+  ...reserves,
   ...workFeatures,
   ...amqp,
 ].map((row) => ({ ...row, simulation: 'cluster', seedsMax: row.seedsMax ?? 30 }));

@@ -65,6 +65,14 @@ const rows: readonly Row[] = [
     seedsMax: 1500,
   },
   {
+    name: 'reused-file-is-named-early',
+    pitfall: '31',
+    mistake: 'a file that overwrites an older one gets its name while the file before it has no footer',
+    file: 'cluster/log/writer.ts',
+    find: 'if (reused !== null) return void this.#unnamed.set(file, { path: path, handle: reused });',
+    replace: 'if (reused !== null) { this.#unnamed.set(file, { path, handle: reused }); return this.#name(file); }',
+  },
+  {
     name: 'old-files-go-before-the-manifest',
     pitfall: 'A10',
     mistake: 'rewritten files are removed while the durable manifest still names them',

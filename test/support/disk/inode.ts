@@ -19,7 +19,7 @@ interface Change {
   /** The replaced bytes: from `offset`, up to the old end of the file. */
   readonly before: Buffer | null;
   isDurable: boolean;
-  /** Its write-back failed: no sync makes it durable. */
+  /** The change's write-back failed: no sync makes it durable. */
   isLost: boolean;
 }
 
@@ -58,12 +58,13 @@ export class Inode {
   /** Blocks that were new when their write-back failed, [from, to). */
   #dead = { from: 0, to: 0 };
   size = 0;
-  /** In the order in which readers saw them. The first is not durable, later ones may be. */
+  /** Changes in the order in which readers saw them. The first is not durable, later ones may be. */
   #changes: Change[] = [];
   readonly #flights = new Set<Flight>();
   #lastNumber = 0;
-  /** Failed write-backs, and how many of them have been reported. */
+  /** Number of failed write-backs. */
   failures = 0;
+  /** Number of failed write-backs that were reported. */
   failuresTold = 0;
   /** Unreadable parts, [from, to). */
   #unreadable: { from: number; to: number }[] = [];
@@ -135,7 +136,7 @@ export class Inode {
     this.#dead.to = Math.min(this.#dead.to, Math.ceil(length / blockBytes) * blockBytes);
   }
 
-  /** Makes the changes up to this one durable. */
+  /** Makes the changes up to number `upTo` durable. */
   sync(upTo: number): void {
     for (const change of this.#changes) if (change.number <= upTo && !change.isLost) this.#settle(change);
     this.#prune();
@@ -153,7 +154,7 @@ export class Inode {
     else change.isDurable = true;
   }
 
-  /** The write-back of the changes up to this one failed. Cuts are in the file system's journal, and stay. */
+  /** The write-back of the changes up to number `upTo` failed. Cuts are in the file system's journal, and stay. */
   lose(upTo: number): void {
     if (this.#changes.length === 0) return;
     let written = this.#changes[0]!.sizeBefore;
@@ -253,7 +254,7 @@ export class Inode {
     else if (count > 0) this.#changes.splice(0, count);
   }
 
-  /** Whether later durable changes cover all of it: then it no longer matters. */
+  /** True if later durable changes cover all of the given change: then it no longer matters. */
   #isReplaced({ offset, length }: Change, from: number): boolean {
     let parts = [{ start: offset, end: offset + length }];
     for (const later of this.#changes.slice(from)) {

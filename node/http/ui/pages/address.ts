@@ -1,9 +1,9 @@
 // Addresses of views: `#/queues/%2F/orders?name=…`, as in RabbitMQ's UI, so that links in runbooks work. Pure.
 
 export interface Route {
-  /** The first word: `queues`; empty for the overview. */
+  /** The first part of the address, such as `queues`; '' for the overview. */
   readonly page: string;
-  /** What follows, decoded: virtual host and name. */
+  /** The further parts, decoded: a virtual host and a name. */
   readonly names: readonly string[];
   readonly query: URLSearchParams;
 }

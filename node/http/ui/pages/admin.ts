@@ -1,5 +1,6 @@
-// Administration: users, virtual hosts, policies, definitions. The address says which: `#/users`, as in RabbitMQ's UI, or `#/admin`.
+// Administration: users, virtual hosts, policies, definitions, the audit log. The address says which: `#/users`, as in RabbitMQ's UI, or `#/admin`.
 
+import { AuditLog } from './audit-log.ts';
 import { doNow } from './dialogs.ts';
 import { html } from './html.ts';
 import { saveAs } from './messages.ts';
@@ -15,6 +16,7 @@ const parts = [
   ['vhosts', 'Virtual hosts'],
   ['policies', 'Policies'],
   ['definitions', 'Definitions'],
+  ['audit', 'Audit log'],
 ] as const;
 
 /** Addresses of this page. */
@@ -22,7 +24,7 @@ export const adminPages: readonly string[] = ['admin', ...parts.map(([name]) => 
 
 export function AdminPage({ route: { page } }: { route: Route }) {
   const current = parts.find(([name]) => name === page) ?? parts[0];
-  const views = { users: Users, vhosts: VhostList, policies: Policies, definitions: Definitions };
+  const views = { users: Users, vhosts: VhostList, policies: Policies, definitions: Definitions, audit: AuditLog };
   return html`<section data-page="admin">
     <div class="head"><div class="seg" role="group" aria-label="Administration">${parts.map(([name, title]) => html`<a href=${`#/${name}`} aria-current=${name === current[0] ? 'page' : undefined}>${title}</a>`)}</div>
       <button class="btn small" onClick=${signOut}>Sign out</button></div>
@@ -37,6 +39,6 @@ function Definitions() {
     return 'The definitions are in your downloads.';
   };
   return html`<h1>Definitions</h1><div class="panel pad stack">
-    <p>Virtual hosts, users, permissions, policies, and all durable queues, exchanges and bindings, without messages. RabbitMQ reads them too.</p>
+    <p>Definitions are all virtual hosts, users, permissions, policies, and durable queues, exchanges and bindings, without messages. RabbitMQ can import the file too.</p>
     <div class="tools"><button class="btn first" disabled=${why !== undefined} title=${why} onClick=${() => doNow(save)}>Download definitions</button><button class="btn" disabled=${why !== undefined} title=${why} onClick=${importDefinitions}>Import definitions…</button></div></div>`;
 }

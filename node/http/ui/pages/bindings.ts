@@ -1,4 +1,4 @@
-// Binding, and taking bindings away.
+// Dialogs that create and delete a binding.
 
 import { ask, readTable } from './dialogs.ts';
 import { apiPath, post, remove } from './requests.ts';
@@ -16,7 +16,7 @@ export function bindingRemoval({
 }: Binding): void {
   ask({
     title: `Unbind ${destination} from ${source}?`,
-    text: `Messages with ${key === '' ? 'this binding' : `the routing key ${key}`} no longer go from exchange ${source} to ${kind} ${destination}. What is in queues stays.`,
+    text: `Exchange ${source} no longer sends messages ${key === '' ? 'by this binding' : `with the routing key ${key}`} to ${kind} ${destination}. Messages that are already in queues stay there.`,
     button: 'Unbind',
     isDanger: true,
     run: async () => {
@@ -30,13 +30,13 @@ export function bindTo(vhost: string, exchange: string, type: string): void {
   ask({
     title: `Bind to exchange ${exchange}`,
     fields: [
-      { name: 'kind', label: 'What gets the messages', type: 'choice', choices: ['queue', 'exchange'], value: 'queue' },
-      { name: 'name', label: 'Its name' },
+      { name: 'kind', label: 'Destination', type: 'choice', choices: ['queue', 'exchange'], value: 'queue' },
+      { name: 'name', label: 'Name of the queue or exchange' },
       {
         name: 'key',
         label: 'Routing key',
         optional: true,
-        ...(type === 'topic' ? { help: '* is one word, # any number of words: order.*.paid' } : {}),
+        ...(type === 'topic' ? { help: '* matches one word, # any number of words, as in order.*.paid' } : {}),
       },
       {
         name: 'arguments',

@@ -1,4 +1,4 @@
-// Why a queue is as it is: one sentence, the step where messages wait, and what to do. Pure.
+// Explains the state of a queue: one sentence, the step where messages wait, and what to do. Pure.
 
 import { count, counted, duration, type Known, rate } from './format.ts';
 import type { Queue } from './types.ts';
@@ -23,7 +23,7 @@ export interface Facts {
   readonly prefetch: number | null | undefined;
 }
 
-/** Less is noise. */
+/** Slower growth is ignored. In messages per second. */
 const growthMin = 0.5;
 
 export const isDown = ({ state }: Queue): boolean =>
@@ -55,7 +55,7 @@ export function diagnose({ queue, growth, publishRate, outRate, prefetch }: Fact
     const advice = consumersNeeded(publishRate, outRate, consumers);
     if (isFull || prefetch === undefined)
       return { headline: `${grows}: its consumers are too slow`, blocked: 'held', advice };
-    return { headline: `${grows}: more comes than its consumers take`, blocked: 'ready', advice };
+    return { headline: `${grows}: more messages arrive than its consumers take`, blocked: 'ready', advice };
   }
   if (ready > 0 && isStuck)
     return {
@@ -84,16 +84,16 @@ export function diagnose({ queue, growth, publishRate, outRate, prefetch }: Fact
   return { headline: 'Empty: its consumers keep up', blocked: null, advice: null };
 }
 
-const startConsumer = 'Start a consumer, or look why the last one went.';
+const startConsumer = 'Start a consumer, or find out why the last one stopped.';
 
 const stuckConsumer = (held: number): string =>
-  `Consumers hold ${count(held)} messages and acknowledge none. A consumer that hangs, or forgets to acknowledge, looks like this.`;
+  `Consumers hold ${count(held)} messages and acknowledge none. Check whether a consumer hangs, or forgets to acknowledge.`;
 
 function unavailable({ members, online }: Queue): Diagnosis {
   const gone = (members ?? []).filter((name) => !(online ?? []).includes(name));
   const [headline, advice] =
     gone.length === 0
-      ? ['Unavailable: its shard has no leader', 'One is elected within seconds. Publishers wait until then.']
+      ? ['Unavailable: its shard has no leader', 'A leader is elected within seconds. Publishers wait until then.']
       : [
           `Unavailable: ${gone.join(' and ')} ${gone.length === 1 ? 'does' : 'do'} not answer`,
           `Start ${gone.join(' or ')}. Publishers wait until then; confirmed messages stay on disk.`,

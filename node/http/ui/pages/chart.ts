@@ -1,4 +1,4 @@
-// Charts over time by uPlot, and small lines for tables. A line ends where nothing is known.
+// Charts over time, drawn by uPlot, and small line charts for tables. A line has gaps where values are unknown.
 
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
@@ -7,19 +7,19 @@ import { html } from './html.ts';
 import { theme } from './preferences.ts';
 import { useStore } from './store.ts';
 
-/** Null: not known. In the order of time. */
+/** Values in the order of time; null: not known. */
 export type Points = readonly { readonly at: number; readonly value: number | null }[];
 
 export interface Line {
   readonly name: string;
   readonly points: Points;
-  /** The latest value, written out. */
+  /** The latest value, as text. */
   readonly now: string;
 }
 
 interface Props {
   readonly title: string;
-  /** The second one is dashed. */
+  /** The second line is dashed. */
   readonly lines: readonly [Line, Line];
   readonly isFilled?: boolean;
   readonly seconds: number;
@@ -58,7 +58,7 @@ export function Chart({ title, lines, isFilled = false, seconds }: Props) {
 
 function optionsOf(element: HTMLElement, isFilled: boolean): uPlot.Options {
   const style = getComputedStyle(element);
-  /** What a variable's colour is in this theme: canvases do not understand light-dark(). */
+  /** Returns the colour of a CSS variable in the present theme, because canvases do not understand light-dark(). */
   const colour = (name: string): string => {
     element.style.color = `var(${name})`;
     const value = style.color;
@@ -108,7 +108,7 @@ function optionsOf(element: HTMLElement, isFilled: boolean): uPlot.Options {
   };
 }
 
-/** The top of an axis. */
+/** Returns a round number above `value`, for the top of an axis. */
 function niceAbove(value: number): number {
   if (value <= 0) return 10;
   const step = 10 ** Math.floor(Math.log10(value)) / 2;

@@ -1,4 +1,4 @@
-// Connections of all nodes: which client runs wild? And closing one.
+// The page of connections: lists the clients of all nodes with their traffic, and closes connections.
 
 import { useEffect, useState } from 'preact/hooks';
 import { ask } from './dialogs.ts';
@@ -24,12 +24,12 @@ interface Connection {
   readonly channels?: Known<number>;
   /** Milliseconds since 1970. */
   readonly connected_at?: Known<number>;
-  /** Bytes since it began. */
+  /** Bytes since the connection was opened. */
   readonly recv_oct?: Known<number>;
   readonly send_oct?: Known<number>;
 }
 
-/** What a client calls itself, or its address. */
+/** Returns the name that a client gives itself, or else the name of the connection. */
 function titleOf({ user_provided_name: own, client_properties: properties, name }: Connection): string {
   if (typeof own === 'string' && own !== '') return own;
   return typeof properties?.connection_name === 'string' ? properties.connection_name : name;
@@ -37,7 +37,7 @@ function titleOf({ user_provided_name: own, client_properties: properties, name 
 
 const addressOf = ({ peer_host: host, peer_port: port }: Connection): string => (host ? `${host}:${port ?? ''}` : dash);
 
-/** Bytes a second of late, by what this page has seen. Undefined: it has not seen enough yet. */
+/** Returns the recent traffic in bytes per second, from the values that this page has seen. Undefined: it has seen too few yet. */
 const speedOf = ({ name, node }: Connection, way: string, bytes: Known<number>): number | undefined =>
   slopeOf(remember(`${way} ${node} ${name}`, Date.now(), bytes));
 
@@ -69,7 +69,7 @@ const columns = (showsVhost: boolean): readonly Column<Connection>[] => [
   },
   { title: 'Channels', kind: 'n w2', sort: 'channels', cell: ({ channels }) => count(channels) },
   {
-    title: 'Since',
+    title: 'Connected for',
     kind: 'n w3',
     sort: 'connected_at',
     cell: ({ connected_at: at }) => (typeof at === 'number' ? duration((Date.now() - at) / 1000) : dash),
@@ -85,7 +85,7 @@ const drawMilliseconds = 2000;
 
 export function ConnectionsPage({ route }: { route: Route }) {
   const [, draw] = useState(0);
-  // An idle connection changes nothing, and its speed still has to fall.
+  // An idle connection causes no update, but its speed must still fall to 0.
   useEffect(() => {
     const timer = setInterval(() => draw((times) => times + 1), drawMilliseconds);
     return () => clearInterval(timer);
@@ -99,7 +99,7 @@ function close(connection: Connection): void {
   const { user } = connection;
   ask({
     title: `Close the connection of ${title}?`,
-    text: `What it has not acknowledged returns to its queues. Most clients connect again at once${user ? `: to keep it away, take away the permissions of user ${user}` : ''}.`,
+    text: `Unacknowledged messages return to their queues. Most clients reconnect at once${user ? `: to prevent that, first remove the permissions of user ${user}` : ''}.`,
     button: 'Close connection',
     isDanger: true,
     run: async () => {

@@ -1,4 +1,4 @@
-// Dead letters: what failed, and can it go back?
+// The page of dead letters: shows which messages failed and why, and returns or moves them.
 
 import { ask, doNow } from './dialogs.ts';
 import { count, counted, duration } from './format.ts';
@@ -17,8 +17,9 @@ interface Group {
   readonly exchange: string;
   readonly routing_key: string;
   readonly messages: number;
-  /** Milliseconds since 1970. */
+  /** When the first of these messages died, in milliseconds since 1970. */
   readonly first: number;
+  /** When the last of these messages died, in milliseconds since 1970. */
   readonly last: number;
   readonly looked_at: number;
   readonly queue_messages: number;
@@ -59,13 +60,13 @@ export function DeadLettersPage() {
         exchange,
         routing_key: key,
       }: Group) => html`<a href=${linkTo('queues', vhost, from)}>${visibleName(from)}</a>
-        <small>${exchange === '' ? 'sent to the queue itself' : `by exchange ${exchange}, such as ${key || '(no key)'}`}</small>`,
+        <small>${exchange === '' ? 'published directly to the queue' : `through exchange ${exchange}, for example with key ${key || '(none)'}`}</small>`,
     },
     { title: 'Why', kind: 'w2', cell: ({ reason }: Group) => reasons[reason] ?? reason },
     { title: 'Messages', kind: 'n', cell: countOf },
-    { title: 'Last', kind: 'n w2', cell: ({ last }: Group) => ago(last) },
+    { title: 'Latest', kind: 'n w2', cell: ({ last }: Group) => ago(last) },
     {
-      title: 'Wait in',
+      title: 'Now in queue',
       kind: 'w2',
       cell: ({ vhost, queue }: Group) => html`<a href=${linkTo('queues', vhost, queue)}>${visibleName(queue)}</a>`,
     },
@@ -80,13 +81,13 @@ export function DeadLettersPage() {
     },
   ];
   return html`<section data-page="dead-letters">
-    <div class="head"><div><h1>${title}</h1><p class="muted">Messages that a queue gave up, by queue and reason. Return one first, and see whether the cause is gone.</p></div>
+    <div class="head"><div><h1>${title}</h1><p class="muted">Messages that were rejected, expired, or dropped from a full queue. Return one first, to see whether the cause is gone.</p></div>
       <button class="btn" onClick=${groups.again}>Look again</button></div>
     ${groups.problem !== null && html`<p class="panel pad" role="alert">${groups.problem}</p>`}
     ${
       groups.rows !== null &&
       html`<div class="panel"><${Table} label="Dead letters" columns=${columns} rows=${rows} keyOf=${({ vhost, queue, from_queue: from, reason }: Group) => [vhost, queue, from, reason].join('\n')}
-      empty="None waits in a queue that a dead-letter exchange leads to. Queues without such an exchange drop what they give up." /></div>`
+      empty="There are no dead letters. Queues without a dead-letter exchange drop their rejected and expired messages." /></div>`
     }</section>`;
 }
 
@@ -94,7 +95,7 @@ function returnOne(group: Group, again: () => Promise<void>): void {
   doNow(async () => {
     const moved = await move(group, null, 1);
     await again();
-    return moved === 1 ? `One message is back in ${group.from_queue}.` : 'There is none left.';
+    return moved === 1 ? `One message is back in ${group.from_queue}.` : 'There are no such dead letters left.';
   });
 }
 
@@ -104,8 +105,8 @@ function returnAll(group: Group, again: () => Promise<void>): void {
   ask({
     title: `Return dead letters to ${from}?`,
     text: isFresh
-      ? `The last one came ${ago(last)}, so the cause may still be there. What fails again comes back here.`
-      : 'What fails again comes back here.',
+      ? `The latest one came ${ago(last)}, so the cause may still be there. Messages that fail again come back here.`
+      : 'Messages that fail again come back here.',
     button: 'Return all',
     run: async () => {
       const moved = await move(group, null, most);

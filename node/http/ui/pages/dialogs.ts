@@ -1,4 +1,4 @@
-// Dialogs over the page: forms, and questions before what cannot be undone. And short notes of what was done.
+// Dialogs: forms, and confirmations before a change that cannot be undone. Also short notes that report a result.
 //
 // State owned: the dialog that is open, the last note.
 
@@ -13,7 +13,7 @@ export interface Field {
   readonly type?: 'text' | 'password' | 'number' | 'area' | 'choice' | 'check' | 'file';
   readonly value?: string;
   readonly choices?: readonly string[];
-  /** Below the field. */
+  /** Text below the field. */
   readonly help?: string;
   readonly optional?: boolean;
 }
@@ -22,13 +22,16 @@ interface Dialog {
   readonly title: string;
   readonly text?: Content;
   readonly fields?: readonly Field[];
-  /** Has to be typed before the button works. */
+  /** A name that the user must type to enable the button. */
   readonly name?: string;
-  /** Verb and object. */
+  /** Text of the button: a verb and an object. */
   readonly button: string;
   readonly isDanger?: boolean;
-  /** Rejects with what to show. Its text is shown for a while when it is done. */
-  readonly run: (values: Readonly<Record<string, string>>) => Promise<string | null>;
+  /** Carries the change out. Its text, or the message of its error, is shown to the user. `files`: by the names of their fields. */
+  readonly run: (
+    values: Readonly<Record<string, string>>,
+    files: Readonly<Record<string, File>>,
+  ) => Promise<string | null>;
 }
 
 const open = new Store<Dialog | null>(null);
@@ -44,7 +47,7 @@ export function tell(text: string): void {
   noteTimer = setTimeout(() => note.set(null), noteMilliseconds);
 }
 
-/** Without a question: for what loses nothing. */
+/** Carries a change out without a dialog. For changes that lose nothing. */
 export function doNow(run: () => Promise<string>): void {
   run().then(
     (text) => {
@@ -62,7 +65,7 @@ export function Dialogs() {
     <div class="note" role="status" hidden=${text === null}>${text}</div>`;
 }
 
-/** For dialogs that are built otherwise. */
+/** An empty dialog, for contents other than a form. */
 export function Box({ title, close, children }: { title: string; close: () => void; children?: Content }) {
   const box = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
@@ -77,7 +80,7 @@ function DialogBox({ dialog }: { dialog: Dialog }) {
   const [typed, setTyped] = useState('');
   const [problem, setProblem] = useState<string | null>(null);
   const [isBusy, setBusy] = useState(false);
-  // The browser tells late that a dialog has closed: the next one may be open.
+  // The browser reports late that a dialog was closed, when the next one may already be open.
   const close = () => {
     if (open.value === dialog) open.set(null);
   };
@@ -87,7 +90,8 @@ function DialogBox({ dialog }: { dialog: Dialog }) {
     if (isOff) return;
     setBusy(true);
     try {
-      const done = await dialog.run(await valuesOf(event.target as HTMLFormElement, dialog.fields ?? []));
+      const { values, files } = valuesOf(event.target as HTMLFormElement, dialog.fields ?? []);
+      const done = await dialog.run(values, files);
       if (done !== null) tell(done);
       close();
       refresh();
@@ -130,15 +134,17 @@ function FieldRow({ field }: { field: Field }) {
     ${help !== undefined && html`<span class="small muted">${help}</span>`}</label>`;
 }
 
-async function valuesOf(form: HTMLFormElement, fields: readonly Field[]): Promise<Record<string, string>> {
+function valuesOf(form: HTMLFormElement, fields: readonly Field[]) {
   const data = new FormData(form);
   const values: Record<string, string> = {};
+  const files: Record<string, File> = {};
   for (const { name, type } of fields) {
     const value = data.get(name);
     if (type === 'check') values[name] = `${value !== null}`;
-    else values[name] = value instanceof File ? await value.text() : (value ?? '');
+    else if (value instanceof File) files[name] = value;
+    else values[name] = value ?? '';
   }
-  return values;
+  return { values, files };
 }
 
 /** Reads the JSON object in a field. The error's text is for the user. */

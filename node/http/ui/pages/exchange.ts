@@ -1,4 +1,4 @@
-// One exchange: where would this routing key go?
+// The page of one exchange: its bindings, and the queues that a routing key leads to.
 
 import { useState } from 'preact/hooks';
 import { bindingRemoval, bindTo } from './bindings.ts';
@@ -17,7 +17,7 @@ import type { Binding, Exchange } from './types.ts';
 
 interface Row {
   readonly binding: Binding;
-  /** Null: there is no key yet, or keys do not decide. */
+  /** True if the typed routing key matches. Null: no key is typed, or this exchange ignores keys. */
   readonly isHit: boolean | null;
 }
 
@@ -52,10 +52,10 @@ export function ExchangePage({ route }: { route: Route }) {
       html`<div class="panel pad stack"><h2><label for="rk">Where would this routing key go?</label></h2>
       <div class="tools"><input id="rk" class="mono" type="search" value=${key} spellcheck=${false} placeholder="order.1042.paid" onInput=${(event: InputEvent) => setKey((event.target as HTMLInputElement).value)} />
         <span class="muted small">Nothing is published.</span></div>
-      <p role="status">${key === '' && exchange.type !== 'fanout' ? 'Type one: the answer comes at once.' : html`<${Destination} rows=${rows} />`}</p></div>`
+      <p role="status">${key === '' && exchange.type !== 'fanout' ? 'Type a routing key to see which queues get such messages.' : html`<${Destination} rows=${rows} />`}</p></div>`
     }
     <div class="panel"><div class="head"><h2>Bindings</h2>${!isDefault && html`<button class="btn small" onClick=${() => bindTo(vhost, exchange.name, exchange.type)}>Bind…</button>`}</div>
-      <${Table} label="Bindings" columns=${columnsOf(routes, isDefault)} rows=${rows} empty="None: messages are dropped, or returned if the publisher asked for that."
+      <${Table} label="Bindings" columns=${columnsOf(routes, isDefault)} rows=${rows} empty="No bindings: messages are dropped, or returned if they are mandatory."
         keyOf=${({ binding }: Row) => `${binding.destination_type} ${binding.destination} ${binding.properties_key}`} rowClass=${({ isHit }: Row) => (isHit === false ? 'no' : '')} /></div></section>`;
 }
 
@@ -67,7 +67,7 @@ function describe({ type, vhost, durable, internal, message_stats: stats, argume
     `virtual host ${vhost}`,
     durable ? 'durable' : 'not durable',
     internal && 'internal',
-    typeof alternate === 'string' && `what no queue takes goes to ${alternate}`,
+    typeof alternate === 'string' && `alternate exchange ${alternate}`,
     enters !== undefined && `${rate(enters)}/s in`,
     leaves !== undefined && `${rate(leaves)}/s out`,
   ];
@@ -92,7 +92,8 @@ function columnsOf(routes: boolean, isDefault: boolean) {
   return [
     routes && {
       title: 'This key',
-      cell: ({ isHit }: Row) => (isHit === null ? dash : isHit ? html`<span class="tag lead">fits</span>` : 'does not'),
+      cell: ({ isHit }: Row) =>
+        isHit === null ? dash : isHit ? html`<span class="tag lead">matches</span>` : 'no match',
     },
     {
       title: 'Binding',
@@ -118,7 +119,7 @@ function columnsOf(routes: boolean, isDefault: boolean) {
 function removeExchange(path: string, { name }: Exchange, bindings: number): void {
   ask({
     title: `Delete exchange ${name}?`,
-    text: `${bindings === 0 ? 'It has no bindings.' : `Its ${bindings === 1 ? 'binding goes' : `${bindings} bindings go`} with it.`} Publishers to it get an error that closes their channel.`,
+    text: `${bindings === 0 ? 'It has no bindings.' : `Its ${bindings === 1 ? 'binding is' : `${bindings} bindings are`} deleted too.`} Publishing to it then fails, and closes the channel.`,
     name,
     button: 'Delete exchange',
     isDanger: true,

@@ -1,4 +1,4 @@
-// All exchanges.
+// The page that lists all exchanges.
 
 import { ask, readTable } from './dialogs.ts';
 import { rateOf } from './figures.ts';
@@ -24,7 +24,7 @@ const columns = (showsVhost: boolean): readonly Column<Exchange>[] => [
   { title: 'In /s', kind: 'n', cell: ({ message_stats: stats }) => rate(rateOf(stats, 'publish_in')) },
   { title: 'Out /s', kind: 'n', cell: ({ message_stats: stats }) => rate(rateOf(stats, 'publish_out')) },
   {
-    title: 'Is',
+    title: 'Properties',
     kind: 'w2 muted',
     cell: ({ durable, auto_delete: isTemporary, internal }) =>
       [!durable && 'not durable', isTemporary && 'deleted when unused', internal && 'internal']

@@ -1,6 +1,6 @@
-// Rates and their history, out of what the API answers; and what this page itself has seen, for figures of which the API keeps no history.
+// Rates and their history, from the API's answers. The API has no history for some figures: for these, the page remembers the values that it has seen.
 //
-// State owned: figures that were seen, for a bounded number of things and of points.
+// State owned: the remembered values, for a bounded number of figures, each with a bounded number of points.
 
 import type { Points } from './chart.ts';
 import type { Known } from './format.ts';
@@ -9,10 +9,10 @@ import type { Details, Queue, Stats } from './types.ts';
 const detailsOf = (stats: Stats, name: string): Details | undefined =>
   stats?.[`${name}_details`] as Details | undefined;
 
-/** A second. Undefined: not known. */
+/** Returns a rate per second. Undefined: unknown. */
 export const rateOf = (stats: Stats, name: string): number | undefined => detailsOf(stats, name)?.rate ?? undefined;
 
-/** What leaves a queue for good: acknowledged, or delivered without acknowledgements. */
+/** Counts of messages that leave a queue for ever: acknowledged, or delivered without acknowledgement. */
 const leaving = ['ack', 'deliver_no_ack', 'get_no_ack'];
 
 export function outRateOf(stats: Stats): number | undefined {
@@ -20,7 +20,7 @@ export function outRateOf(stats: Stats): number | undefined {
   return known.length === 0 ? undefined : known.reduce((sum, rate) => sum + rate, 0);
 }
 
-/** Rates between neighbouring samples of a growing total, a second. */
+/** Returns the rates per second between neighbouring samples of a growing total. */
 function ratePoints(stats: Stats, names: readonly string[]): Points {
   const sums = new Map<number, number>();
   for (const name of names)
@@ -45,7 +45,7 @@ const seriesMax = 600;
 const pointsMax = 900;
 const seen = new Map<string, { at: number; value: number | null }[]>();
 
-/** Returns all that was seen of this figure, oldest first. */
+/** Remembers a value. Returns all remembered values of this figure, oldest first. */
 export function remember(key: string, at: number, value: Known<number>): Points {
   const points = seen.get(key) ?? [];
   seen.delete(key);
@@ -56,13 +56,22 @@ export function remember(key: string, at: number, value: Known<number>): Points 
   return points;
 }
 
-/** The API's history if it has one, else what this page has seen. */
+/** Returns the API's history if there is one, else the remembered values. */
 export const historyOf = (known: Points, own: Points): Points => (known.length > 1 ? known : own);
+
+const sameMilliseconds = 10_000;
+
+/** Returns remembered values at the times of other points: two lines of a chart need the same times. */
+export const alongside = (others: Points, own: Points): Points =>
+  others.map(({ at }) => {
+    const last = own.findLast((point) => point.at <= at);
+    return { at, value: last !== undefined && at - last.at <= sameMilliseconds ? last.value : null };
+  });
 
 const slopeMilliseconds = 10_000;
 const slopeMillisecondsMin = 2500;
 
-/** By how much a figure grew a second, lately. Undefined: not known yet. */
+/** Returns the recent growth per second. Undefined: too few values yet. */
 export function slopeOf(points: Points): number | undefined {
   const last = points.at(-1);
   if (last?.value == null) return undefined;
@@ -73,7 +82,7 @@ export function slopeOf(points: Points): number | undefined {
 
 export const queueKey = ({ vhost, name }: Pick<Queue, 'vhost' | 'name'>): string => `${vhost}\n${name}`;
 
-/** Messages a second that a queue grows by: from its rates, or from what was seen. */
+/** Returns a queue's growth in messages per second: from its rates, or else from remembered values. */
 export function growthOf({ message_stats: stats }: Queue, seenMessages: Points): number | undefined {
   const [enters, leaves] = [rateOf(stats, 'publish'), outRateOf(stats)];
   if (enters !== undefined && leaves !== undefined) return enters - leaves;

@@ -1,4 +1,4 @@
-// What is wrong, worst first, as the node finds it: alerts and health checks tell the same.
+// The list of problems that the cluster finds, the worst first. Alerts and health checks use the same list.
 
 import { duration } from './format.ts';
 import { html } from './html.ts';
@@ -6,18 +6,20 @@ import { useLive } from './live.ts';
 import { linkTo } from './router.ts';
 import type { Finding } from './types.ts';
 
-/** Null: not known yet. */
+/** Returns the present findings. Null: not loaded yet. */
 export function useFindings(): readonly Finding[] | null {
   const told = useLive<{ readonly findings: readonly Finding[] }>('/api/findings');
   return told?.status === 200 ? told.body.findings : null;
 }
 
-const linkOf = ({ object: { kind, name, vhost = '/' } }: Finding): readonly [title: string, link: string] =>
-  kind === 'queue' ? ['Open queue', linkTo('queues', vhost, name)] : ['Open nodes', linkTo('nodes')];
+function linkOf({ object: { kind, name, vhost = '/' } }: Finding): readonly [title: string, link: string] {
+  if (kind === 'queue') return ['Open queue', linkTo('queues', vhost, name)];
+  return kind === 'group' ? ['Open group', linkTo('groups', vhost, name)] : ['Open nodes', linkTo('nodes')];
+}
 
 const sentence = (text: string): string => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
 
-/** A list with a button each, and what is fine. */
+/** Shows the findings, each with a link to its object. `calm`: a last line that says what works. */
 export function Findings({ findings, calm }: { findings: readonly Finding[]; calm: string }) {
   return html`<ul class="panel findings">${findings.map((finding) => {
     const { severity, text, cause, hint, since, kind, object } = finding;

@@ -42,7 +42,7 @@ export function duration(seconds: Known<number>): string {
   return rest === 0 ? `${whole} ${large.name}` : `${whole} ${large.name} ${rest} ${small!.name}`;
 }
 
-/** For the axes of charts. */
+/** Writes a number in few characters, for the axes of charts. */
 export function short(value: number): string {
   for (const [size, name] of [
     [1e9, 'G'],

@@ -1,4 +1,4 @@
-// The frame around all pages: the cluster's name, where one can go, what is live, and keys.
+// The frame around all pages: the cluster's name, the navigation, the state of live figures, and the keyboard shortcuts.
 
 import type { ComponentType } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
@@ -9,6 +9,7 @@ import { Box } from './dialogs.ts';
 import { ExchangePage } from './exchange.ts';
 import { ExchangesPage } from './exchanges.ts';
 import { count, timeOfDay } from './format.ts';
+import { GroupPage, GroupsPage } from './groups.ts';
 import { html } from './html.ts';
 import { handleKey } from './keys.ts';
 import { liveState, pause, retryNow, useLive } from './live.ts';
@@ -26,9 +27,9 @@ import type { Overview } from './types.ts';
 interface Place {
   readonly page: string;
   readonly title: string;
-  /** In the overview's object_totals. */
+  /** Name of the count in the overview's `object_totals`. */
   readonly total?: string;
-  /** On phones behind "More". */
+  /** True if phones show the link only behind "More". */
   readonly isRest?: boolean;
 }
 
@@ -36,6 +37,7 @@ const places: readonly Place[] = [
   { page: '', title: 'Overview' },
   { page: 'queues', title: 'Queues', total: 'queues' },
   { page: 'exchanges', title: 'Exchanges', total: 'exchanges', isRest: true },
+  { page: 'groups', title: 'Consumer groups', isRest: true },
   { page: 'connections', title: 'Connections', total: 'connections', isRest: true },
   { page: 'dead-letters', title: 'Dead letters' },
   { page: 'nodes', title: 'Nodes' },
@@ -45,6 +47,7 @@ const places: readonly Place[] = [
 function pageOf({ page, names }: Route): ComponentType<{ route: Route }> {
   if (page === 'queues') return names.length > 1 ? QueuePage : QueuesPage;
   if (page === 'exchanges') return names.length > 1 ? ExchangePage : ExchangesPage;
+  if (page === 'groups') return names.length > 1 ? GroupPage : GroupsPage;
   if (adminPages.includes(page)) return AdminPage;
   const pages: Readonly<Record<string, ComponentType<{ route: Route }>>> = {
     connections: ConnectionsPage,
@@ -57,14 +60,14 @@ function pageOf({ page, names }: Route): ComponentType<{ route: Route }> {
 export function Frame({ session }: { session: Session }) {
   const current = useStore(route);
   const overview = useLive<Overview>(overviewPath(current))?.body;
-  // Which time they are shown, or 0: the browser tells late that a dialog has closed, and they may be shown again by then.
+  // 0: the list of shortcuts is closed. Else the number of times it was opened, because the browser reports late that an earlier one was closed.
   const [keysShown, setKeysShown] = useState(0);
   const showKeys = () => setKeysShown((shown) => shown + 1);
   const [isOpen, setOpen] = useState(false);
   const state = useStore(liveState);
   const isPaused = state.kind === 'paused';
   const toggle = () => pause(liveState.value.kind !== 'paused');
-  // Before the browser paints: a key pressed as soon as the page is seen counts.
+  // A layout effect runs before the browser paints, so that no key is lost once the page is visible.
   useLayoutEffect(() => {
     const listen = (event: KeyboardEvent) => handleKey(event, { toggle, help: showKeys });
     addEventListener('keydown', listen);
@@ -109,7 +112,7 @@ const stateName = (kind: string): string =>
   ({ connecting: 'Connecting', live: 'Live', polling: 'Every 5 s', paused: 'Paused', broken: 'Not live' })[kind] ??
   kind;
 
-/** The address names the page, so a link to #main would leave it. */
+/** Moves the focus to the content. A plain link to #main would change the address, which names the page. */
 function skip(event: Event): void {
   event.preventDefault();
   document.getElementById('main')?.focus();
@@ -118,7 +121,7 @@ function skip(event: Event): void {
 const Sign = () =>
   html`<svg viewBox="0 0 24 24" fill="none" stroke="currentColor" stroke-width="2.4" stroke-linecap="round" aria-hidden="true"><path d="M3 20v-7a9 9 0 0 1 18 0v7" /><path d="M8.5 20v-6.5a3.5 3.5 0 0 1 7 0V20" /></svg>`;
 
-/** The figures stay when the node is lost; this says how old they are. */
+/** Says how old the figures are when the node does not answer. */
 function Banner({ node }: { node: string | null }) {
   const state = useStore(liveState);
   const others = useOtherNodes();
@@ -131,7 +134,7 @@ function Banner({ node }: { node: string | null }) {
   }, [isBroken]);
   if (!isBroken) return null;
   const wait = Math.max(0, Math.ceil((state.retryAt - now) / 1000));
-  return html`<div class="banner" role="status"><b>Not live since ${timeOfDay(state.since)}.</b> ${node} does not answer. What you see is from then.
+  return html`<div class="banner" role="status"><b>Not live since ${timeOfDay(state.since)}.</b> ${node} does not answer. The figures shown are from that time.
     ${wait > 0 ? ` Trying again in ${wait} s` : ' Trying again'}<button class="link" onClick=${retryNow}>now</button>
     ${others.length > 0 && html`, or open ${others.map(({ name, address }, index) => html`${index > 0 && ' or '}<a href=${`${address}${location.hash}`}>${name}</a>`)}`}.</div>`;
 }
@@ -141,14 +144,14 @@ function Keys({ close }: { close: () => void }) {
   const keys = [
     ['/', 'filter the list'],
     ['↑ ↓', 'next row, previous row'],
-    ['Enter', 'open it'],
-    ['p', 'pause, resume'],
-    ['t', 'dark, light'],
-    ['?', 'this list'],
-    ['Esc', 'close, leave a field'],
+    ['Enter', 'open the row'],
+    ['p', 'pause or resume live figures'],
+    ['t', 'switch between dark and light'],
+    ['?', 'show these shortcuts'],
+    ['Esc', 'close a dialog, leave a field'],
   ];
   return html`<${Box} title="Keyboard" close=${close}><form method="dialog"><h1>Keyboard</h1>
     <dl class="kv">${keys.map(([key, does]) => html`<dt><kbd>${key}</kbd></dt><dd>${does}</dd>`)}</dl>
-    <label class="tools"><input type="checkbox" checked=${isOn} onChange=${() => setKeys(!isOn)} /> Single keys are on</label>
+    <label class="tools"><input type="checkbox" checked=${isOn} onChange=${() => setKeys(!isOn)} /> Use single-key shortcuts</label>
     <div class="tools"><button class="btn first">Close</button></div></form></${Box}>`;
 }

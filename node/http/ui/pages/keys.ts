@@ -28,7 +28,7 @@ export function handleKey(event: KeyboardEvent, { toggle, help }: Actions): void
   if (event.key === '/') {
     event.preventDefault();
     if (focusFilter()) return;
-    // The router draws the page when it hears of the new address, which is before this does.
+    // The router listens for the new address too, and draws the page first.
     addEventListener('hashchange', () => setTimeout(focusFilter), { once: true });
     go('#/queues');
   } else if (event.key === '?') help();

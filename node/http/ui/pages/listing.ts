@@ -8,15 +8,15 @@ const pageSize = 50;
 
 export interface Listing {
   readonly name: string;
-  /** Null: all. */
+  /** The chosen virtual host; null: all. */
   readonly vhost: string | null;
   readonly page: number;
   readonly sorting: Sorting;
-  /** Where the API has this page. */
+  /** The API's path for this page of the list. */
   readonly path: string;
 }
 
-/** `order`: how the list is sorted until somebody sorts it. `more`: further fields of the request. */
+/** `order`: the order until the user chooses another one. `more`: further fields of the request. */
 export function listingOf(
   query: URLSearchParams,
   list: string,

@@ -1,4 +1,4 @@
-// Live figures: one event stream for all that the page shows. Elements say which paths of the API they show; each gets the latest answer.
+// Live figures: one event stream for the whole page. Elements name the paths of the API that they show, and get the latest answer for each.
 //
 //   connecting ──► live ──► broken ──► connecting        too many streams: polling
 //
@@ -22,7 +22,7 @@ export type LiveState =
 
 export const liveState = new Store<LiveState>({ kind: 'connecting' });
 
-/** The server says something every second, or as often as its figures change. */
+/** A stream that is silent for this time is broken: the server writes to it every second. */
 const silenceMilliseconds = 12_000;
 const pollMilliseconds = 5000;
 const retryMillisecondsMax = 10_000;
@@ -37,7 +37,7 @@ let failures = 0;
 let retry: ReturnType<typeof setTimeout> | undefined;
 let isScheduled = false;
 
-/** The latest answer to this path, or null. Null as a path: to nothing. */
+/** Returns the latest answer for this path, or null if there is none yet. `path` null: always null. */
 export function useLive<T>(path: string | null): Answer<T> | null {
   const [, draw] = useState(0);
   useLayoutEffect(() => {
@@ -60,7 +60,7 @@ export function pause(on: boolean): void {
   schedule();
 }
 
-/** Asks anew for all that is shown, after a change. */
+/** Requests all shown paths again, after a change. */
 export function refresh(): void {
   for (const path of wanted.keys()) void poll(path).catch(() => {});
 }
@@ -98,7 +98,7 @@ function connect(): void {
   connection = { paths: key, end };
   if (liveState.value.kind === 'paused') liveState.set({ kind: 'connecting' });
   const { signal } = end;
-  // A silent stream is ended here too, but not because the page wants another one.
+  // A stream is also aborted when the page needs other paths. Only an error or a long silence means that the connection is lost.
   follow(paths, end).catch(() => {
     if (!signal.aborted || signal.reason instanceof RequestError) lost();
   });
@@ -160,7 +160,7 @@ async function poll(path: string): Promise<void> {
   }
 }
 
-/** There are as many streams as the node allows: asks every few seconds, and for a stream again now and then. */
+/** Requests all paths every few seconds, when the node allows no further stream. After a minute, the page tries a stream again. */
 async function pollAll(paths: readonly string[], signal: AbortSignal): Promise<void> {
   for (let round = 0; round < 12; round++) {
     await Promise.all(paths.map(poll));

@@ -1,4 +1,4 @@
-// Signing in: which cluster and node this is, whether it is ready, name and password. The address stays, and so the page that was asked for.
+// The login page: shows the cluster, the node and whether it is ready, and asks for name and password. The address stays, so the wanted page opens next.
 
 import { useEffect, useState } from 'preact/hooks';
 import { html } from './html.ts';
@@ -34,15 +34,19 @@ export function Login({ session }: { session: Session }) {
   return html`<main id="main" class="login">
     <div><h1>Sign in to ${session.cluster === null ? 'Warren' : `cluster ${session.cluster}`}</h1><p class="muted">${where}</p>
       ${!session.ready && session.reasons.map((reason) => html`<p class="small">${reason}</p>`)}</div>
-    <form class="panel pad" onSubmit=${submit}>
+    ${session.provider && html`<a class="btn first" href=${`ui/provider?page=${encodeURIComponent(location.href)}`}>Sign in at your provider</a>`}
+    ${
+      session.passwords &&
+      html`<form class="panel pad" onSubmit=${submit}>
       ${problem !== null && html`<p class="small error" role="alert">${problem}</p>`}
       <label>Name <input name="user" autocomplete="username" autofocus required spellcheck=${false} autocapitalize="none" /></label>
       <label>Password <input name="password" type="password" autocomplete="current-password" required /></label>
       <button class="btn first" disabled=${isBusy || !session.ready}>Sign in</button>
-    </form></main>`;
+    </form>`
+    }</main>`;
 }
 
-/** The node does not tell strangers which of the two is wrong. */
+/** Returns the message for a refused login. The node does not say whether the name or the password is wrong. */
 const refused = (user: string): string =>
   user === 'guest'
     ? 'The name or the password is wrong, or you are on another machine: guest may sign in only from the one that the node runs on.'

@@ -1,4 +1,4 @@
-// Begins the page: asks who is signed in, then shows the login or the frame with its pages.
+// The entry point: asks the node who is signed in, then shows the login page or the frame with its pages.
 
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';

@@ -1,7 +1,7 @@
-// Messages as text, indented JSON, bytes or properties, chosen by what they hold and not by what they say of themselves.
+// Shows messages as text, indented JSON, bytes or properties. The payload itself decides the first view, not its content type.
 
 import { useState } from 'preact/hooks';
-import { byteSize, type Known } from './format.ts';
+import { byteSize, count, type Known, timeOfDay } from './format.ts';
 import { html } from './html.ts';
 import { hexDump, indentJson } from './payload.ts';
 import { Table } from './table.ts';
@@ -15,6 +15,9 @@ export interface Message {
   readonly exchange: string;
   readonly redelivered?: Known<boolean>;
   readonly properties: Readonly<Record<string, unknown>>;
+  /** Place of a record in its stream; absent for messages of queues. `time`: when it was stored, in milliseconds since 1970. */
+  readonly offset?: number;
+  readonly time?: number;
 }
 
 type Mode = 'JSON' | 'Text' | 'Hex' | 'Properties';
@@ -61,7 +64,16 @@ export function Messages({ messages }: { messages: readonly Message[] }) {
     setChosen(null);
   };
   const shownBytes = bytesOf(message).length;
+  const places = [
+    { title: 'Offset', kind: 'n', cell: (row: Message) => count(row.offset) },
+    {
+      title: 'Stored',
+      kind: 'w2',
+      cell: ({ time = 0 }: Message) => `${new Date(time).toLocaleDateString('en-GB')} ${timeOfDay(time)}`,
+    },
+  ];
   const columns = [
+    ...(message.offset === undefined ? [] : places),
     {
       title: 'Routing key',
       kind: 'mono',

@@ -1,4 +1,4 @@
-// Moving messages to another queue, and dead letters back to where they died.
+// Moves messages to another queue, and dead letters back to the queues that they came from.
 
 import { ask } from './dialogs.ts';
 import { counted } from './format.ts';
@@ -6,16 +6,17 @@ import { apiPath, post } from './requests.ts';
 
 export interface Selection {
   readonly vhost: string;
-  /** Where they wait. */
+  /** The queue that has the messages now. */
   readonly queue: string;
-  /** Only dead letters of this queue, and of this reason. */
+  /** Selects only dead letters that came from this queue. */
   readonly from_queue?: string;
+  /** Selects only dead letters that died for this reason. */
   readonly reason?: string;
 }
 
 const movedAtOnce = 200;
 
-/** `to`: null: back to where they died. Returns how many were moved. */
+/** Moves messages, and returns their number. `to` null: back to the queues that they came from. */
 export async function move({ vhost, queue, ...chosen }: Selection, to: string | null, most: number): Promise<number> {
   let moved = 0;
   while (moved < most) {
@@ -31,10 +32,10 @@ export async function move({ vhost, queue, ...chosen }: Selection, to: string | 
 export function moveMessages(selection: Selection): void {
   ask({
     title: `Move messages of ${selection.queue}`,
-    text: 'The oldest go first. Each leaves its queue when the other one has it, so none is lost.',
+    text: 'The oldest messages move first. A message leaves this queue only once the other one has it, so none is lost.',
     fields: [
       { name: 'to', label: 'To queue' },
-      { name: 'count', label: 'How many at most', type: 'number', value: '1' },
+      { name: 'count', label: 'Number of messages at most', type: 'number', value: '1' },
     ],
     button: 'Move messages',
     run: async ({ to = '', count }) =>

@@ -7,7 +7,7 @@ import type { ClusterView } from './types.ts';
 
 interface KnownNode {
   readonly name: string;
-  /** URL of its web UI. */
+  /** URL of the node's web UI. */
   readonly address: string;
 }
 
@@ -35,7 +35,7 @@ function othersIn({ node: own, nodes }: ClusterView): KnownNode[] {
     .filter(({ node, http }) => node !== own && http !== '')
     .map(({ name, http, peer }) => {
       const [host, port] = ends(http);
-      // A node that listens on all addresses says none: the other nodes reach it at this one.
+      // A node that listens on all addresses reports none in particular. Use the address by which other nodes reach it.
       const [peerHost] = ends(peer);
       const isOwnMachine = location.hostname === 'localhost' || anyAddress.test(location.hostname);
       const seen = anyAddress.test(host) ? (isOwnMachine || peerHost === '' ? location.hostname : peerHost) : host;

@@ -1,4 +1,4 @@
-// Nodes and shards: can I lose one?
+// The page of nodes and shards: shows whether another node may fail, and adds, replaces and removes nodes.
 
 import { ask } from './dialogs.ts';
 import { byteSize, count, counted, dash, duration } from './format.ts';
@@ -24,7 +24,7 @@ export function NodesPage() {
 
 const isUp = ({ nodes }: ClusterView, number: number): boolean => nodes.some(({ node, up }) => node === number && up);
 
-/** Voters that answer, beyond a majority: so many more may go. */
+/** Returns how many more voters of a shard may fail: those that answer, less a majority. */
 const spareOf = (cluster: ClusterView, { voters }: Placement): number =>
   voters.filter((voter) => isUp(cluster, voter)).length - (Math.floor(voters.length / 2) + 1);
 
@@ -40,19 +40,24 @@ function headlineOf(cluster: ClusterView): string {
 
 function adviceOf(cluster: ClusterView): string {
   const spare = Math.min(...cluster.placements.map((placement) => spareOf(cluster, placement)));
-  if (spare < 0) return 'Publishers to their queues wait. Start a node again: they resume by themselves.';
+  if (spare < 0)
+    return 'Publishers to queues in these shards wait. They resume by themselves once enough nodes are up again.';
   if (spare === 0)
     return cluster.nodes.length === 1
-      ? 'There is one node: without it there is no service.'
-      : 'Every further node that is lost stops some queues until it is back.';
-  return `${counted(spare, 'node')} may fail without a stop.`;
+      ? 'The cluster has one node. If it fails, all queues stop.'
+      : 'If another node fails, some queues stop until it is back.';
+  return `${counted(spare, 'node')} may fail, and all queues keep working.`;
 }
 
 function nodeColumns(details: ReadonlyMap<string, ClusterNode>, cluster: ClusterView) {
   const of = ({ name }: Member): ClusterNode | undefined => details.get(name);
   const stateOf = (member: Member) => {
     if (!member.up) return html`<span class="tag bad">No answer</span>`;
-    if (member.state === 'leaving') return html`<span class="tag warn">Leaves</span>`;
+    if (member.state === 'leaving') return html`<span class="tag warn">Leaving</span>`;
+    const { processes = [] } = member;
+    const running = processes.filter(({ up }) => up).length;
+    if (running < processes.length)
+      return html`<span class="tag warn">${running} of ${processes.length} processes</span>`;
     return of(member)?.disk_free_alarm === true && html`<span class="tag warn">Disk low</span>`;
   };
   const leads = ({ node }: Member) => cluster.placements.filter(({ leader }) => leader === node).length;
@@ -67,7 +72,7 @@ function nodeColumns(details: ReadonlyMap<string, ClusterNode>, cluster: Cluster
       cell: (member: Member) => [
         member.name,
         stateOf(member),
-        member.node === cluster.node && html`<small>this one</small>`,
+        member.node === cluster.node && html`<small>this node</small>`,
       ],
     },
     { title: 'Leads', kind: 'n', cell: (member: Member) => (member.up ? counted(leads(member), 'shard') : dash) },
@@ -75,9 +80,20 @@ function nodeColumns(details: ReadonlyMap<string, ClusterNode>, cluster: Cluster
     { title: 'Memory', kind: 'n w2', cell: (member: Member) => byteSize(of(member)?.mem_used) },
     { title: 'Sockets', kind: 'n w2', cell: (member: Member) => count(of(member)?.sockets_used) },
     { title: 'Up for', kind: 'n w2', cell: uptime },
-    { title: 'AMQP', kind: 'w3 mono', cell: ({ amqp }: Member) => amqp },
+    { title: 'Clients connect to', kind: 'w3 mono small', cell: (member: Member) => addressesOf(member, of(member)) },
     { title: '', kind: 'n w2', cell: (member: Member) => html`<${NodeButton} member=${member} cluster=${cluster} />` },
   ];
+}
+
+/** A line for each protocol, with the first of its addresses. Without details of the node: its address for AMQP. */
+function addressesOf({ amqp }: Member, node: ClusterNode | undefined) {
+  if (node === undefined) return amqp;
+  const all = node.listeners;
+  const first = all.filter(({ protocol }, at) => all.findIndex((other) => other.protocol === protocol) === at);
+  return first.map(({ protocol, ip_address: host, port }) => {
+    const address = `${host.includes(':') ? `[${host}]` : host}:${port}`;
+    return html`<div key=${protocol}>${protocol} ${address}</div>`;
+  });
 }
 
 function NodeButton({ member, cluster }: { member: Member; cluster: ClusterView }) {
@@ -96,7 +112,7 @@ function shardColumns(cluster: ClusterView) {
     if (!up) return html`<span class="tag bad lone">no answer</span>`;
     return leader === node
       ? html`<span class="tag lead">leads</span>`
-      : html`<span class="ok">${leader === 0 ? 'waits' : 'follows'}</span>`;
+      : html`<span class="ok">${leader === 0 ? 'no leader' : 'follows'}</span>`;
   };
   return [
     { title: 'Shard', cell: ({ group }: Placement) => (group === 0 ? 'metadata' : `${group}`) },
@@ -108,26 +124,29 @@ const command = (text: string) => html`<pre class="box">${text}</pre>`;
 const nothing = async () => null;
 
 function addNode(): void {
-  const text = html`<p>On a machine that has Warren, this prints the command that starts the new node:</p>${command('npx warren cluster join NAME --http HOST:PORT')}`;
+  const text = html`<p>Run this on a machine with Warren installed. It prints the command that starts the new node:</p>${command('npx warren cluster join NAME --http HOST:PORT')}`;
   ask({ title: 'Add a node', text, button: 'Close', run: nothing });
 }
 
 function replaceNode(name: string): void {
-  const text = html`<p>If only its process ended, start ${name} again: it catches up by itself. If its disk is lost, this prints the command that starts a node in its place:</p>
+  const text = html`<p>If only its process ended, start ${name} again: it catches up by itself. If its disk is lost, run this. It prints the command that starts a new node in its place:</p>
     ${command(`npx warren cluster replace ${name} --http HOST:PORT`)}`;
   ask({ title: `Replace ${name}`, text, button: 'Close', run: nothing });
 }
 
+const singleCopies = 'Also if every message then has a single copy: the loss of one disk would lose messages';
+
 function removeNode({ node, name }: Member): void {
   ask({
     title: `Remove ${name} from the cluster?`,
-    text: `Its queues move to the other nodes first, then its process ends for good. To restart a node, stop it and start it again instead.`,
+    text: `Its queues move to the other nodes first. Then its process ends, and the node cannot come back. To restart a node, stop and start it instead.`,
+    fields: [{ name: 'force', type: 'check', label: singleCopies }],
     name,
     button: `Remove ${name}`,
     isDanger: true,
-    run: async () => {
-      await post(`cluster/nodes/${node}/leave`);
-      return `${name} leaves. Its queues move away first.`;
+    run: async ({ force }) => {
+      await post(`cluster/nodes/${node}/leave${force === 'true' ? '?force=true' : ''}`);
+      return `${name} is leaving the cluster. Its queues move to other nodes first.`;
     },
   });
 }

@@ -1,6 +1,6 @@
-// The overview: is something wrong? Then traffic, the fullest queues and the nodes.
+// The overview: problems first, then traffic, the fullest queues and the nodes.
 
-import { ask, readTable } from './dialogs.ts';
+import { ask } from './dialogs.ts';
 import { Findings, useFindings } from './findings.ts';
 import { byteSize, counted, dash } from './format.ts';
 import { html } from './html.ts';
@@ -12,7 +12,7 @@ import { Table } from './table.ts';
 import { historyQuery, Traffic } from './traffic.ts';
 import type { ClusterNode, ClusterView, Overview, Page, Queue } from './types.ts';
 
-const fullest = `/api/queues?page=1&page_size=5&sort=messages&sort_reverse=true&columns=${rowFields}`;
+const fullest = `/api/queues?page=1&page_size=5&sort=messages&sort_reverse=true&only=queue&columns=${rowFields}`;
 
 export const overviewPath = (route: Route): string => `/api/overview?${historyQuery(route)}`;
 
@@ -21,7 +21,8 @@ export function OverviewPage({ route }: { route: Route }) {
   const queues = useLive<Page<Queue>>(fullest);
   const cluster = useLive<ClusterView>('/cluster')?.body;
   const findings = useFindings();
-  const isEmpty = queues?.status === 200 && queues.body.total_count === 0;
+  const hasStreams = overview?.status === 200 && (overview.body.object_totals?.queues ?? 0) > 0;
+  const isEmpty = queues?.status === 200 && queues.body.total_count === 0 && !hasStreams;
   return html`<section data-page="overview">
     <h1>${verdictOf(findings?.length, isEmpty)}</h1>
     ${findings !== null && html`<${Findings} findings=${findings} calm=${calmOf(cluster, findings.length)} />`}
@@ -35,8 +36,8 @@ export function OverviewPage({ route }: { route: Route }) {
       ${
         queues?.status === 200 &&
         !isEmpty &&
-        html`<div class="panel"><h2>Queues that hold the most</h2>
-        <${Table} label="Queues that hold the most" columns=${queueColumns(false)
+        html`<div class="panel"><h2>Queues with the most messages</h2>
+        <${Table} label="Queues with the most messages" columns=${queueColumns(false)
           .slice(0, 8)
           .map((column) => ({ ...column, sort: undefined }))}
           rows=${queues.body.items.map((queue): QueueRow => toRow(queue, queues.at))} keyOf=${rowKey} /></div>`
@@ -84,25 +85,25 @@ function NodesInShort({ cluster }: { cluster: ClusterView | undefined | null }) 
   return html`<div class="panel"><h2>Nodes</h2><${Table} label="Nodes" columns=${columns} rows=${nodes.body} keyOf=${({ name }: ClusterNode) => name} /></div>`;
 }
 
-/** For a cluster without queues. */
+/** Shown while the cluster has no queues. */
 function FirstSteps({ cluster }: { cluster: ClusterView | undefined | null }) {
   const own = cluster?.nodes.find(({ node }) => node === cluster.node);
   const port = own?.amqp.slice(own.amqp.lastIndexOf(':') + 1) ?? '5672';
   const user = session.value?.user ?? 'guest';
   return html`<div class="panel pad stack"><h2>Connect any RabbitMQ client</h2>
     <pre class="box">amqp://${encodeURIComponent(user)}:PASSWORD@${location.hostname}:${port}</pre>
-    <div class="tools">Or bring exchanges, queues and bindings along from RabbitMQ. <button class="btn small" disabled=${!hasTag('administrator')} onClick=${importDefinitions}>Import definitions…</button></div></div>`;
+    <div class="tools">Or import exchanges, queues and bindings from RabbitMQ. <button class="btn small" disabled=${!hasTag('administrator')} onClick=${importDefinitions}>Import definitions…</button></div></div>`;
 }
 
 export function importDefinitions(): void {
   ask({
     title: 'Import definitions',
-    text: 'What is there already stays. Existing users and policies of the same name are replaced.',
+    text: 'Existing queues, exchanges and bindings stay as they are. Users and policies of the same name are replaced.',
     fields: [{ name: 'file', label: 'File with definitions, as RabbitMQ exports them', type: 'file' }],
     button: 'Import definitions',
-    run: async ({ file = '' }) => {
-      await post('api/definitions', readTable(file, 'The file'));
-      return 'The definitions are imported.';
+    run: async (_, { file }) => {
+      const { skipped } = await post('api/definitions', file);
+      return `The definitions are imported.${skipped.length === 0 ? '' : ` Skipped: ${skipped.join('; ')}`}`;
     },
   });
 }

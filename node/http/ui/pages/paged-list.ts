@@ -11,14 +11,14 @@ import { useVhosts, VhostChoice } from './vhosts.ts';
 
 interface Props<Row> {
   readonly route: Route;
-  /** The API's word: `exchanges`. */
+  /** The list's name in the API, such as `exchanges`. */
   readonly list: string;
   readonly title: string;
   readonly filter: string;
   readonly columns: (showsVhost: boolean) => readonly Column<Row>[];
   readonly keyOf: (row: Row) => string;
   readonly empty: string;
-  /** To the right of the title. */
+  /** Buttons to the right of the title. */
   readonly buttons?: Content;
 }
 
@@ -35,12 +35,12 @@ export function PagedList<Row>({ route: { query }, list, title, filter, columns,
     ${answer !== null && shown === null && html`<p class="panel pad" role="alert">${(answer.body as { reason?: string }).reason}</p>`}
     ${
       shown !== null &&
-      html`<div class="panel"><${Table} label=${title} columns=${columns(vhosts.length > 1 && vhost === null)} rows=${shown.items} keyOf=${keyOf} sorting=${sorting} empty=${name === '' ? empty : 'None fits.'} />
+      html`<div class="panel"><${Table} label=${title} columns=${columns(vhosts.length > 1 && vhost === null)} rows=${shown.items} keyOf=${keyOf} sorting=${sorting} empty=${name === '' ? empty : 'Nothing matches the filter.'} />
       <${Pager} list=${shown} /></div>`
     }</section>`;
 }
 
-/** Says which rows of a list are shown, and turns to other pages. */
+/** Shows which rows of a list are visible, and buttons for other pages. */
 export function Pager({ list }: { list: Page<unknown> }) {
   const { page, page_count: pages, page_size: size, items, filtered_count: fitting, total_count: total } = list;
   const turn = (next: number) => setQuery({ page: next === 1 ? null : `${next}` });

@@ -1,6 +1,6 @@
-// Payloads as text for people. Pure.
+// Formats payloads as readable text. Pure.
 
-/** Indents the text itself: parsed and printed, large numbers would change. `text`: valid JSON. */
+/** Indents valid JSON. Works on the text, because parsing and writing it again would change large numbers. */
 export function indentJson(text: string): string {
   let depth = 0;
   let result = '';

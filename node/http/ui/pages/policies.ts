@@ -1,4 +1,4 @@
-// Policies: settings for all queues and exchanges whose names fit.
+// Policies: settings for all queues and exchanges whose names match a pattern.
 
 import { ask, readTable } from './dialogs.ts';
 import { html } from './html.ts';
@@ -16,7 +16,7 @@ interface Policy {
   readonly 'apply-to': string;
 }
 
-const targets = ['queues', 'exchanges', 'all', 'classic_queues', 'quorum_queues'];
+const targets = ['queues', 'exchanges', 'all', 'classic_queues', 'quorum_queues', 'streams'];
 
 const kinds = [
   { list: 'policies', title: 'Policies', noun: 'policy', tag: 'policymaker' },
@@ -39,10 +39,10 @@ function PolicyTable({ kind, level }: { kind: Kind; level: number }) {
       kind: 'name',
       cell: ({ name, vhost }: Policy) => [name, vhosts.length > 1 && html`<small>${vhost}</small>`],
     },
-    { title: 'Names that fit', kind: 'mono w2', cell: ({ pattern }: Policy) => pattern },
-    { title: 'Of', kind: 'w2', cell: (policy: Policy) => policy['apply-to'] },
+    { title: 'Pattern', kind: 'mono w2', cell: ({ pattern }: Policy) => pattern },
+    { title: 'Applies to', kind: 'w2', cell: (policy: Policy) => policy['apply-to'] },
     {
-      title: 'Sets',
+      title: 'Settings',
       kind: 'name',
       cell: ({ definition }: Policy) =>
         Object.entries(definition)
@@ -62,25 +62,25 @@ function PolicyTable({ kind, level }: { kind: Kind; level: number }) {
   const heading = level === 1 ? html`<h1>${title}</h1>` : html`<h2>${title}</h2>`;
   return html`<div class="head">${heading}<button class="btn" disabled=${!mayChange} title=${why} onClick=${() => edit(kind, null, policies, vhosts)}>Add ${noun}…</button></div>
     <div class="panel"><${Table} label=${title} columns=${columns} rows=${policies.rows ?? []} keyOf=${({ vhost, name }: Policy) => `${vhost}\n${name}`}
-      empty=${policies.problem ?? (level === 1 ? 'None: queues have what clients declare.' : 'None. They set limits that neither clients nor policies exceed.')} /></div>`;
+      empty=${policies.problem ?? (level === 1 ? 'No policies: queues have only the settings that clients declare.' : 'No operator policies. They set limits that clients and other policies cannot exceed.')} /></div>`;
 }
 
 function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Policy>, vhosts: readonly string[]): void {
   ask({
     title: known === null ? `Add ${noun}` : `Change ${noun} ${known.name}`,
-    text: 'Of all that fit a name, the one with the highest priority holds, at once and also for queues that are there.',
+    text: 'If several match a name, only the one with the highest priority applies. A change applies to existing queues at once.',
     fields: [
       ...(known === null ? ([vhostField('/', vhosts), { name: 'name', label: 'Name' }] as const) : []),
       {
         name: 'pattern',
-        label: 'Names that fit',
+        label: 'Pattern for names',
         value: known?.pattern ?? '',
-        help: 'A regular expression: ^orders\\. is all that begins with "orders."',
+        help: 'A regular expression: ^orders\\. matches all names that begin with "orders."',
       },
-      { name: 'target', label: 'Of', type: 'choice', choices: targets, value: known?.['apply-to'] ?? 'queues' },
+      { name: 'target', label: 'Applies to', type: 'choice', choices: targets, value: known?.['apply-to'] ?? 'queues' },
       {
         name: 'definition',
-        label: 'Sets',
+        label: 'Settings',
         type: 'area',
         value: known === null ? '' : JSON.stringify(known.definition, null, 2),
         help: 'JSON, such as {"max-length": 1000000, "overflow": "reject-publish"}',
@@ -99,7 +99,7 @@ function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Polic
       const body = {
         pattern,
         'apply-to': target,
-        definition: readTable(definition, 'What it sets'),
+        definition: readTable(definition, 'Settings'),
         priority: Number(priority),
       };
       await put(apiPath(list, vhost, name), body);
@@ -112,7 +112,7 @@ function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Polic
 function removePolicy({ list, noun }: Kind, { vhost, name }: Policy, policies: Looked<Policy>): void {
   ask({
     title: `Delete ${noun} ${name}?`,
-    text: 'Queues and exchanges that it holds for get the next one that fits, or what their clients declared.',
+    text: 'Its queues and exchanges get the next policy that matches, or only the settings that clients declared.',
     button: `Delete ${noun}`,
     isDanger: true,
     run: async () => {

@@ -1,4 +1,4 @@
-// What a person chose in this browser: dark or light, and whether single keys do something.
+// The user's preferences in this browser: dark or light, and whether single-key shortcuts work.
 
 import { Store } from './store.ts';
 
@@ -28,7 +28,7 @@ const show = () => {
 show();
 theme.subscribe(show);
 
-/** A browser may refuse to keep anything. */
+/** Returns a stored preference. Null: there is none, or the browser refuses to store data. */
 function read(name: string): string | null {
   try {
     return localStorage.getItem(`warren-${name}`);
@@ -41,6 +41,6 @@ function write(name: string, value: string): void {
   try {
     localStorage.setItem(`warren-${name}`, value);
   } catch {
-    // Then it holds until the page is closed.
+    // The preference then lasts until the page is closed.
   }
 }

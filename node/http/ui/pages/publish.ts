@@ -3,7 +3,7 @@
 import { ask, readTable } from './dialogs.ts';
 import { apiPath, post } from './requests.ts';
 
-/** `exchange`: empty for the default one, which leads to the queue that the key names. */
+/** `exchange`: '' for the default exchange, which routes to the queue with the name `key`. */
 export function publishTo(vhost: string, exchange: string, key: string): void {
   ask({
     title: exchange === '' ? `Publish to queue ${key}` : `Publish to exchange ${exchange}`,
@@ -16,7 +16,7 @@ export function publishTo(vhost: string, exchange: string, key: string): void {
         type: 'area',
         optional: true,
         value: '{"delivery_mode": 2}',
-        help: 'JSON; headers are one of them: {"headers": {"retry": 1}}',
+        help: 'JSON. With a header: {"delivery_mode": 2, "headers": {"retry": 1}}',
       },
     ],
     button: 'Publish message',
@@ -24,8 +24,8 @@ export function publishTo(vhost: string, exchange: string, key: string): void {
       const properties = readTable(values.properties ?? '', 'Properties');
       const body = { routing_key: values.key, payload: values.payload, payload_encoding: 'string', properties };
       const { routed } = await post(apiPath('exchanges', vhost, exchange || 'amq.default', 'publish'), body);
-      if (!routed) throw new Error('No queue took the message: no binding fits this routing key.');
-      return 'The message is published, and on the disks of a majority.';
+      if (!routed) throw new Error('No queue took the message: no binding matches this routing key.');
+      return 'The message is published, and stored on a majority of nodes.';
     },
   });
 }

@@ -1,4 +1,4 @@
-// Queues as rows of tables, on the overview and in the list.
+// The rows and columns for queues, on the overview and in the list of queues.
 
 import { isDown, isGrowing } from './causes.ts';
 import { Spark } from './chart.ts';
@@ -9,10 +9,11 @@ import { linkTo } from './router.ts';
 import type { Column } from './table.ts';
 import type { Queue } from './types.ts';
 
-/** The fields that rows need. */
+/** The fields of queues that rows need. */
 export const rowFields = [
   'name',
   'vhost',
+  'type',
   'state',
   'messages',
   'messages_ready',
@@ -36,7 +37,7 @@ export interface QueueRow {
   readonly points: ReturnType<typeof remember>;
 }
 
-/** `at`: when the figures came. */
+/** `at`: when the figures arrived, in milliseconds since 1970. */
 export function toRow(queue: Queue, at: number): QueueRow {
   const key = queueKey(queue);
   const growth = growthOf(queue, remember(`messages ${key}`, at, queue.messages));
@@ -50,13 +51,14 @@ export function toRow(queue: Queue, at: number): QueueRow {
 export const rowKey = ({ queue }: QueueRow): string => queueKey(queue);
 
 function Flag({ row: { queue, growth } }: { row: QueueRow }) {
-  if (isDown(queue)) return html`<span class="tag bad">Waits</span>`;
+  if (isDown(queue)) return html`<span class="tag bad">Unavailable</span>`;
+  if (queue.type === 'stream') return html`<span class="tag">Stream</span>`;
   if (queue.consumers === 0 && (queue.messages_ready ?? 0) > 0) return html`<span class="tag warn">No consumer</span>`;
   if (isGrowing(growth)) return html`<span class="tag warn">Growing</span>`;
   return null;
 }
 
-/** Line feeds and spaces at the ends stay visible. */
+/** Makes line feeds, tabs, and spaces at both ends of a name visible. */
 export const visibleName = (name: string): string =>
   name === ''
     ? '(no name)'
@@ -77,8 +79,9 @@ export function queueColumns(showsVhost: boolean): readonly Column<QueueRow>[] {
     },
     { title: 'Ready', kind: 'n', sort: 'messages_ready', cell: ({ queue }) => count(queue.messages_ready) },
     {
-      title: 'Lately',
-      cell: ({ points, growth }) => html`<${Spark} points=${points} isGrowing=${isGrowing(growth)} />`,
+      title: 'Trend',
+      cell: ({ queue, points, growth }) =>
+        html`<${Spark} points=${points} isGrowing=${queue.type !== 'stream' && isGrowing(growth)} />`,
     },
     {
       title: 'Unacked',

@@ -1,7 +1,6 @@
-// One queue: why does it grow? Then its traffic, consumers, messages, and what is set. What cannot be undone comes last.
+// The page of one queue: why it grows, then its traffic, consumers, messages and settings. Changes that cannot be undone come last.
 
 import { useEffect, useState } from 'preact/hooks';
-import { bindingRemoval } from './bindings.ts';
 import { diagnose, type Step } from './causes.ts';
 import { ask, doNow } from './dialogs.ts';
 import { growthOf, outRateOf, queueKey, rateOf, remember } from './figures.ts';
@@ -11,11 +10,13 @@ import { useLive } from './live.ts';
 import { type Message, Messages } from './messages.ts';
 import { moveMessages } from './moving.ts';
 import { publishTo } from './publish.ts';
+import { Bindings, describe, Replicas } from './queue-parts.ts';
 import { visibleName } from './queue-rows.ts';
 import { Redriving, redriveQueue } from './redriving.ts';
 import { apiPath, ask as get, remove } from './requests.ts';
 import { go, linkTo, type Route } from './router.ts';
 import { Settings } from './settings.ts';
+import { StreamPage } from './stream.ts';
 import { Table } from './table.ts';
 import { historyQuery, Traffic } from './traffic.ts';
 import type { Binding, Consumer, Queue } from './types.ts';
@@ -30,8 +31,10 @@ export function QueuePage({ route }: { route: Route }) {
     return html`<section data-page="queue"><div>${title}<h1>${visibleName(name)}</h1></div></section>`;
   if (answer.status !== 200)
     return html`<section data-page="queue"><div>${title}<h1>${visibleName(name)}</h1></div>
-      <div class="panel pad">${answer.status === 404 ? 'There is no such queue: it was deleted, or never declared here.' : (answer.body as unknown as { reason?: string }).reason}</div></section>`;
+      <div class="panel pad">${answer.status === 404 ? 'There is no such queue. It was deleted, or never declared in this virtual host.' : (answer.body as unknown as { reason?: string }).reason}</div></section>`;
   const queue = answer.body;
+  if (queue.type === 'stream')
+    return html`<${StreamPage} route=${route} path=${path} stream=${queue} at=${answer.at} bindings=${bindings?.status === 200 ? bindings.body : []} />`;
   const seen = remember(`messages ${queueKey(queue)}`, answer.at, queue.messages);
   return html`<section data-page="queue">
     <div>${title}<div class="head"><h1>${visibleName(name)}</h1>
@@ -53,17 +56,6 @@ export function QueuePage({ route }: { route: Route }) {
       </div></div></section>`;
 }
 
-function describe({ vhost, durable, type, members, leader, node, exclusive }: Queue): string {
-  const parts = [
-    `Virtual host ${vhost}`,
-    durable === true ? 'durable' : 'not durable',
-    type && `type ${type}`,
-    exclusive === true && 'exclusive',
-  ];
-  const home = leader ?? node;
-  return [...parts, members && counted(members.length, 'replica'), home && `led by ${home}`].filter(Boolean).join(', ');
-}
-
 /** Messages that all consumers together may hold; null: no limit; undefined: not known. */
 function prefetchOf({ consumer_details: consumers }: Queue): number | null | undefined {
   if (consumers === undefined || consumers.length === 0) return undefined;
@@ -76,7 +68,7 @@ function prefetchOf({ consumer_details: consumers }: Queue): number | null | und
   return sum;
 }
 
-/** What is to know of the messages besides how many are ready. */
+/** Returns details about the ready messages: the age of the oldest, or their size, and how many more are delayed. */
 function readyMore({
   oldest_message_seconds: oldest,
   messages_delayed: delayed = 0,
@@ -132,21 +124,21 @@ function Consumers({ queue }: { queue: Queue }) {
     { title: 'Consumer', kind: 'name', cell: clientOf },
     { title: 'User', kind: 'w2', cell: ({ channel_details: channel }: Consumer) => channel?.user ?? dash },
     { title: 'Node', kind: 'w2', cell: ({ channel_details: channel }: Consumer) => channel?.node ?? dash },
-    { title: 'Holds', kind: 'n', cell: holds },
+    { title: 'Unacked', kind: 'n', cell: holds },
     {
       title: 'Acks/s',
       kind: 'n',
       cell: ({ ack_rate: acks }: Consumer) => (typeof acks === 'number' ? rate(acks) : dash),
     },
   ];
-  return html`<div class="panel"><h2>Consumers</h2><${Table} label="Consumers" columns=${columns} rows=${consumers} empty="None."
+  return html`<div class="panel"><h2>Consumers</h2><${Table} label="Consumers" columns=${columns} rows=${consumers} empty="No consumers."
     keyOf=${({ consumer_tag: tag, channel_details: channel }: Consumer) => `${channel?.name} ${tag}`} /></div>`;
 }
 
 const looked = 10;
 const shownBytes = 65_536;
 
-/** Nothing is taken from the queue: a replica is asked. */
+/** Shows the oldest messages. They stay in the queue. */
 function Look({ path, queue: { messages_ready: ready } }: { path: string; queue: Queue }) {
   const [messages, setMessages] = useState<readonly Message[] | null>(null);
   const [problem, setProblem] = useState<string | null>(null);
@@ -161,30 +153,10 @@ function Look({ path, queue: { messages_ready: ready } }: { path: string; queue:
   useEffect(() => void look(), []);
   const isEmpty = messages === null || messages.length === 0;
   return html`<div class="panel"><div class="head"><h2>Messages</h2><div class="tools">
-      <span class="muted small">The oldest ${looked}. Reading takes nothing from the queue</span>
+      <span class="muted small">The oldest ${looked}. They stay in the queue</span>
       <button class="btn small" onClick=${look}>Look again</button></div></div>
     ${problem !== null && html`<p class="pad error" role="alert">${problem}</p>`}
-    ${isEmpty ? html`<p class="pad muted">${ready ? 'Messages have come since: look again.' : 'None waits.'}</p>` : html`<${Messages} messages=${messages} />`}</div>`;
-}
-
-function Bindings({ bindings }: { bindings: readonly Binding[] }) {
-  const own = bindings.filter(({ source }) => source !== '');
-  if (own.length === 0)
-    return html`<p class="pad muted">None. Only the default exchange leads here, by the queue's name.</p>`;
-  return html`<dl class="kv">${own.map(
-    (binding) => html`<dt><a href=${linkTo('exchanges', binding.vhost, binding.source)}>${binding.source}</a></dt>
-      <dd><span class="mono">${binding.routing_key || '(no key)'}</span> <button class="link small" onClick=${() => bindingRemoval(binding)}>unbind</button></dd>`,
-  )}</dl>`;
-}
-
-function Replicas({ queue: { members, online, leader, node } }: { queue: Queue }) {
-  if (members === undefined)
-    return html`<div class="panel"><h2>Replicas</h2><p class="pad muted">${node ? `Only on ${node}.` : dash}</p></div>`;
-  const stateOf = (name: string) => {
-    if (!(online ?? []).includes(name)) return html`<span class="tag bad lone">no answer</span>`;
-    return name === leader ? 'leads' : 'follows';
-  };
-  return html`<div class="panel"><h2>Replicas</h2><dl class="kv">${members.map((name) => html`<dt>${name}</dt><dd>${stateOf(name)}</dd>`)}</dl></div>`;
+    ${isEmpty ? html`<p class="pad muted">${ready ? 'New messages have arrived: look again.' : 'No message is ready.'}</p>` : html`<${Messages} messages=${messages} />`}</div>`;
 }
 
 function Dangers({ path, queue }: { path: string; queue: Queue }) {
@@ -207,12 +179,12 @@ function Dangers({ path, queue }: { path: string; queue: Queue }) {
     return `Queue ${shown} is deleted.`;
   };
   const isUnused = messages === 0 && consumers === 0;
-  // Something may have come since.
+  // The conditions are checked again by the node, because a message or consumer may have arrived since.
   const removeUnused = () => doNow(async () => remove(`${path}?if-empty=true&if-unused=true`).then(removed));
   const removeUsed = () =>
     ask({
       title: `Delete queue ${shown}?`,
-      text: `${typeof messages === 'number' ? counted(messages, 'message') : 'All its messages'} ${messages === 1 ? 'is' : 'are'} lost for good, and ${typeof consumers === 'number' ? counted(consumers, 'consumer') : 'its consumers'} stop${consumers === 1 ? 's' : ''}. Exchanges that are bound to it send these messages nowhere.`,
+      text: `${typeof messages === 'number' ? counted(messages, 'message') : 'All its messages'} ${messages === 1 ? 'is' : 'are'} lost for good, and ${typeof consumers === 'number' ? counted(consumers, 'consumer') : 'its consumers'} stop${consumers === 1 ? 's' : ''}. Its bindings are deleted too.`,
       name,
       button: 'Delete queue',
       isDanger: true,

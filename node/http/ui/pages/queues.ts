@@ -1,4 +1,4 @@
-// All queues: which one?
+// The page that lists all queues, with filters.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ask, readTable } from './dialogs.ts';
@@ -13,13 +13,14 @@ import { Table } from './table.ts';
 import type { Page, Queue } from './types.ts';
 import { useVhosts, VhostChoice, vhostField } from './vhosts.ts';
 
-/** The API's word for each. */
+/** Filters. `only`: the filter's name in the API. */
 const choices: readonly (readonly [only: string | null, title: string])[] = [
   [null, 'All'],
   ['growing', 'Growing'],
   ['no-consumer', 'No consumer'],
   ['not-empty', 'Not empty'],
   ['unavailable', 'Unavailable'],
+  ['stream', 'Streams'],
 ];
 
 export function QueuesPage({ route: { query } }: { route: Route }) {
@@ -33,13 +34,13 @@ export function QueuesPage({ route: { query } }: { route: Route }) {
   const shown = useLast(answer?.status === 200 ? answer.body : null);
 
   useEffect(() => {
-    // The page is gone, as queues are.
+    // The list has become shorter, so this page no longer exists.
     if (answer?.status === 400 && page > 1) setQuery({ page: null });
   }, [answer?.status]);
 
   const showAll = () => setQuery({ name: null, vhost: null, only: null, page: null });
   const isAll = name === '' && vhost === null && only === null;
-  const empty = html`${isAll ? 'There is no queue yet.' : 'No queue fits. '}
+  const empty = html`${isAll ? 'There is no queue yet.' : 'No queue matches the filter. '}
     ${!isAll && html`<button class="btn small" onClick=${showAll}>Show all</button>`}`;
   return html`<section data-page="queues">
     <div class="head"><h1>Queues</h1><button class="btn" onClick=${() => declareQueue(vhost ?? '/', vhosts)}>Declare queue…</button></div>
@@ -59,7 +60,7 @@ export function QueuesPage({ route: { query } }: { route: Route }) {
     }</section>`;
 }
 
-/** The latest value that was not null: a list stays until the next one is there. */
+/** Returns the latest value that was not null, so that a list stays visible until the next one is loaded. */
 function useLast<T>(value: T | null): T | null {
   const last = useRef<T | null>(null);
   if (value !== null) last.current = value;
@@ -67,8 +68,8 @@ function useLast<T>(value: T | null): T | null {
 }
 
 /**
- * Rows that stay where they are while their figures change. A row that has left the page keeps its last figures until the list is sorted again.
- * `path`: another one is another list.
+ * Returns rows that keep their places while their figures change. A row that no longer belongs to this page keeps its last figures until the list is
+ * sorted again. A new `path` starts a new list.
  */
 function useSteadyRows(path: string, answer: Answer<Page<Queue>> | null) {
   const kept = useRef<{ path: string; rows: readonly QueueRow[] }>({ path: '', rows: [] });
@@ -94,7 +95,7 @@ function declareQueue(vhost: string, vhosts: readonly string[]): void {
     fields: [
       vhostField(vhost, vhosts),
       { name: 'name', label: 'Name' },
-      { name: 'type', label: 'Type', type: 'choice', choices: ['quorum', 'classic'], value: 'quorum' },
+      { name: 'type', label: 'Type', type: 'choice', choices: ['quorum', 'classic', 'stream'], value: 'quorum' },
       {
         name: 'arguments',
         label: 'Arguments',

@@ -1,4 +1,4 @@
-// The address holds the view: which page, of what, and how lists are filtered and sorted.
+// The address of the browser determines the view: the page, its object, and how lists are filtered and sorted.
 
 import { type Route, readRoute, splitAt } from './address.ts';
 import { Store } from './store.ts';
@@ -8,7 +8,7 @@ export { linkTo, type Route } from './address.ts';
 export const route = new Store<Route>(readRoute(location.hash));
 addEventListener('hashchange', () => route.set(readRoute(location.hash)));
 
-/** Changes what the address says of this view; null removes it. Makes no entry in the browser's history. */
+/** Changes fields in the address; null removes a field. Adds no entry to the browser's history. */
 export function setQuery(changes: Readonly<Record<string, string | null>>): void {
   const { query } = readRoute(location.hash);
   for (const [name, value] of Object.entries(changes)) {

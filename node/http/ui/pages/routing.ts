@@ -1,8 +1,8 @@
-// Where a routing key leads, by the bindings of one exchange. Pure.
+// Tests which bindings of an exchange match a routing key. Pure.
 
 import type { Binding, Exchange } from './types.ts';
 
-/** Null: this type does not route by keys. */
+/** Tells whether a message fits a binding. Null: this type of exchange does not route by keys. */
 export function fits({ type }: Pick<Exchange, 'type'>, { routing_key: pattern }: Binding, key: string): boolean | null {
   if (type === 'fanout') return true;
   if (type === 'direct') return pattern === key;
@@ -11,7 +11,7 @@ export function fits({ type }: Pick<Exchange, 'type'>, { routing_key: pattern }:
 
 /** `*` is one word, `#` any number of words. */
 function fitsTopic(pattern: readonly string[], words: readonly string[]): boolean {
-  // Which lengths of the key the pattern fits so far: no steps back, however many # there are.
+  // Numbers of words that the pattern can have matched so far. This needs no backtracking, however many # there are.
   let reached = new Set([0]);
   for (const part of pattern) {
     const next = new Set<number>();

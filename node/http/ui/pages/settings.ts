@@ -1,4 +1,4 @@
-// The settings of a queue that are in force, and where each comes from: declared, or by a policy.
+// The settings that a queue has, and the source of each: its declaration, or a policy.
 
 import { byteSize, count, dash, duration } from './format.ts';
 import { html } from './html.ts';
@@ -7,21 +7,38 @@ import type { Queue } from './types.ts';
 const titles: Readonly<Record<string, string>> = {
   'max-length': 'Max length',
   'max-length-bytes': 'Max size',
+  'max-age': 'Keeps records for',
   overflow: 'When full',
   'delivery-limit': 'Delivery limit',
   'dead-letter-exchange': 'Dead letters to',
-  'dead-letter-routing-key': 'With routing key',
-  'dead-letter-strategy': 'Dead letters are kept',
+  'dead-letter-routing-key': 'Dead-letter routing key',
+  'dead-letter-strategy': 'Dead-letter strategy',
   'message-ttl': 'Messages expire after',
   expires: 'Deleted when unused for',
   'queue-type': 'Type',
-  'single-active-consumer': 'One active consumer',
-  'max-priority': 'Priorities',
+  'single-active-consumer': 'Single active consumer',
+  'max-priority': 'Max priority',
+  'message-groups': 'Ordered groups',
+  'delayed-retry-type': 'Returned messages wait',
+  'delayed-retry-min': 'First retry after',
+  'delayed-retry-max': 'Longest delay of a retry',
+  'delayed-retry-multiplier': 'Each retry waits longer by',
+  'deduplication-window': 'Repeats are dropped for',
+  'consumer-timeout': 'Consumers may keep a message for',
 };
+/** Settings that are times in milliseconds. */
+const times: ReadonlySet<string> = new Set([
+  'message-ttl',
+  'expires',
+  'delayed-retry-min',
+  'delayed-retry-max',
+  'deduplication-window',
+  'consumer-timeout',
+]);
 
 function textOf(name: string, value: unknown): string {
   if (typeof value === 'number') {
-    if (name === 'message-ttl' || name === 'expires') return duration(value / 1000);
+    if (times.has(name)) return value < 1000 ? `${count(value)} ms` : duration(value / 1000);
     return name === 'max-length-bytes' ? byteSize(value) : count(value);
   }
   return typeof value === 'string' ? value : JSON.stringify(value);

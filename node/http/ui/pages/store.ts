@@ -1,4 +1,4 @@
-// A value that elements show, and that is set from anywhere.
+// A value outside of the elements. Elements that show it are drawn again when it changes.
 
 import { useLayoutEffect, useState } from 'preact/hooks';
 
@@ -20,20 +20,20 @@ export class Store<T> {
     for (const listener of [...this.#listeners]) listener();
   }
 
-  /** Returns what ends it. */
+  /** Calls `listener` after each change. Returns a function that ends this. */
   subscribe(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 }
 
-/** The value; the element is drawn again when it changes. */
+/** Returns the value, and draws the calling element again when it changes. */
 export function useStore<T>(store: Store<T>): T {
   const [, draw] = useState(0);
   const shown = store.value;
   useLayoutEffect(() => {
     const changed = () => draw((times) => times + 1);
-    // It may have changed since this element was drawn.
+    // The value may have changed since this element was drawn.
     if (!Object.is(store.value, shown)) changed();
     return store.subscribe(changed);
   }, [store]);

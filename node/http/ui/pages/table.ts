@@ -1,4 +1,4 @@
-// Tables: rows keep their place while figures change, columns leave by importance on small screens, and a click on a title sorts.
+// Tables: rows keep their places while figures change, small screens hide the less important columns, and a click on a title sorts.
 
 import type { Content } from './html.ts';
 import { html } from './html.ts';
@@ -6,9 +6,9 @@ import { html } from './html.ts';
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => Content;
-  /** `n`: a figure; `name`: may wrap; `w2`, `w3`: leave on phones, and on small screens. */
+  /** CSS classes. `n`: a number; `name`: may wrap; `w2`: hidden on phones; `w3`: hidden on small screens. */
   readonly kind?: string;
-  /** What the API sorts by. */
+  /** Name of the field by which the API sorts; absent: this column cannot be sorted. */
   readonly sort?: string;
 }
 
@@ -34,7 +34,7 @@ export function Table<Row>({ columns: given, rows, keyOf, sorting, rowClass, emp
   const columns = given.filter((column) => column !== null && column !== false);
   const titleOf = ({ title, sort }: Column<Row>) => {
     if (sort === undefined || sorting === undefined) return title;
-    // Figures begin with the largest, names with the first.
+    // The first click sorts numbers from the largest, and names from the first.
     const isReversed = sorting.by === sort ? !sorting.isReversed : sort !== 'name';
     return html`<button type="button" onClick=${() => sorting.change(sort, isReversed)}>${title}</button>`;
   };

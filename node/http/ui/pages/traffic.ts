@@ -1,7 +1,7 @@
-// Two charts of messages over time, for the whole cluster or one queue: what comes and goes a second, and how many there are.
+// Two charts over time, for the whole cluster or one queue: messages per second, and messages in queues.
 
 import { Chart } from './chart.ts';
-import { historyOf, levelPoints, outPoints, outRateOf, publishPoints, rateOf, remember } from './figures.ts';
+import { alongside, historyOf, levelPoints, outPoints, outRateOf, publishPoints, rateOf, remember } from './figures.ts';
 import { count, type Known, rate } from './format.ts';
 import { html } from './html.ts';
 import { type Route, setQuery } from './router.ts';
@@ -20,7 +20,7 @@ function secondsOf({ query }: Route): number {
   return ranges.some(([, seconds]) => seconds === asked) ? asked : ranges[0]![1];
 }
 
-/** What makes the API tell history, in a query. */
+/** Returns the fields of a query that make the API include history. */
 export function historyQuery(route: Route): string {
   const age = secondsOf(route);
   const step = age / pointsWanted;
@@ -42,13 +42,17 @@ interface Props {
   readonly stats: Stats;
   readonly totals: Totals;
   readonly levelsTitle: string;
+  /** For a stream, which nothing leaves: records that its last reader has not acknowledged; null: it has no reader. */
+  readonly behind?: number | null;
 }
 
-export function Traffic({ route, name, at, stats, totals, levelsTitle }: Props) {
+export function Traffic({ route, name, at, stats, totals, levelsTitle, behind }: Props) {
+  const isStream = behind !== undefined;
   const seconds = secondsOf(route);
   const [published, acknowledged] = [rateOf(stats, 'publish'), outRateOf(stats)];
   const { messages_ready: ready, messages_unacknowledged: held } = totals;
   const seen = (what: string, value: Known<number>) => remember(`${what} ${name}`, at, value);
+  const levels = historyOf(levelPoints(totals.messages_ready_details), seen('ready', ready));
   const perSecond = (value: Known<number>) => (typeof value === 'number' ? `${rate(value)}/s` : rate(value));
   return html`<div class="stack"><div class="head"><h2>Traffic</h2><div class="seg" role="group" aria-label="Time shown">${ranges.map(
     ([title, length], index) =>
@@ -58,21 +62,23 @@ export function Traffic({ route, name, at, stats, totals, levelsTitle }: Props) 
     <${Chart} title="Messages a second" seconds=${seconds} lines=${[
       { name: 'Published', now: perSecond(published), points: historyOf(publishPoints(stats), seen('in', published)) },
       {
-        name: 'Acknowledged',
+        name: isStream ? 'Read' : 'Acknowledged',
         now: perSecond(acknowledged),
         points: historyOf(outPoints(stats), seen('out', acknowledged)),
       },
     ]} />
     <${Chart} title=${levelsTitle} isFilled seconds=${seconds} lines=${[
       {
-        name: 'Ready',
+        name: isStream ? 'Kept' : 'Ready',
         now: count(ready),
-        points: historyOf(levelPoints(totals.messages_ready_details), seen('ready', ready)),
+        points: levels,
       },
       {
-        name: 'With consumers',
-        now: count(held),
-        points: historyOf(levelPoints(totals.messages_unacknowledged_details), seen('held', held)),
+        name: isStream ? 'Furthest behind' : 'With consumers',
+        now: count(isStream ? behind : held),
+        points: isStream
+          ? alongside(levels, seen('behind', behind))
+          : historyOf(levelPoints(totals.messages_unacknowledged_details), seen('held', held)),
       },
     ]} />
   </div></div>`;

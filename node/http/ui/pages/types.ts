@@ -1,4 +1,4 @@
-// What the API answers, as far as pages show it. All that a node may not know is optional, and shown as a dash.
+// Types of the API's answers, with only the fields that pages use. Values that a node may not know are optional, and shown as a dash.
 
 import type { Known } from './format.ts';
 
@@ -57,6 +57,12 @@ export interface Queue {
   readonly operator_policy?: Known<string>;
   readonly effective_policy_definition?: Known<Readonly<Record<string, unknown>>>;
   readonly consumer_details?: readonly Consumer[];
+  /** Offset of a stream's oldest record. `first_time`: when that was stored, in milliseconds since 1970. `next_offset`: what the next record gets. */
+  readonly first_offset?: Known<number>;
+  readonly next_offset?: Known<number>;
+  readonly first_time?: Known<number>;
+  /** The readers of a stream, the slowest one first. */
+  readonly readers?: readonly Reader[];
   /** The present redrive, or the last one. */
   readonly redrive?: Redrive;
 }
@@ -65,8 +71,26 @@ export interface Redrive {
   readonly state: 'running' | 'done' | 'cancelled' | 'failed';
   readonly total: number;
   readonly moved: number;
-  /** Null: the queues that the messages died in. */
+  /** Moved messages that have not reached their queue yet. */
+  readonly on_their_way?: number;
+  /** The queue to which the messages go. Null: each goes back to the queue that it came from. */
   readonly to: string | null;
+}
+
+export interface Reader {
+  /** The consumer tag. */
+  readonly name: string;
+  /** Null: the reader is not connected. The stream keeps its place. */
+  readonly connection: string | null;
+  readonly channel?: number;
+  /** The name that the client has given to its connection. */
+  readonly client?: Known<string>;
+  readonly user?: string;
+  readonly node?: string;
+  /** Records that it has not acknowledged. */
+  readonly behind: Known<number>;
+  /** Acknowledgements a second. */
+  readonly ack_rate?: Known<number>;
 }
 
 export interface Consumer {
@@ -118,9 +142,10 @@ export interface ClusterNode {
   /** Milliseconds. */
   readonly uptime?: Known<number>;
   readonly sockets_used?: Known<number>;
+  readonly listeners: readonly { readonly protocol: string; readonly ip_address: string; readonly port: number }[];
 }
 
-/** As /cluster answers. */
+/** The answer of `GET /cluster`. */
 export interface ClusterView {
   readonly node: number;
   readonly name: string;
@@ -133,6 +158,8 @@ export interface ClusterView {
     readonly peer: string;
     readonly http: string;
     readonly amqp: string;
+    /** Absent: the node has one. */
+    readonly processes?: readonly { readonly name: string; readonly up: boolean }[];
   }[];
   readonly placements: readonly {
     readonly group: number;

@@ -1,4 +1,4 @@
-// Users, their tags, and what they may do in which virtual host.
+// Users, their tags, and their permissions in each virtual host.
 
 import { ask } from './dialogs.ts';
 import { html } from './html.ts';
@@ -21,7 +21,7 @@ interface Permission {
 }
 
 const tagsHelp =
-  'management opens this UI; monitoring sees all; policymaker changes policies; administrator may do everything. Several with commas.';
+  'management opens this UI; monitoring sees all; policymaker changes policies; administrator may do everything. Separate several tags with commas.';
 
 export function Users() {
   const users = useLookup<User>('api/users');
@@ -33,7 +33,7 @@ export function Users() {
     { title: 'User', kind: 'name', cell: ({ name }: User) => [name, name === own && html`<small>you</small>`] },
     { title: 'Tags', cell: ({ tags }: User) => tags.join(', ') || html`<span class="muted">none: AMQP only</span>` },
     {
-      title: 'May use',
+      title: 'Virtual hosts',
       kind: 'w2',
       cell: ({ name }: User) =>
         (permissions.rows ?? [])
@@ -62,13 +62,13 @@ export function Users() {
       cell: (
         permission: Permission,
       ) => html`<span class="tools end"><button class="btn small" onClick=${() => permit(permission, users, vhosts, permissions)}>Change…</button>
-        <button class="btn small" onClick=${() => forbid(permission, permissions)}>Take away…</button></span>`,
+        <button class="btn small" onClick=${() => forbid(permission, permissions)}>Remove…</button></span>`,
     },
   ];
   return html`<div class="head"><h1>Users</h1><button class="btn" onClick=${() => add(users)}>Add user…</button></div>
     <div class="panel"><${Table} label="Users" columns=${columns} rows=${users.rows ?? []} keyOf=${({ name }: User) => name} /></div>
-    <div class="panel"><div class="head"><h2>Permissions</h2><button class="btn small" onClick=${() => permit(null, users, vhosts, permissions)}>Permit…</button></div>
-      <${Table} label="Permissions" columns=${permissionColumns} rows=${permissions.rows ?? []} keyOf=${({ user, vhost }: Permission) => `${user}\n${vhost}`} empty="Nobody may use any virtual host." /></div>`;
+    <div class="panel"><div class="head"><h2>Permissions</h2><button class="btn small" onClick=${() => permit(null, users, vhosts, permissions)}>Add permissions…</button></div>
+      <${Table} label="Permissions" columns=${permissionColumns} rows=${permissions.rows ?? []} keyOf=${({ user, vhost }: Permission) => `${user}\n${vhost}`} empty="No user has permissions in a virtual host." /></div>`;
 }
 
 function add(users: Looked<User>): void {
@@ -81,10 +81,10 @@ function add(users: Looked<User>): void {
     ],
     button: 'Add user',
     run: async ({ name = '', password, tags }) => {
-      if (users.rows?.some((user) => user.name === name)) throw new Error(`There is a user ${name} already.`);
+      if (users.rows?.some((user) => user.name === name)) throw new Error(`User ${name} already exists.`);
       await put(apiPath('users', name), { password, tags });
       await users.again();
-      return `User ${name} is there. Permit a virtual host next.`;
+      return `User ${name} is added. Now add permissions in a virtual host.`;
     },
   });
 }
@@ -93,7 +93,12 @@ function change({ name, tags }: User, users: Looked<User>): void {
   ask({
     title: `Change user ${name}`,
     fields: [
-      { name: 'password', label: 'New password', type: 'password', help: 'All logins of this user in the web UI end.' },
+      {
+        name: 'password',
+        label: 'New password',
+        type: 'password',
+        help: 'This signs the user out of the web UI everywhere.',
+      },
       { name: 'tags', label: 'Tags', value: tags.join(', '), optional: true, help: tagsHelp },
     ],
     button: 'Change user',
@@ -108,7 +113,7 @@ function change({ name, tags }: User, users: Looked<User>): void {
 function removeUser({ name }: User, users: Looked<User>): void {
   ask({
     title: `Delete user ${name}?`,
-    text: 'Connections of this user end, and programs that use the name cannot come back.',
+    text: 'All connections of this user are closed, and programs can no longer log in with this name.',
     name,
     button: 'Delete user',
     isDanger: true,
@@ -120,7 +125,7 @@ function removeUser({ name }: User, users: Looked<User>): void {
   });
 }
 
-/** `known`: null for a new one. */
+/** `known`: null for new permissions. */
 function permit(
   known: Permission | null,
   users: Looked<User>,
@@ -132,8 +137,8 @@ function permit(
     { name: 'vhost', label: 'Virtual host', type: 'choice', choices: vhosts },
   ] as const;
   ask({
-    title: known === null ? 'Permit a virtual host' : `Permissions of ${known.user} in ${known.vhost}`,
-    text: 'Regular expressions for names of queues and exchanges: .* is all, an empty one nothing.',
+    title: known === null ? 'Add permissions in a virtual host' : `Permissions of ${known.user} in ${known.vhost}`,
+    text: 'Regular expressions for the names of queues and exchanges. The pattern .* allows all names, an empty field allows none.',
     fields: [
       ...(known === null ? whom : []),
       { name: 'configure', label: 'Declare and delete', value: known?.configure ?? '.*', optional: true },
@@ -151,14 +156,14 @@ function permit(
 
 function forbid({ user, vhost }: Permission, permissions: Looked<Permission>): void {
   ask({
-    title: `Take ${vhost} away from ${user}?`,
-    text: 'Programs of this user can no longer connect to it.',
-    button: 'Take away',
+    title: `Remove the permissions of ${user} in ${vhost}?`,
+    text: 'Programs of this user can no longer connect to this virtual host.',
+    button: 'Remove permissions',
     isDanger: true,
     run: async () => {
       await remove(apiPath('permissions', vhost, user));
       await permissions.again();
-      return `${user} may no longer use ${vhost}.`;
+      return `${user} has no permissions in ${vhost} any more.`;
     },
   });
 }

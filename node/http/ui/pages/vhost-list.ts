@@ -1,4 +1,4 @@
-// Virtual hosts: made, described, deleted.
+// The page of virtual hosts: creates, changes and deletes them.
 
 import { ask } from './dialogs.ts';
 import { html } from './html.ts';
@@ -15,7 +15,7 @@ interface Vhost {
   readonly default_queue_type?: string;
 }
 
-const unset = 'as the client says';
+const unset = 'chosen by the client';
 
 export function VhostList() {
   const vhosts = useLookup<Vhost>('api/vhosts');
@@ -29,7 +29,7 @@ export function VhostList() {
       cell: ({ name }: Vhost) => html`<a href=${`${linkTo('queues')}?vhost=${encodeURIComponent(name)}`}>${name}</a>`,
     },
     { title: 'Description', kind: 'w2', cell: ({ description = '' }: Vhost) => description },
-    { title: 'Type of new queues', kind: 'w2', cell: typeOf },
+    { title: 'Default queue type', kind: 'w2', cell: typeOf },
     {
       title: '',
       kind: 'n',
@@ -57,9 +57,9 @@ function edit(known: Vhost | null, vhosts: Looked<Vhost>): void {
       { name: 'description', label: 'Description', value: known?.description ?? '', optional: true },
       {
         name: 'type',
-        label: 'Type of queues that are declared without one',
+        label: 'Default type of new queues',
         type: 'choice',
-        choices: [unset, 'quorum', 'classic'],
+        choices: [unset, 'quorum', 'classic', 'stream'],
         value: type ?? unset,
       },
     ],
@@ -67,7 +67,7 @@ function edit(known: Vhost | null, vhosts: Looked<Vhost>): void {
     run: async ({ name = known?.name ?? '', description, type: chosen }) => {
       await put(apiPath('vhosts', name), { description, default_queue_type: chosen === unset ? null : chosen });
       await reload(vhosts);
-      return `Virtual host ${name} is ${known === null ? 'there, and you may use it' : 'changed'}.`;
+      return `Virtual host ${name} is ${known === null ? 'added, and you may use it' : 'changed'}.`;
     },
   });
 }

@@ -1,4 +1,4 @@
-// The virtual hosts that a user sees, and the choice between them above lists.
+// The virtual hosts that the user may see, and the control above lists that chooses one.
 
 import { useEffect } from 'preact/hooks';
 import type { Field } from './dialogs.ts';
@@ -21,7 +21,7 @@ export function useVhosts(): readonly string[] {
 
 const all = 'All virtual hosts';
 
-/** `chosen`: null for all. */
+/** `chosen` null: all virtual hosts. */
 export function VhostChoice({ vhosts, chosen }: { vhosts: readonly string[]; chosen: string | null }) {
   if (vhosts.length < 2 && chosen === null) return null;
   const choose = (event: Event) => {

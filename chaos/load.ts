@@ -1,0 +1,26 @@
+// What a run needs of its load, whatever protocol that speaks. Types only.
+
+import type { Violation } from '../test/history/violations.ts';
+
+export interface DrainReport {
+  /** Publishes without an answer although their connection stayed open. */
+  readonly unanswered: number;
+  /** Messages that nodes still counted as ready after the drain. */
+  readonly leftovers: readonly string[];
+  /** Why the queues were not drained through every node; null: they were. */
+  readonly incomplete: string | null;
+  /** What readers of streams saw and should not have seen. */
+  readonly violations: readonly Violation[];
+}
+
+export interface Load {
+  /** Number of connections after the first of each client. */
+  readonly reconnects: number;
+  /** Breaks all connections at once. */
+  dropAll(): void;
+  stop(): Promise<void>;
+  /** Stops all clients and reads whatever is left. Afterwards the history can be checked. */
+  finish(signal?: AbortSignal): Promise<DrainReport>;
+  /** Deletes what the load has declared. */
+  remove(): Promise<void>;
+}

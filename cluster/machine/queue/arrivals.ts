@@ -1,0 +1,113 @@
+// Takes new messages into their queues: refuses them, gives them to a waiting consumer at once, or stores them as ready or delayed. PURE.
+
+import type { Assignment } from './assignment.ts';
+import { dueTime } from './delays.ts';
+import type { Drops } from './drops.ts';
+import { Expirations } from './expirations.ts';
+import type { QueueHost } from './host.ts';
+import type { Consumer, Queue } from './queue.ts';
+import { standingOf } from './standing.ts';
+
+/** Maximum of messages that one publish drops from a queue that is too long. The rest is dropped when the queue is next served. */
+const dropsPerPublishMax = 16;
+
+export class Arrivals {
+  /** Queues refuse nothing: the present message belongs to a transaction that they could have refused as a whole. */
+  takesAll = false;
+  readonly #host: QueueHost;
+  readonly #drops: Drops;
+  readonly #assignment: Assignment;
+
+  constructor(host: QueueHost, drops: Drops, assignment: Assignment) {
+    this.#host = host;
+    this.#drops = drops;
+    this.#assignment = assignment;
+  }
+
+  /**
+   * False if the queue is full and refuses the message. `expiration`: the publisher's time to live in milliseconds, -1 if none. `priority`: -1 if the
+   * publisher gave none. `delay`: in milliseconds. `group`: the hash of its group's name, 0 if it has none.
+   */
+  enqueue(
+    queue: Queue,
+    index: number,
+    ordinal: number,
+    bytes: number,
+    expiration: number,
+    priority: number,
+    delay = 0,
+    group = 0,
+  ): boolean {
+    if (queue.lastIndex === index && queue.lastOrdinal === ordinal) return true;
+    const { keepsLimits } = this.#host.bounds;
+    if (keepsLimits && !this.takesAll && queue.refuses(bytes)) {
+      this.#refuse(queue, index, ordinal, bytes);
+      return false;
+    }
+    queue.lastIndex = index;
+    queue.lastOrdinal = ordinal;
+    this.#host.touch(queue);
+    this.#host.messages.retain(index, ordinal);
+    this.#host.mix(queue.uid, 0x85ebca6b, bytes);
+    if (queue.stamps !== null) this.#host.expiry.noteArrival(queue, index);
+    const expires = keepsLimits && expiration >= 0;
+    if (delay > 0) {
+      const due = dueTime(this.#host.now, delay);
+      queue.delay(due, index, ordinal, bytes, this.#rankOf(queue, priority), group);
+      if (expires) this.#expire(queue, index, ordinal, due - this.#host.now + expiration);
+      if (queue.isTooLong) this.#drops.trim(queue, dropsPerPublishMax);
+      this.#host.expiry.updateDue(queue);
+      return true;
+    }
+    const isGoneAtOnce = queue.terms.messageTtl === 0 || (expires && expiration === 0);
+    const consumer = queue.nextForNew(group) ?? (isGoneAtOnce ? null : this.#reserveFor(queue, priority, group));
+    if (consumer !== null) {
+      queue.bytes += bytes;
+      const standing = this.#host.bounds.keepsRanks ? standingOf(this.#rankOf(queue, priority)) : 0;
+      // The expiration is noted because the consumer may return the message.
+      if (expires) this.#expire(queue, index, ordinal, expiration);
+      if (group > 0) queue.pushOut(index, ordinal, bytes, group, consumer);
+      this.#assignment.lease(queue, consumer, index, ordinal, bytes, 0, standing);
+    } else if (isGoneAtOnce) {
+      this.#drops.dropMessage(queue, index, ordinal, 'expired', bytes);
+    } else {
+      queue.bytes += bytes;
+      if (expires) this.#expire(queue, index, ordinal, expiration);
+      queue.push(index, ordinal, bytes, this.#rankOf(queue, priority), group);
+      if (keepsLimits && queue.isTooLong) this.#drops.trim(queue, dropsPerPublishMax);
+      if (queue.stamps !== null || queue.expirations !== null) this.#host.expiry.updateDue(queue);
+    }
+    return true;
+  }
+
+  /** The consumer whose reserve gets a new message that nobody may have at once. */
+  #reserveFor(queue: Queue, priority: number, group: number): Consumer | null {
+    if (!queue.hasReserves || queue.ready > 0 || group > 0 || this.#rankOf(queue, priority) !== queue.terms.rankUsual)
+      return null;
+    return queue.nextReserving();
+  }
+
+  /** The message's priority in this queue. */
+  #rankOf({ terms }: Queue, priority: number): number {
+    if (priority < 0) return terms.rankUsual;
+    const { keepsRanks, heedsDeliveryTerms, hasWorkFeatures } = this.#host.bounds;
+    if (terms.hasGroups && hasWorkFeatures) return terms.rankUsual;
+    const max = keepsRanks ? terms.rankMax : heedsDeliveryTerms ? terms.priorityMax : 0;
+    return max === 0 ? terms.rankUsual : Math.min(priority, max);
+  }
+
+  #expire(queue: Queue, index: number, ordinal: number, expiration: number): void {
+    queue.expirations ??= new Expirations();
+    // A stamp of 0 would mean that the message has left.
+    queue.expirations.add(index, ordinal, Math.max(1, this.#host.expiry.now + expiration));
+  }
+
+  /** The queue is full: refuses a message. */
+  #refuse(queue: Queue, index: number, ordinal: number, bytes: number): void {
+    this.#host.fold(queue.uid);
+    if (queue.terms.overflow !== 'reject-publish-dlx') return;
+    this.#host.touch(queue);
+    this.#host.messages.retain(index, ordinal);
+    this.#drops.dropMessage(queue, index, ordinal, 'maxlen', bytes);
+  }
+}

@@ -1,0 +1,200 @@
+// Adds, grants, cancels and removes the consumers of a shard's queues, and settles their leases. PURE.
+//
+// State owned: the consumers by the node that they belong to, and the suspected nodes.
+
+import { ConsumeFlag, restOrdinals, SettleOperation } from '../commands.ts';
+import type { PipeSink } from '../machine.ts';
+import type { Assignment } from './assignment.ts';
+import type { QueueHost } from './host.ts';
+import { Consumer, ConsumerMode, type ConsumerOptions, type Owner, type Queue } from './queue.ts';
+import { isReturn, type Settlements } from './settlements.ts';
+import { Suspicions } from './suspicions.ts';
+
+export class Consumers {
+  /** Owners by node, because a node has at most one open incarnation. */
+  readonly owners = new Map<number, Owner>();
+  readonly suspicions = new Suspicions();
+  readonly #host: QueueHost;
+  readonly #assignment: Assignment;
+  readonly #settlements: Settlements;
+
+  constructor(host: QueueHost, assignment: Assignment, settlements: Settlements) {
+    this.#host = host;
+    this.#assignment = assignment;
+    this.#settlements = settlements;
+  }
+
+  /** The owner of an open incarnation, made when it is first needed. */
+  owner(node: number, incarnation: number, sink: PipeSink | null): Owner {
+    let owner = this.owners.get(node);
+    if (owner === undefined) {
+      owner = { node, incarnation, consumers: new Map(), sink, suspended: this.suspicions.has(node, incarnation) };
+      this.owners.set(node, owner);
+    }
+    if (owner.incarnation !== incarnation) throw new Error(`node ${node} has consumers of two incarnations`);
+    return owner;
+  }
+
+  /** Adds a consumer. Its owner must not use the number yet. */
+  attach(owner: Owner, queue: Queue, options: ConsumerOptions): Consumer {
+    this.#host.touch(queue);
+    const consumer = this.place(owner, queue, options);
+    if (consumer.mode === ConsumerMode.active) {
+      queue.consumers++;
+      if (consumer.priority !== 0) queue.prioritised++;
+      this.#host.expiry.noteUse(queue);
+      if ((consumer.flags & ConsumeFlag.exclusive) !== 0) queue.exclusive = consumer;
+      this.#line(consumer);
+    }
+    return consumer;
+  }
+
+  /** Adds a consumer to its owner and queue, without any other effect. */
+  place(owner: Owner, queue: Queue, options: ConsumerOptions): Consumer {
+    if (owner.consumers.has(options.number)) throw new Error(`consumer ${options.number} exists`);
+    const consumer = new Consumer(owner, queue, options);
+    owner.consumers.set(consumer.number, consumer);
+    queue.attach(consumer);
+    return consumer;
+  }
+
+  /** `reserveMax`: how many messages beyond `unsettledMax` its node may hold for it. */
+  grant(consumer: Consumer, unsettledMax: number, grantedTo: number, reserveMax: number): void {
+    this.#host.touch(consumer.queue);
+    // A receiver can be granted less again, because nobody may be left to receive.
+    if (consumer.receiver > 0) consumer.grantedTo = grantedTo;
+    else {
+      consumer.unsettledMax = unsettledMax;
+      consumer.grantedTo = Math.max(consumer.grantedTo, grantedTo);
+      if (this.#host.bounds.fillsReserves && consumer.mode === ConsumerMode.active) consumer.reserveMax = reserveMax;
+    }
+    if (consumer.waiting && !consumer.hasCredit) this.#park(consumer);
+    this.#line(consumer);
+  }
+
+  /** Leases the first ready message to a polled consumer, and settles it at once if `noAck`. Returns the lease's ordinal. */
+  poll(consumer: Consumer, noAck: boolean): number {
+    this.#host.touch(consumer.queue);
+    const leaseOrdinal = this.#assignment.leaseHead(consumer.queue, consumer);
+    // The next message may expire earlier than this one: by its publisher's time to live, or because it is older and has a lower priority.
+    const { expirations, stamps } = consumer.queue;
+    if (expirations !== null || (stamps !== null && this.#host.bounds.keepsRanks))
+      this.#host.expiry.updateDue(consumer.queue);
+    if (noAck) this.settle(consumer, SettleOperation.accept, false, leaseOrdinal, 1);
+    if (consumer.queue.fillsReserve) this.#host.markDirty(consumer.queue);
+    return leaseOrdinal;
+  }
+
+  /** Settles the unsettled leases in [first, first + count). Other ordinals in the range are ignored. */
+  settle(consumer: Consumer, operation: SettleOperation, failed: boolean, first: number, count: number): void {
+    const { leases, queue } = consumer;
+    this.#host.touch(queue);
+    if (this.#settlements.settle(queue, leases, operation, failed, first, count) === 0) return;
+    // The single active consumer has no unsettled message left, so one with a higher priority may take over. Or a group became free.
+    if (isReturn(operation) || queue.isBlocked || (queue.single === consumer && leases.unsettled === 0))
+      this.#host.markDirty(queue);
+    this.#line(consumer);
+    if (consumer.mode === ConsumerMode.draining && leases.unsettled === 0) this.forget(consumer);
+  }
+
+  /** Returns all leases from `first` on, uncounted, and ends the consumer's reserve (`settleRest`). */
+  returnRest(consumer: Consumer, first: number): void {
+    const { leases, queue } = consumer;
+    if (consumer.receiver > 0) return;
+    this.#host.touch(queue);
+    consumer.reserveMax = 0;
+    const returned = this.#settlements.settle(queue, leases, SettleOperation.release, false, first, leases.next);
+    leases.next = Math.max(leases.next, first + restOrdinals);
+    if (returned > 0) this.#host.markDirty(queue);
+    if (consumer.waiting && !consumer.hasCredit) this.#park(consumer);
+    this.#line(consumer);
+    if (consumer.mode === ConsumerMode.draining && leases.unsettled === 0) this.forget(consumer);
+  }
+
+  /** Cancels a consumer: it gets no more messages, and keeps its leases. It is removed at once if it has none. */
+  drain(consumer: Consumer): void {
+    if (consumer.mode !== ConsumerMode.active) return;
+    const { queue } = consumer;
+    this.#host.touch(queue);
+    consumer.mode = ConsumerMode.draining;
+    consumer.reserveMax = 0;
+    if (consumer.waiting) this.#park(consumer);
+    else this.#line(consumer);
+    if (queue.exclusive === consumer) queue.exclusive = null;
+    if (queue.single === consumer) {
+      queue.single = null;
+      this.#host.markDirty(queue);
+    }
+    queue.consumers--;
+    if (consumer.priority !== 0) queue.prioritised--;
+    if (queue.fillsReserve) this.#host.markDirty(queue);
+    this.#host.expiry.noteUse(queue);
+    if (consumer.leases.unsettled === 0) this.forget(consumer);
+    // A receiver comes and goes with the requests of its clients.
+    if (queue.autoDelete && consumer.receiver === 0 && !queue.hasSubscribers) this.#host.sealForRemoval(queue);
+  }
+
+  /** Removes a consumer. Its leases return as failed deliveries: at once if there are few, otherwise in steps. */
+  withdraw(consumer: Consumer): void {
+    const { leases } = consumer;
+    this.#host.touch(consumer.queue);
+    if (this.#settlements.countReturns(leases.unsettled))
+      this.settle(consumer, SettleOperation.requeue, true, 0, leases.next);
+    else this.#settlements.returnInSteps(consumer);
+    this.drain(consumer);
+    if (!consumer.gone) this.forget(consumer);
+  }
+
+  /** Removes all consumers of a pipe, in the order of their numbers, so that nothing depends on history. */
+  endOwner(node: number): void {
+    const owner = this.owners.get(node);
+    if (owner === undefined) return;
+    for (const consumer of [...owner.consumers.values()].sort((a, b) => a.number - b.number))
+      if (!consumer.gone) this.withdraw(consumer);
+    this.owners.delete(node);
+  }
+
+  /** Stops assigning messages to the consumers of this incarnation and older ones, or resumes it. */
+  suspect(node: number, incarnation: number, suspected: boolean): void {
+    if (!this.suspicions.set(node, incarnation, suspected)) return;
+    this.#host.fold(incarnation);
+    const owner = this.owners.get(node);
+    const suspended = owner !== undefined && this.suspicions.has(node, owner.incarnation);
+    if (owner === undefined || owner.suspended === suspended) return;
+    owner.suspended = suspended;
+    for (const consumer of [...owner.consumers.values()].sort((a, b) => a.number - b.number)) {
+      this.#host.touch(consumer.queue);
+      if (consumer.waiting) this.#park(consumer);
+      else this.#line(consumer);
+    }
+  }
+
+  /** Removes a consumer from its owner and queue. None of its leases may be left. */
+  forget(consumer: Consumer): void {
+    consumer.owner.consumers.delete(consumer.number);
+    consumer.queue.detach(consumer);
+  }
+
+  /**
+   * Removes the consumer from the waiting list. If it had a higher priority, the single active consumer was held back for it, so the queue must be
+   * served again.
+   */
+  #park(consumer: Consumer): void {
+    consumer.queue.park(consumer);
+    if (consumer.queue.single !== null) this.#host.markDirty(consumer.queue);
+  }
+
+  /** Puts a consumer that does not wait into the line where it belongs: the waiting list if it has credit, or that of reserves with room. */
+  #line(consumer: Consumer): void {
+    const { queue, waiting, reserving } = consumer;
+    if (waiting) return;
+    const isCredited = consumer.mayWait;
+    const mayReserve = !isCredited && consumer.mayReserve;
+    if (reserving && !mayReserve) queue.endReserving(consumer);
+    if (consumer.reserveMax > 0 || consumer.reserved > 0) queue.countReserve(consumer);
+    if (isCredited) queue.wait(consumer);
+    else if (mayReserve && !reserving) queue.reserve(consumer);
+    else return;
+    this.#host.markDirty(queue);
+  }
+}

@@ -1,0 +1,42 @@
+// Checks invariants that hold across several objects of a shard's queues. PURE.
+
+import { ConsumerMode } from './queue.ts';
+import type { QueueStore } from './store.ts';
+
+/** Throws if an invariant across several objects is broken. Linear in the state; for tests. */
+export function validateQueues(store: QueueStore): void {
+  const { messages, totals, queues, expiry } = store;
+  messages.kept.held.validate();
+  totals.validate();
+  for (const queue of queues.values()) {
+    let [unsettled, active, prioritised, reserved] = [0, 0, 0, 0];
+    for (const consumer of queue.attached) {
+      unsettled += consumer.leases.unsettled;
+      if (consumer.mode === ConsumerMode.active) active++;
+      if (consumer.mode === ConsumerMode.active && consumer.priority !== 0) prioritised++;
+      reserved += consumer.reserved;
+      if (consumer.reserving !== consumer.mayReserve)
+        throw new Error(`consumer ${consumer.number} has a wrong place in the line of reserves`);
+      if (consumer.waiting !== consumer.mayWait)
+        throw new Error(`consumer ${consumer.number} has a wrong place in the waiting list`);
+      if (consumer.gone || consumer.owner.consumers.get(consumer.number) !== consumer)
+        throw new Error(`consumer ${consumer.number} is not known to its owner`);
+    }
+    for (const leases of queue.leaving ?? []) unsettled += leases.unsettled;
+    unsettled += queue.timed?.length ?? 0;
+    queue.timed?.validate();
+    if (unsettled !== queue.unsettled) throw new Error(`queue ${queue.uid} miscounts its leases`);
+    if (prioritised !== queue.prioritised || reserved !== queue.reserved)
+      throw new Error(`queue ${queue.uid} miscounts its priorities or reserves`);
+    if (active !== queue.consumers) throw new Error(`queue ${queue.uid} miscounts its consumers`);
+    const { ready } = queue;
+    const isFresh = ready === 0 || expiry.firstDue(queue) > expiry.now;
+    const isHeld = queue.dirty || queue.leaving !== null;
+    if (ready > 0 && isFresh && !isHeld && (queue.nextServed() ?? queue.nextReserving()) !== null)
+      throw new Error(`queue ${queue.uid} does not assign a ready message`);
+    expiry.validate(queue);
+    queue.groups?.validate();
+    if (queue.sealed && (queue.ready > 0 || queue.delays !== null || queue.attached.length > 0))
+      throw new Error(`queue ${queue.uid} is sealed, not empty`);
+  }
+}

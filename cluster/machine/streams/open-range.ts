@@ -1,0 +1,152 @@
+// The open range of a group: the records that are in no closed range yet. They are in the log, and the state has rows that say where. PURE.
+
+import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
+import type { StreamBounds } from './bounds.ts';
+import type { BodyStart, JoinedParts } from './parts.ts';
+import { ClosedRange, type RangePart } from './ranges.ts';
+import { foldRecord, type RecordHead, recordHeadBytes } from './record-sum.ts';
+import { OpenPart, rowWords, type Stream } from './stream.ts';
+
+/** Where records are that are in the log. Rows of the parts count from these first values. */
+export interface LogRange {
+  readonly number: number;
+  /** Entries from here on hold the records, also the beginnings of large ones. */
+  readonly from: number;
+  readonly firstEntry: number;
+  readonly firstTime: number;
+  readonly joined: JoinedParts;
+}
+
+/** A closed range whose records are still to be copied from the log. */
+export interface ClosedRecords extends LogRange {
+  readonly range: ClosedRange;
+  /** By uid, ascending, as the rows of `range`. */
+  readonly parts: ReadonlyMap<number, OpenPart>;
+}
+
+export class OpenRange {
+  /** 0 while there are no records. */
+  from = 0;
+  firstEntry = 0;
+  firstTime = 0;
+  /** Bytes of the records. */
+  bytes = 0;
+  #rows = 0;
+  /** Streams with an open part, in the order of their first record. */
+  #streams: Stream[] = [];
+  /** Counts publishes that a stream was named in and did not get. Rows end with them. Not part of the state. */
+  refusals = 0;
+  /** Streams that were awaited and have a new record. Not part of the state. */
+  awaited: Stream[] = [];
+
+  isFull(bounds: StreamBounds, now: number): boolean {
+    if (this.from === 0) return false;
+    const isOld = now - this.firstTime >= bounds.rangeMillisecondsMax;
+    return this.bytes >= bounds.rangeBytesMax || this.#rows >= bounds.rangeRowsMax || isOld;
+  }
+
+  /** Appends the record at this place to the stream. `start`: the beginning of a large one. `offsets`: more than one for a batch (`record-batch.ts`). */
+  append(
+    stream: Stream,
+    index: number,
+    ordinal: number,
+    head: RecordHead,
+    content: Buffer,
+    start: BodyStart | null,
+    offsets = 1,
+  ): void {
+    const { time } = head;
+    if (this.from === 0) {
+      this.from = this.firstEntry = index;
+      this.firstTime = time;
+    }
+    if (start !== null) this.from = Math.min(this.from, start.places[0]!.index);
+    if (stream.open === null) {
+      stream.open = new OpenPart(stream.next);
+      stream.open.firstTime = time;
+      this.#streams.push(stream);
+    }
+    const part = stream.open;
+    if (part.count === 0 || offsets > 1 || part.lastEntry !== index || part.refusals !== this.refusals) {
+      part.addRow(index - this.firstEntry, ordinal, time - this.firstTime);
+      // The next record begins a row, too.
+      part.refusals = offsets > 1 ? -1 : this.refusals;
+      this.#rows++;
+    } else if (part.lastOrdinal === ordinal) return;
+    else part.extendRow();
+    const bytes = recordHeadBytes + head.beforeBytes + content.length;
+    part.lastEntry = index;
+    part.lastOrdinal = ordinal;
+    part.count += offsets;
+    part.bytes += bytes;
+    part.sum = foldRecord(part.sum, head, content);
+    part.lastTime = time;
+    if (stream.next === 0) stream.firstTime = time;
+    stream.next += offsets;
+    stream.bytes += bytes;
+    stream.lastTime = time;
+    this.bytes += bytes;
+    if (!stream.isAwaited) return;
+    stream.isAwaited = false;
+    this.awaited.push(stream);
+  }
+
+  /** A stream was deleted. */
+  forget(stream: Stream): void {
+    if (stream.open !== null) this.#streams = this.#streams.filter((other) => other !== stream);
+  }
+
+  /** Ends the range. Null: all its streams were deleted. */
+  close(number: number, joined: JoinedParts): ClosedRecords | null {
+    const { from, firstEntry, firstTime } = this;
+    const streams = this.#streams.sort((a, b) => a.uid - b.uid);
+    const parts = new Map(streams.map((stream): [number, OpenPart] => [stream.uid, stream.open!]));
+    const rows = Array.from(parts, ([uid, { first, count, bytes, lastTime, sum }]): RangePart => {
+      return { uid, first, count, bytes, lastTime, sum };
+    });
+    for (const stream of streams) {
+      stream.open = null;
+      if (stream.firstRange === 0) stream.firstRange = number;
+    }
+    this.from = this.bytes = this.#rows = 0;
+    this.#streams = [];
+    if (rows.length === 0) return null;
+    return { number, from, firstEntry, firstTime, joined, parts, range: new ClosedRange(number, rows.length, rows) };
+  }
+
+  /** Everything but the rows. Returns them, to be written later: they are only added to. */
+  serialise(writer: ByteWriter): readonly { readonly rows: Uint32Array; readonly length: number }[] {
+    for (const value of [this.from, this.firstEntry, this.firstTime, this.bytes, this.#rows]) writer.u64(value);
+    writer.u32(this.#streams.length);
+    return this.#streams.map(({ uid, open }) => {
+      const { first, count, bytes, sum, firstTime, lastTime, rows, length } = open!;
+      writer.u32(uid);
+      for (const value of [count, bytes, sum, length]) writer.u32(value);
+      for (const value of [first, firstTime, lastTime]) writer.u64(value);
+      return { rows, length };
+    });
+  }
+
+  *restore(reader: ByteReader, streamOf: (uid: number) => Stream | undefined): Steps {
+    [this.from, this.firstEntry, this.firstTime] = [reader.u64(), reader.u64(), reader.u64()];
+    [this.bytes, this.#rows] = [reader.u64(), reader.u64()];
+    const parts: OpenPart[] = [];
+    for (let left = reader.u32(); left > 0; left--) {
+      if (reader.isTired) yield;
+      const stream = streamOf(reader.u32())!;
+      const [count, bytes, sum, length] = [reader.u32(), reader.u32(), reader.u32(), reader.u32()];
+      const rows = new Uint32Array(rowWords * Math.max(1, length));
+      const part = Object.assign(new OpenPart(reader.u64(), rows, length), { count, bytes, sum });
+      part.firstTime = reader.u64();
+      part.lastTime = reader.u64();
+      parts.push(part);
+      stream.open = part;
+      this.#streams.push(stream);
+    }
+    for (const { rows, length } of parts)
+      for (let word = 0; word < rowWords * length; word++) {
+        if (word % 256 === 0 && reader.isTired) yield;
+        rows[word] = reader.u32();
+      }
+  }
+}

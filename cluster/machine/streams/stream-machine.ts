@@ -1,0 +1,698 @@
+// The state machine of a group of streams. PURE and deterministic: the same entries give the same state on every replica.
+//
+//   entry -> checkBatch
+//     of a node:    -> PipeTable.admit -> its publishes, parts and places, in order -> results, batchApplied
+//     of the leader -> changes of the metadata, a range to close; none at all: a tick
+//   -> the open range is closed if it is full -> retention
+//
+// Records stay in the log until their range is closed and this replica has copied it into a segment (`../../streams/`). So the log must keep whole entries, and
+// the state is saved only when no closed range waits to be copied (`keptLog`): after a restart, the entries behind the saved state close the later ranges again.
+//
+// State owned: pipes, streams, the open range, closed ranges, those that take their place in compacted streams, bodies in parts, which rows of other groups' outboxes were taken, the applied version of the
+// metadata. Not part of it: closed ranges to be copied, and from where on the log must keep entries.
+
+import { type BatchHeader, checkBatch, commandOffset, OriginKind, readBatchHeader } from '../batch.ts';
+import { ByteReader, ByteWriter, dataViewOf, foldHash, type Steps } from '../bytes.ts';
+import {
+  CommandKind,
+  PartFlag,
+  PublishFlag,
+  publishLayout,
+  publishOffset,
+  ResultCode,
+  readCloseRange,
+  readCommit,
+  readGroupStream,
+  readJson,
+  readPart,
+  readPlace,
+  readTransfer,
+  readTrim,
+  TransferFlag,
+} from '../commands.ts';
+import { noExtras, readExtras } from '../extras.ts';
+import { isEndedVolatileGroup } from '../groups.ts';
+import type {
+  AppliedEntry,
+  KeptLog,
+  Machine,
+  PipeId,
+  PipeSink,
+  QueueStatus,
+  References,
+  Restoring,
+  SnapshotPieces,
+} from '../machine.ts';
+import { Inbox, type Refusal } from '../messages/outbox.ts';
+import type { PartPlace } from '../messages/parts.ts';
+import type { ShardChange } from '../metadata-types.ts';
+import { PipeTable } from '../pipes.ts';
+import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
+import { eachChange } from '../shard/changes.ts';
+import type { ShardTotals } from '../shard/shard.ts';
+import { Watchers } from '../watchers.ts';
+import { type StreamBounds, streamBounds } from './bounds.ts';
+import { applyCompaction, forgetCompacted, type Offer, parseCompaction, Rewriting } from './compaction.ts';
+import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
+import { limitsOf } from './limits.ts';
+import { type ClosedRecords, type LogRange, OpenRange } from './open-range.ts';
+import { type BodyStart, RecordParts } from './parts.ts';
+import { Producers, Verdict } from './producers.ts';
+import { type ClosedRange, type RangePart, Ranges } from './ranges.ts';
+import { batchHeadBytes, batchKeyBytes, readClaim } from './record-batch.ts';
+import type { RecordHead } from './record-sum.ts';
+import { Retention } from './retention.ts';
+import { restoreTables, snapshotOf } from './snapshot.ts';
+import { type OpenPart, Stream } from './stream.ts';
+
+const snapshotMagic = 0x54535257;
+const snapshotVersion = 1;
+/** Bytes restored per step: a fraction of a millisecond. */
+const restoreStepBytes = 16 * 1024;
+/** With this many closed ranges to copy, nothing more is applied until all are copied: they take memory, and the state cannot be saved. */
+const waitingMax = 2;
+
+/** Where the records from an offset on are: in the log, or in the segment of a range. */
+export type RecordPlace =
+  | { readonly kind: 'log'; readonly range: LogRange; readonly part: OpenPart }
+  | { readonly kind: 'segment'; readonly range: number; readonly part: RangePart };
+
+export class StreamMachine implements Machine {
+  readonly group: number;
+  readonly #bounds: StreamBounds;
+  /** The latest machine version that this code knows. */
+  readonly #knownVersion: number;
+  #appliedIndex = 0;
+  #version = 1;
+  #metadataVersion = 0;
+  #now = 0;
+  #hash = 0;
+  #work = 0;
+  #malformed = 0;
+  #state: State;
+  readonly #watchers = new Watchers();
+  /** Closed ranges that are not copied yet, oldest first. */
+  readonly #closed: ClosedRecords[] = [];
+  #isFull = false;
+  /** The log must keep entries from here on: for the state that was saved last, and for the one that is being saved. */
+  #keptFrom = 0;
+  #savingFrom = 0;
+  /** Called when a range was closed. */
+  onClosed: () => void = () => {};
+
+  constructor(group: number, knownVersion: number, bounds: StreamBounds = streamBounds) {
+    this.group = group;
+    this.#knownVersion = knownVersion;
+    this.#bounds = bounds;
+    this.#state = new State(bounds);
+  }
+
+  get appliedIndex(): number {
+    return this.#appliedIndex;
+  }
+  get version(): number {
+    return this.#version;
+  }
+  get metadataVersion(): number {
+    return this.#metadataVersion;
+  }
+  get work(): number {
+    return this.#work;
+  }
+
+  /** Input without effect: malformed batches and commands, and batches whose predecessor was missing. */
+  get refusals(): { readonly malformed: number; readonly gaps: number } {
+    return { malformed: this.#malformed, gaps: this.#state.pipes.gaps };
+  }
+
+  watch(pipe: PipeId, sink: PipeSink | null): void {
+    this.#watchers.set(pipe, sink);
+  }
+
+  apply(entry: AppliedEntry): void {
+    const { index, payload, stamp, machineVersion } = entry;
+    if (index <= this.#appliedIndex) throw new Error(`entry ${index} was applied before`);
+    if (machineVersion > this.#knownVersion)
+      throw new Error(
+        `an entry needs machine version ${machineVersion}, this node knows versions up to ${this.#knownVersion}`,
+      );
+    this.#version = Math.max(this.#version, machineVersion);
+    this.#appliedIndex = index;
+    this.#now = Math.max(this.#now, stamp);
+    const { range, retention, streams, ranges } = this.#state;
+    if (range.isFull(this.#bounds, this.#now)) this.#closeRange();
+    if (checkBatch(payload) === null) this.#applyBatch(index, payload);
+    else this.#malformed++;
+    if (range.isFull(this.#bounds, this.#now)) this.#closeRange();
+    this.#work = retention.work(streams.values(), ranges, this.#now, this.#bounds);
+    this.#fold(index);
+    this.#fold(this.#work);
+  }
+
+  resume(pipe: PipeId, _nextLease: (consumer: number) => number): void {
+    const sink = this.#watchers.sinkOf(pipe.node, pipe.incarnation);
+    if (sink === null) return;
+    this.#tellFenced();
+    for (const { sequence, ordinal, code, value, extra } of this.#state.pipes.results(pipe))
+      sink.result(sequence, ordinal, code, value, extra);
+  }
+
+  lastSequence(pipe: PipeId): number {
+    return this.#state.pipes.lastSequence(pipe);
+  }
+  isFenced(pipe: PipeId): boolean {
+    return this.#state.pipes.isFenced(pipe);
+  }
+
+  // ---- streams, as readers see them ----
+
+  stream(uid: number): Stream | undefined {
+    return this.#state.streams.get(uid);
+  }
+  streams(): Iterable<Stream> {
+    return this.#state.streams.values();
+  }
+  get ranges(): Ranges {
+    return this.#state.ranges;
+  }
+
+  /** Where the record with this offset is, or the first one after it. Undefined: the stream has none from there on. */
+  findOffset(stream: Stream, offset: number): RecordPlace | undefined {
+    if (offset >= stream.next) return undefined;
+    const { open } = stream;
+    const closed = open !== null && offset >= open.first ? undefined : this.#state.ranges.findOffset(stream, offset);
+    // Compaction may have removed all records between the closed ranges and the open one.
+    if (closed !== undefined || open === null) return this.#placeOf(stream, closed);
+    return { kind: 'log', range: this.#openRange, part: open };
+  }
+
+  /** Where the first record not older than `time` is. */
+  findTime(stream: Stream, time: number): RecordPlace | undefined {
+    const found = this.#placeOf(stream, this.#state.ranges.findTime(stream, time));
+    const { open } = stream;
+    if (found !== undefined || open === null || open.lastTime < time) return found;
+    return { kind: 'log', range: this.#openRange, part: open };
+  }
+
+  #placeOf({ uid }: Stream, found: { readonly range: number; readonly part: RangePart } | undefined) {
+    if (found === undefined) return undefined;
+    const range = this.#closed.find(({ number }) => number === found.range);
+    const part = range?.parts.get(uid);
+    return range === undefined || part === undefined
+      ? { kind: 'segment' as const, ...found }
+      : { kind: 'log' as const, range, part };
+  }
+
+  get #openRange(): LogRange {
+    const { range, parts, ranges } = this.#state;
+    const { from, firstEntry, firstTime } = range;
+    return { number: ranges.last + 1, from, firstEntry, firstTime, joined: parts.joined };
+  }
+
+  /** The earlier parts of a large record that is in the log. */
+  partsOf(index: number, ordinal: number): readonly PartPlace[] {
+    const tables = [this.#state.parts.joined, ...this.#closed.map(({ joined }) => joined)];
+    for (const joined of tables) {
+      const start = joined.get(index)?.get(ordinal);
+      if (start !== undefined) return start.places;
+    }
+    return [];
+  }
+
+  /** Streams that were awaited (`Stream.isAwaited`) and have new records since the last call, or were deleted. */
+  takeAwaited(): readonly Stream[] {
+    const { range } = this.#state;
+    const { awaited } = range;
+    if (awaited.length > 0) range.awaited = [];
+    return awaited;
+  }
+
+  /** A stream as a queue, whose messages are always ready. */
+  queueStatus(uid: number): QueueStatus | undefined {
+    const stream = this.#state.streams.get(uid);
+    return stream === undefined ? undefined : asQueue(stream);
+  }
+  *queues(): Generator<QueueStatus> {
+    for (const stream of this.#state.streams.values()) yield asQueue(stream);
+  }
+  headOf(_uid: number): number {
+    return 0;
+  }
+  totals(): ShardTotals {
+    let [queues, ready, bytes] = [0, 0, 0];
+    for (const stream of this.#state.streams.values()) {
+      queues++;
+      ready += stream.next - stream.first;
+      bytes += stream.bytes;
+    }
+    return { queues, ready, bytes, unsettled: 0, returning: 0, delayed: 0, departing: 0, consumers: 0 };
+  }
+
+  /** The parts of a closed range that its segment must have, by uid. */
+  neededParts(range: ClosedRange): Map<number, RangePart> {
+    const needed = new Map<number, RangePart>();
+    for (let slot = 0; slot < range.length; slot++) {
+      const part = range.part(slot);
+      const stream = this.#state.streams.get(part.uid);
+      if (stream !== undefined && Ranges.counts(range, part, stream)) needed.set(part.uid, part);
+    }
+    return needed;
+  }
+
+  /** Number of the open range, when its first record came, and the bytes of its records; null: it has none. */
+  get openSince(): { readonly number: number; readonly time: number; readonly bytes: number } | null {
+    const { range, ranges } = this.#state;
+    return range.from === 0 ? null : { number: ranges.last + 1, time: range.firstTime, bytes: range.bytes };
+  }
+
+  /** The range that replicas copy, to take the place of others; null: none. */
+  get offer(): Offer | null {
+    return this.#state.rewriting.offer;
+  }
+  /** The entry that offered a range last, which may count by now; 0: none. A replica that has applied less does not know that it needs the range. */
+  get offeredAt(): number {
+    return this.#state.rewriting.offeredAt;
+  }
+  /** The term and the number of the range that its leader may write. */
+  get reserved(): { readonly term: number; readonly number: number } {
+    const { term, reserved } = this.#state.rewriting;
+    return { term, number: reserved };
+  }
+
+  /** The lowest limit by age of all streams; infinite: there is none. */
+  get shortestAge(): number {
+    let shortest = Number.POSITIVE_INFINITY;
+    for (const { limits } of this.#state.streams.values()) shortest = Math.min(shortest, limits.age);
+    return shortest;
+  }
+
+  // ---- what this replica must copy ----
+
+  /** Closed ranges whose records are only in the log, oldest first. */
+  get closed(): readonly ClosedRecords[] {
+    return this.#closed;
+  }
+
+  /** The range's records are durable elsewhere. */
+  copied(number: number): void {
+    const at = this.#closed.findIndex((range) => range.number === number);
+    if (at >= 0) this.#closed.splice(at, 1);
+    if (this.#closed.length === 0) this.#isFull = false;
+  }
+
+  readonly keptLog: KeptLog = {
+    from: () => this.#keptFrom,
+    isFull: () => this.#isFull,
+    canSave: () => this.#closed.length === 0,
+    saved: () => {
+      this.#keptFrom = this.#savingFrom;
+    },
+  };
+
+  /** The first entry that the present state refers to. */
+  get #neededFrom(): number {
+    const { range, parts } = this.#state;
+    const open = range.from === 0 ? this.#appliedIndex + 1 : range.from;
+    return Math.min(open, parts.waitingFrom, this.#closed[0]?.from ?? open);
+  }
+
+  hasLiveEntries(_first: number, last: number): boolean {
+    return last >= this.#keptFrom;
+  }
+  *liveEntries(first: number, last: number): Generator<number> {
+    for (let index = Math.max(first, this.#keptFrom); index <= last; index++) yield index;
+  }
+  /** Entries that are needed are kept whole. */
+  countLive(_first: number, last: number): number {
+    return last >= this.#keptFrom ? Number.POSITIVE_INFINITY : 0;
+  }
+  references(): References {
+    return noReferences;
+  }
+
+  /** Readers on every node wait for records. */
+  concerns(_node: number): boolean {
+    return true;
+  }
+  get due(): number {
+    return this.#state.retention.due;
+  }
+  stateHash(): number {
+    return this.#hash;
+  }
+
+  // ---- snapshots ----
+
+  snapshot(): SnapshotPieces {
+    this.#savingFrom = this.#neededFrom;
+    const { pipes, inbox, parts, retention, rewriting, streams, range, ranges } = this.#state;
+    const writer = new ByteWriter();
+    for (const value of [snapshotMagic, snapshotVersion, this.#version, this.group, this.#hash]) writer.u32(value);
+    for (const value of [this.#appliedIndex, this.#metadataVersion, this.#now, this.#malformed]) writer.u64(value);
+    const table = pipes.serialise();
+    writer.u32(table.length);
+    writer.bytes(table);
+    inbox.serialise(writer, true);
+    parts.serialise(writer);
+    retention.serialise(writer);
+    rewriting.serialise(writer);
+    return snapshotOf(writer, streams, range, ranges);
+  }
+
+  restoring(): Restoring {
+    const reader = new ByteReader(null, restoreStepBytes);
+    return restoreInSteps(reader, this.#restore(reader));
+  }
+  restore(bytes: Buffer): void {
+    restoreAtOnce(this, bytes);
+  }
+
+  *#restore(reader: ByteReader): Steps<() => void> {
+    if (reader.u32() !== snapshotMagic) throw new Error('not a snapshot of streams');
+    const format = reader.u32();
+    if (format !== snapshotVersion) throw new Error(`snapshot version ${format} of streams is not known`);
+    const [version, group, hash] = [reader.u32(), reader.u32(), reader.u32()];
+    if (version > this.#knownVersion)
+      throw new Error(
+        `the snapshot needs machine version ${version}, this node knows versions up to ${this.#knownVersion}`,
+      );
+    if (group !== this.group) throw new Error(`snapshot of group ${group} given to group ${this.group}`);
+    const [appliedIndex, metadataVersion, now, malformed] = [reader.u64(), reader.u64(), reader.u64(), reader.u64()];
+    const state = new State(this.#bounds);
+    const pipesBytes = reader.u32();
+    yield* reader.until(pipesBytes);
+    state.pipes.restore(reader.take(pipesBytes));
+    state.inbox.restore(reader, true);
+    state.parts.restore(reader);
+    state.retention.restore(reader);
+    state.rewriting.restore(reader);
+    yield* restoreTables(reader, state.streams, state.range, state.ranges);
+    yield* reader.end();
+    return () => {
+      this.#state = state;
+      [this.#version, this.#hash, this.#appliedIndex] = [version, hash, appliedIndex];
+      [this.#metadataVersion, this.#now, this.#malformed] = [metadataVersion, now, malformed];
+      // The ranges that were to be copied here are closed in this state, or will be closed again.
+      this.#closed.length = 0;
+      this.#isFull = false;
+      this.#keptFrom = this.#savingFrom = this.#neededFrom;
+      this.onClosed();
+    };
+  }
+
+  // ---- entries ----
+
+  #fold(value: number): void {
+    this.#hash = foldHash(this.#hash, value);
+  }
+
+  #tellFenced(): void {
+    this.#watchers.tellFenced((pipe) => this.#state.pipes.isFenced(pipe));
+  }
+
+  #closeRange(): void {
+    const { range, parts, ranges, retention, streams } = this.#state;
+    const number = ranges.last + 1;
+    const closed = range.close(number, parts.close());
+    if (closed === null) return;
+    ranges.add(closed.range);
+    // Nothing is left of streams that were trimmed up to their end.
+    for (const uid of closed.parts.keys()) {
+      const stream = streams.get(uid)!;
+      if (stream.first === stream.next) ranges.dropOldest(stream);
+    }
+    retention.begin();
+    this.#fold(number);
+    this.#closed.push(closed);
+    if (this.#closed.length >= waitingMax) this.#isFull = true;
+    this.onClosed();
+  }
+
+  #applyBatch(index: number, payload: Buffer): void {
+    const header = readBatchHeader(payload);
+    if (header.kind === OriginKind.group) {
+      for (let ordinal = 0; ordinal < header.commandCount; ordinal++)
+        this.#applyLeaderCommand(header, index, payload, commandOffset(payload, ordinal));
+      return this.#tellFenced();
+    }
+    const admission = this.#state.pipes.admit(header);
+    this.#fold(admission === 'apply' ? 1 : 0);
+    // Admitting the first batch of an incarnation may have ended an older one.
+    this.#tellFenced();
+    if (admission === 'apply') this.#applyNodeBatch(header, index, payload);
+  }
+
+  #applyLeaderCommand({ incarnation: term }: BatchHeader, index: number, payload: Buffer, at: number): void {
+    if (payload[at] === CommandKind.closeRange) {
+      if (readCloseRange(payload, at) === this.openSince?.number) this.#closeRange();
+      return;
+    }
+    if (payload[at] === CommandKind.compaction) {
+      const command = parseCompaction(readJson(payload, at), this.#bounds.replacedPerEntryMax);
+      if (command === null) this.#malformed++;
+      else applyCompaction(this.#state, command, { term, index, now: this.#now });
+      this.#fold(index);
+      return;
+    }
+    if (payload[at] !== CommandKind.changes) return;
+    const version = eachChange(payload, at, this.#metadataVersion, (change) => this.#change(change));
+    if (version === null) this.#malformed++;
+    else this.#metadataVersion = version;
+    this.#fold(this.#metadataVersion);
+  }
+
+  #change(change: ShardChange): void {
+    const { pipes, inbox, streams, range, ranges, retention } = this.#state;
+    if (change.kind === 'fence') {
+      const { node, incarnation } = change;
+      pipes.fence(node, incarnation);
+      for (const source of inbox.known()) if (isEndedVolatileGroup(source, node, incarnation)) inbox.end(source);
+      return;
+    }
+    const { uid } = change;
+    const stream = streams.get(uid);
+    if (change.kind === 'delete') {
+      if (stream === undefined) return;
+      streams.delete(uid);
+      range.forget(stream);
+      ranges.dropAll(stream);
+      forgetCompacted(this.#state, uid);
+      if (stream.isAwaited) range.awaited.push(stream);
+    } else if (stream !== undefined) stream.limits = limitsOf(change.arguments);
+    else if (change.kind === 'create') streams.set(uid, new Stream(uid, limitsOf(change.arguments)));
+    if (change.kind === 'configure') retention.begin();
+  }
+
+  #applyNodeBatch(header: BatchHeader, index: number, payload: Buffer): void {
+    const sink = this.#watchers.sinkOf(header.id, header.incarnation);
+    const view = dataViewOf(payload);
+    const batch: NodeBatch = { node: header.id, index, payload, view };
+    for (let ordinal = 0; ordinal < header.commandCount; ordinal++) {
+      const at = view.getUint32(header.tableOffset + 4 * ordinal, true);
+      const result = this.#applyNodeCommand(batch, ordinal, at);
+      if (result !== ResultCode.ok) {
+        const [code, value] = typeof result === 'number' ? [result, 0] : [codeOf(result), result.offset];
+        this.#state.pipes.keep(header, ordinal, code, value, 0);
+        sink?.result(header.sequence, ordinal, code, value, 0);
+        this.#fold(code);
+      }
+      if (view.getUint8(at) !== CommandKind.commit) continue;
+      // The next publishes belong to the transaction, which streams refuse as a whole.
+      ordinal += readCommit(payload, at).following;
+      this.#state.range.refusals++;
+    }
+    sink?.batchApplied(header.sequence);
+  }
+
+  #applyNodeCommand(batch: NodeBatch, ordinal: number, at: number): ResultCode | Placed {
+    const { node, index, payload, view } = batch;
+    const { parts, ranges, streams } = this.#state;
+    switch (view.getUint8(at) as CommandKind) {
+      case CommandKind.publish:
+        return this.#publish(batch, ordinal, at);
+      case CommandKind.transfer:
+        return this.#transfer(batch, ordinal, at);
+      case CommandKind.part: {
+        const { flags, bytes } = readPart(payload, at);
+        parts.add(node, (flags & PartFlag.first) !== 0, { index, ordinal }, bytes);
+        return ResultCode.ok;
+      }
+      case CommandKind.place: {
+        const { stream: uid, name, next } = readPlace(payload, at);
+        streams.get(uid)?.storePlace(name, next, this.#bounds.placesMax);
+        return ResultCode.ok;
+      }
+      case CommandKind.trim: {
+        const { stream: uid, offset } = readTrim(payload, at);
+        const stream = streams.get(uid);
+        if (stream === undefined) return ResultCode.noQueue;
+        ranges.trim(stream, Math.min(offset, stream.next));
+        return ResultCode.ok;
+      }
+      case CommandKind.consumerGroup: {
+        const [stream, command] = [streams.get(readGroupStream(payload, at)), parseGroupCommand(readJson(payload, at))];
+        if (command === null) return ResultCode.refused;
+        if (stream === undefined) return ResultCode.noQueue;
+        stream.groups ??= new ConsumerGroups();
+        const code = stream.groups.apply(command, this.#now);
+        this.#fold(stream.groups.size);
+        return code;
+      }
+      case CommandKind.cancel:
+        // A node writes this entry to learn that it is up to date (`Pipe.whenUpToDate`).
+        return ResultCode.ok;
+      default:
+        return ResultCode.refused;
+    }
+  }
+
+  /** A message from another group's outbox, each taken once. */
+  #transfer(batch: NodeBatch, ordinal: number, at: number): ResultCode {
+    const { inbox, parts, range } = this.#state;
+    const { flags, source, after, row } = readTransfer(batch.payload, at);
+    const verdict = inbox.judge(source, after, row);
+    if (verdict !== 'apply') {
+      parts.drop(batch.node);
+      range.refusals++;
+      return verdict === 'repeat' ? (inbox.refusalOf(source, row) ?? ResultCode.ok) : ResultCode.refused;
+    }
+    const result = this.#publish(batch, ordinal, publishOffset(batch.payload, at));
+    const code = typeof result === 'number' ? result : ResultCode.ok;
+    if (code === ResultCode.refused) return code;
+    const isKept = (flags & TransferFlag.kept) !== 0;
+    inbox.take(source, row, isKept && code !== ResultCode.ok ? (code as Refusal) : null);
+    this.#fold(row);
+    return isKept ? code : ResultCode.ok;
+  }
+
+  /** Appends the message of the publish at `at` to its streams. */
+  #publish({ node, index, payload, view }: NodeBatch, ordinal: number, at: number): ResultCode | Placed {
+    const { parts, streams, range, retention } = this.#state;
+    const flags = view.getUint8(at + publishLayout.flags);
+    let start: BodyStart | null = null;
+    if ((flags & PublishFlag.parts) !== 0) {
+      start = parts.take(node) ?? null;
+      if (start === null) {
+        range.refusals++;
+        return ResultCode.refused;
+      }
+    }
+    const keyBytes = view.getUint16(at + publishLayout.keyBytes, true);
+    const propertiesBytes = view.getUint32(at + publishLayout.propertiesBytes, true);
+    const first = at + publishLayout.queues;
+    const from = first + 4 * view.getUint16(at + publishLayout.queueCount, true);
+    const bodyBytes = view.getUint32(at + publishLayout.bodyBytes, true);
+    const to = from + keyBytes + propertiesBytes + bodyBytes;
+    const { bytes: beforeBytes, sum: beforeSum } = start ?? noStart;
+    if (beforeBytes + bodyBytes > this.#bounds.bodyBytesMax) {
+      range.refusals++;
+      return ResultCode.rejected;
+    }
+    const head = { flags, keyBytes, propertiesBytes, beforeBytes, beforeSum, time: this.#now };
+    const content = payload.subarray(from, to);
+    const extraFlags = view.getUint8(at + publishLayout.extras);
+    const extras = extraFlags === 0 ? noExtras : readExtras(payload, to, extraFlags);
+    const { repeatKey } = extras;
+    if (keyBytes === batchKeyBytes)
+      return this.#appendBatch(view.getUint32(first, true), index, ordinal, head, content, start);
+    let [isKnown, isTaken, isRefused] = [false, false, false];
+    let placed: Placed = { offset: 0, isRepeat: false };
+    for (let uidAt = first; uidAt < from; uidAt += 4) {
+      const stream = streams.get(view.getUint32(uidAt, true));
+      if (stream === undefined) continue;
+      isKnown = true;
+      const earlier = repeatKey === null ? -1 : stream.repeated(repeatKey, this.#now);
+      if (earlier >= 0 || (repeatKey !== null && stream.hasAllRepeats)) {
+        range.refusals++;
+        if (earlier < 0) isRefused = true;
+        else if (!isTaken) placed = { offset: earlier, isRepeat: true };
+        continue;
+      }
+      range.append(stream, index, ordinal, head, content, start);
+      this.#fold(stream.open!.sum);
+      if (!isTaken) placed = { offset: stream.next - 1, isRepeat: false };
+      isTaken = true;
+      if (repeatKey === null) continue;
+      if (stream.repeats === null) retention.begin();
+      stream.remember(repeatKey, this.#now);
+    }
+    if (isTaken && start !== null) parts.join(index, ordinal, start);
+    if (isRefused) return ResultCode.rejected;
+    if (!isKnown) return ResultCode.noQueue;
+    return extras.tellsPlace ? placed : ResultCode.ok;
+  }
+
+  /** Appends a batch of Kafka's format to a stream, unless the stream has it already. Its producer is told the first offset. */
+  #appendBatch(
+    uid: number,
+    index: number,
+    ordinal: number,
+    head: RecordHead,
+    content: Buffer,
+    start: BodyStart | null,
+  ): ResultCode | Placed {
+    const { parts, streams, range } = this.#state;
+    const stream = streams.get(uid);
+    if (stream === undefined) return ResultCode.noQueue;
+    const claim =
+      head.propertiesBytes === batchHeadBytes
+        ? readClaim(content, batchKeyBytes, head.beforeBytes + content.length)
+        : null;
+    const known = claim === null ? Verdict.outOfOrder : (stream.producers?.judge(claim) ?? Verdict.append);
+    if (claim === null || known !== Verdict.append) {
+      range.refusals++;
+      if (claim === null) return ResultCode.refused;
+      if (known >= 0) return { offset: known, isRepeat: true };
+      return known === Verdict.oldEpoch ? ResultCode.oldEpoch : ResultCode.outOfOrder;
+    }
+    const offset = stream.next;
+    range.append(stream, index, ordinal, head, content, start, claim.records);
+    this.#fold(stream.open!.sum);
+    if (start !== null) parts.join(index, ordinal, start);
+    if (claim.producer !== null) (stream.producers ??= new Producers()).remember(claim, offset, this.#now);
+    return { offset, isRepeat: false };
+  }
+}
+
+/** All that a snapshot replaces at once. */
+class State {
+  readonly streams = new Map<number, Stream>();
+  readonly range = new OpenRange();
+  readonly ranges = new Ranges();
+  readonly retention = new Retention();
+  readonly rewriting = new Rewriting();
+  readonly inbox = new Inbox();
+  readonly parts: RecordParts;
+  readonly pipes: PipeTable;
+
+  constructor({ bodyBytesMax }: StreamBounds) {
+    this.parts = new RecordParts(bodyBytesMax);
+    this.pipes = new PipeTable((origin) => this.parts.drop(origin.id));
+  }
+}
+
+interface NodeBatch {
+  readonly node: number;
+  readonly index: number;
+  readonly payload: Buffer;
+  readonly view: DataView;
+}
+
+const asQueue = ({ uid, first, next, bytes }: Stream): QueueStatus => ({
+  uid,
+  ready: next - first,
+  unsettled: 0,
+  returning: 0,
+  consumers: 0,
+  bytes,
+});
+
+/** The publisher asked for the place of its record, or of the earlier one that it repeats. */
+interface Placed {
+  readonly offset: number;
+  readonly isRepeat: boolean;
+}
+const codeOf = ({ isRepeat }: Placed): ResultCode => (isRepeat ? ResultCode.repeated : ResultCode.placed);
+
+const noStart = { bytes: 0, sum: 0 };
+const noReferences: References = { next: () => null, isLost: false, close() {} };

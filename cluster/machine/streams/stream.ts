@@ -1,0 +1,142 @@
+// One stream: its offsets, limits and named readers, and where its records of the open range are. PURE.
+//
+// Invariants: offsets [first, next) exist, the oldest ones in closed ranges, the others in the open part. Rows of a part are only added, so a snapshot reads
+// them while further entries are applied.
+
+import { repeatsMax } from '../queue/features.ts';
+import { Repeats } from '../queue/repeats.ts';
+import { type Compacted, notCompacted } from './compacted.ts';
+import type { ConsumerGroups } from './consumer-groups.ts';
+import type { StreamLimits } from './limits.ts';
+import type { Producers } from './producers.ts';
+
+/** Words of a row: entry (from the first one of the range), ordinal and count, offset (from the first one of the part), time (from that of the range). */
+export const rowWords = 4;
+
+/**
+ * The records of one stream in the open range, as rows. A row is the next `count` records of the stream in one entry, from one ordinal on: the publishes
+ * that name the stream. A batch with several offsets has a row of its own.
+ */
+export class OpenPart {
+  /** Offset of its first record. */
+  readonly first: number;
+  count = 0;
+  /** Bytes of its records, with `recordHeadBytes` for each. */
+  bytes = 0;
+  /** `foldRecord` of all of them. */
+  sum = 0;
+  firstTime = 0;
+  lastTime = 0;
+  rows: Uint32Array;
+  length: number;
+  /** The last record's entry and ordinal, and how many refusals there had been: what a row needs to continue. Not part of the state. */
+  lastEntry = 0;
+  lastOrdinal = 0;
+  refusals = 0;
+
+  constructor(first: number, rows = new Uint32Array(rowWords), length = 0) {
+    this.first = first;
+    this.rows = rows;
+    this.length = length;
+  }
+
+  /** Adds a row for one record, or for one batch of records. */
+  addRow(entry: number, ordinal: number, time: number): void {
+    const at = this.length * rowWords;
+    if (at === this.rows.length) {
+      const larger = new Uint32Array(2 * at);
+      larger.set(this.rows);
+      this.rows = larger;
+    }
+    const { rows } = this;
+    rows[at] = entry;
+    rows[at + 1] = ordinal;
+    rows[at + 2] = this.count;
+    rows[at + 3] = time;
+    this.length++;
+  }
+
+  /** The last row has one more record. Its entry is still being applied, so no snapshot has read it. */
+  extendRow(): void {
+    this.rows[(this.length - 1) * rowWords + 1]! += 0x1_0000;
+  }
+
+  /** The last row at or before the record with this number, counted from the part's first; or by time, the first row that is not older. */
+  findRow(number: number): number {
+    return lastUpTo(this, 2, number);
+  }
+  findTime(time: number): number {
+    return time <= 0 ? 0 : lastUpTo(this, 3, time - 1) + 1;
+  }
+}
+
+/** The last row whose word `word` is at most `value`; -1: there is none. These words ascend. */
+function lastUpTo({ rows, length }: OpenPart, word: number, value: number): number {
+  let low = 0;
+  let high = length - 1;
+  while (low <= high) {
+    const middle = (low + high) >>> 1;
+    if (rows[middle * rowWords + word]! <= value) low = middle + 1;
+    else high = middle - 1;
+  }
+  return high;
+}
+
+export class Stream {
+  readonly uid: number;
+  /** Offset of the first record that is left, and of the next one to come. */
+  first = 0;
+  next = 0;
+  bytes = 0;
+  /** Time of the last record removed by retention, or of the first one. */
+  firstTime = 0;
+  lastTime = 0;
+  /** The oldest closed range with records of it, except for clean ones; 0: none. */
+  firstRange = 0;
+  compacted: Compacted = notCompacted;
+  limits: StreamLimits;
+  open: OpenPart | null = null;
+  /** By the name of the reader: the offset after the last record that it has acknowledged. The one that was stored longest ago comes first. */
+  places: Map<string, number> | null = null;
+  /** The deduplication ids of its latest records, with their offsets; null if none counts. */
+  repeats: Repeats | null = null;
+  /** Consumer groups that are kept with it; null: it never had one. */
+  groups: ConsumerGroups | null = null;
+  /** Idempotent producers; null: it never had one. */
+  producers: Producers | null = null;
+  /** The closed range that was read last: the next read begins to search there. Not part of the state. */
+  lastRead = 0;
+  /** Readers here wait for its next record. Not part of the state. */
+  isAwaited = false;
+
+  constructor(uid: number, limits: StreamLimits) {
+    this.uid = uid;
+    this.limits = limits;
+  }
+
+  /** The offset of the record with this deduplication id; -1: none that counts has it. */
+  repeated(key: Buffer, now: number): number {
+    this.repeats?.forget(now, this.limits.repeatWindow);
+    return this.repeats?.has(key) === true ? this.repeats.index : -1;
+  }
+  /** True if it remembers as many deduplication ids as it can. */
+  get hasAllRepeats(): boolean {
+    return this.repeats !== null && this.repeats.length >= repeatsMax;
+  }
+  /** The record that was appended last has this deduplication id. */
+  remember(key: Buffer, now: number): void {
+    this.repeats ??= new Repeats();
+    this.repeats.add(key, this.next - 1, 0, now);
+  }
+
+  storePlace(name: string, next: number, placesMax: number): void {
+    this.places ??= new Map();
+    const { places } = this;
+    places.delete(name);
+    places.set(name, Math.min(next, this.next));
+    for (const oldest of places.keys()) {
+      if (places.size <= placesMax) break;
+      places.delete(oldest);
+    }
+  }
+}

@@ -1,0 +1,80 @@
+// Copies the records of closed ranges from the log into segments, one range at a time.
+//
+// All entries of the range are in memory meanwhile, because its records are sorted by stream.
+
+import type { Log } from '../log/types.ts';
+import { findCommand } from '../machine/batch.ts';
+import { PublishFlag, readPart } from '../machine/commands.ts';
+import type { MessageView } from '../machine/message-view.ts';
+import { viewMessage } from '../machine/message-view.ts';
+import type { ClosedRecords } from '../machine/streams/open-range.ts';
+import { offsetsOf } from '../machine/streams/record-batch.ts';
+import { ordinalsOf, rowAt } from '../machine/streams/rows.ts';
+import type { SegmentFiller, Segments } from './segments.ts';
+
+/** Bytes of entries read at a time. */
+const readBytesMax = 4 * 1024 * 1024;
+
+/** Payloads by the index of their entry. */
+export type Payloads = ReadonlyMap<number, Buffer>;
+
+/** Writes the segment of a range, with the entries from `readEntries`. */
+export const writeRange = (
+  segments: Segments,
+  group: number,
+  closed: ClosedRecords,
+  payloads: Payloads,
+): Promise<void> => segments.write({ group, range: closed.number }, (filler) => fill(filler, closed, payloads));
+
+/** Reads all entries of a range. */
+export async function readEntries(log: Pick<Log, 'read'>, group: number, closed: ClosedRecords): Promise<Payloads> {
+  let last = closed.from;
+  for (const part of closed.parts.values()) last = Math.max(last, rowAt(part, closed, part.length - 1).entry);
+  const payloads = new Map<number, Buffer>();
+  for (let first = closed.from; first <= last; ) {
+    const entries = await new Promise<Parameters<Parameters<Log['read']>[4]>[1]>((resolve, reject) => {
+      log.read(group, first, last, readBytesMax, (error, found) => (error === null ? resolve(found) : reject(error)));
+    });
+    for (const entry of entries) if (entry.kind === 'data') payloads.set(entry.index, entry.data.payload);
+    first += entries.length;
+  }
+  return payloads;
+}
+
+async function fill(filler: SegmentFiller, closed: ClosedRecords, payloads: Payloads): Promise<void> {
+  const { blocks } = filler;
+  for (const [uid, part] of closed.parts) {
+    blocks.begin(uid, part.first);
+    let copied = 0;
+    for (let number = 0; number < part.length; number++) {
+      const { entry, ordinal, count, time } = rowAt(part, closed, number);
+      const payload = payloads.get(entry)!;
+      for (const found of ordinalsOf(payload, uid, ordinal, 0, count)) {
+        const message = wholeMessage(payload, entry, found, closed, payloads);
+        blocks.add(message, time);
+        copied += offsetsOf(message);
+      }
+      if (filler.isFull) await filler.flush();
+    }
+    if (copied !== part.count)
+      throw new Error(`range ${closed.number} has ${copied} records of stream ${uid}, not ${part.count}`);
+  }
+}
+
+/** The message with the beginning of its body. */
+function wholeMessage(
+  payload: Buffer,
+  entry: number,
+  ordinal: number,
+  { joined }: ClosedRecords,
+  payloads: Payloads,
+): MessageView {
+  const view = viewMessage(payload, ordinal);
+  if ((view.flags & PublishFlag.parts) === 0) return view;
+  const { places } = joined.get(entry)!.get(ordinal)!;
+  const before = places.map((place) => {
+    const from = payloads.get(place.index)!;
+    return readPart(from, findCommand(from, place.ordinal)).bytes;
+  });
+  return { ...view, before };
+}

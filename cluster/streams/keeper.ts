@@ -1,0 +1,386 @@
+// Keeps the segments of this node's replicas: one for each closed range, with all records that are left.
+//
+//   closed here → copied from the log → the state is saved, the log forgets
+//   missing (a new replica, one that was behind, a damaged file) → copied from another replica, checked by the state's checksums; without one: lost
+//   without records → removed          mostly removed records → rewritten
+//
+// State owned: the task under way, one at a time for all groups, and which segments were rewritten. All is found again from state and files.
+//
+// Invariant: the log forgets a range only after `copied`, which follows the segment's sync.
+
+import type { Group } from '../group/group.ts';
+import { isDamage, LogError } from '../log/index.ts';
+import type { Log } from '../log/types.ts';
+import { endOf, type RangePart } from '../machine/streams/ranges.ts';
+import type { StreamMachine } from '../machine/streams/stream-machine.ts';
+import type { ReportEvent } from '../options.ts';
+import { type Clock, isWithoutRoom } from '../ports.ts';
+import { readEntries, writeRange } from './copier.ts';
+import { MissingRanges, type StreamGap } from './missing-ranges.ts';
+import { PartSum } from './part-sum.ts';
+import { type BlockRow, checkBlock, readBlock, SegmentError, type SegmentId } from './segment-format.ts';
+import type { Segments } from './segments.ts';
+
+export interface StreamReplica {
+  readonly group: Group;
+  readonly machine: StreamMachine;
+}
+
+export interface KeeperContext {
+  readonly log: Pick<Log, 'read'>;
+  readonly clock: Clock;
+  readonly segments: Segments;
+  readonly report: ReportEvent;
+  /** Bytes per second that are copied from other nodes. */
+  readonly repairBytesPerSecond: number;
+  /** Bytes per second that are read to find damage early; 0: none. */
+  readonly scrubBytesPerSecond: number;
+  /** The replicas of this node that have their state. */
+  replicas(): readonly StreamReplica[];
+  /** True if this node has no replica of the group, and gets none. */
+  isForeign(group: number): boolean;
+  /** Other nodes that may have records of the group, the preferred one first; null: this node is not in touch with the cluster. */
+  holders(group: number): readonly number[] | null;
+  /** Asks whether a node has the segment of a range. Null: it does not answer, or cannot tell. `isChecked`: it reads the segment first. */
+  holds(node: number, id: SegmentId, isChecked: boolean): Promise<boolean | null>;
+  /** Bytes of another node's segment; null: it does not have it, or does not answer. */
+  fetchBytes(node: number, group: number, range: number, at: number, length: number): Promise<Buffer | null>;
+  damaged(group: number, error: Error): void;
+  fatal(error: Error): void;
+}
+
+const pieceBytes = 1024 * 1024;
+/** Pause after a task that failed. */
+const restMilliseconds = 1_000;
+/** A segment is rewritten once less than this part of it is left. */
+const leftMin = 0.5;
+
+type Task = () => Promise<void>;
+
+export class Keeper {
+  readonly #context: KeeperContext;
+  #isBusy = false;
+  #isStopped = false;
+  #restUntil = 0;
+  /** No segment is rewritten because of encryption before this time. */
+  #rewriteFrom = 0;
+  #isScrubbing = false;
+  /** Number of segments that the scrub has begun to read. */
+  #scrubbed = 0;
+  /** Bytes of records that a segment had when it was rewritten, by its name. */
+  readonly #rewritten = new Map<string, number>();
+  readonly #missing = new MissingRanges();
+
+  constructor(context: KeeperContext) {
+    this.#context = context;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** True if all records of the group's closed ranges are here, in segments or in the log. Lost ones do not count: no node can have more. */
+  isWhole({ group, machine }: StreamReplica): boolean {
+    for (const id of this.#lacking(group.id, machine))
+      if (!this.#missing.isLost(id) || id.range === machine.offer?.number) return false;
+    return true;
+  }
+
+  /** True if no node has the range. */
+  isLost(id: SegmentId): boolean {
+    return this.#missing.isLost(id);
+  }
+
+  /** Records that this node's replicas lack and could not copy from other nodes: at most `gapsMax` gaps. */
+  gaps(gapsMax: number): StreamGap[] {
+    return this.#missing.gaps(gapsMax, (group) => this.#machineOf(group));
+  }
+
+  /** Whether this node has the segment of a range. Null: it cannot tell. `isChecked`: reads it first. */
+  async holds(id: SegmentId, isChecked: boolean): Promise<boolean | null> {
+    const machine = this.#machineOf(id.group);
+    if (machine?.ranges.get(id.range) === undefined) return null;
+    if (machine.closed.some(({ number }) => number === id.range)) return null;
+    const { segments } = this.#context;
+    if (isChecked) await segments.eachBlock(id, (_row, block) => void checkBlock(block, 0));
+    return segments.has(id);
+  }
+
+  #machineOf(group: number): StreamMachine | undefined {
+    return this.#context.replicas().find((replica) => replica.group.id === group)?.machine;
+  }
+
+  /** Reads one segment after the other, so that damage is found while other replicas are sound. */
+  scrub(): void {
+    const { segments, scrubBytesPerSecond, clock } = this.#context;
+    if (this.#isScrubbing || this.#isStopped || scrubBytesPerSecond === 0) return;
+    const all = [...segments.groups()].flatMap((group) =>
+      Array.from(segments.ranges(group), (range) => ({ group, range })),
+    );
+    const next = all[this.#scrubbed++ % Math.max(1, all.length)];
+    if (next === undefined) return;
+    this.#isScrubbing = true;
+    let owed = 0;
+    const paced = async (_row: BlockRow, block: Buffer) => {
+      checkBlock(block, 0);
+      owed += block.length;
+      if (owed < pieceBytes) return;
+      const milliseconds = (1000 * owed) / scrubBytesPerSecond;
+      owed = 0;
+      await new Promise<void>((resolve) => void clock.after(milliseconds, resolve));
+      // The process is stopping, or the disk should be left to others.
+      if (this.#isStopped) throw new Unavailable('stopped');
+    };
+    segments
+      .scrub(next, paced)
+      .catch((error: Error) => this.#failed(error))
+      .finally(() => {
+        this.#isScrubbing = false;
+      });
+  }
+
+  /** Does the next task, and those after it. Called every now and then, and whenever there may be one. */
+  drive(): void {
+    if (this.#isBusy || this.#isStopped || this.#context.clock.now() < this.#restUntil) return;
+    const task = this.#next();
+    if (task === null) return;
+    this.#isBusy = true;
+    task().then(
+      () => {
+        this.#isBusy = false;
+        this.drive();
+      },
+      (error: Error) => {
+        this.#isBusy = false;
+        this.#restUntil = this.#context.clock.now() + restMilliseconds;
+        this.#failed(error);
+      },
+    );
+  }
+
+  #failed(error: Error): void {
+    if (this.#isStopped) return;
+    if (error instanceof LogError || error instanceof Unavailable) return;
+    if (isWithoutRoom(error)) this.#context.report('warn', 'no room to copy streams', { error: error.message });
+    else this.#context.fatal(error);
+  }
+
+  #next(): Task | null {
+    const replicas = this.#context.replicas();
+    for (const replica of replicas) if (replica.machine.closed.length > 0) return () => this.#copy(replica);
+    const { clock, holders } = this.#context;
+    for (const { group, machine } of replicas)
+      for (const id of this.#lacking(group.id, machine)) {
+        if (!this.#missing.mayTry(id, clock.now())) continue;
+        const others = holders(group.id);
+        if (others === null) break;
+        return () => this.#repair(id, machine, others);
+      }
+    return this.#obsolete(replicas) ?? this.#sparse(replicas) ?? this.#outdated();
+  }
+
+  // ---- copied from the log ----
+
+  async #copy({ group, machine }: StreamReplica): Promise<void> {
+    const { log, segments, damaged } = this.#context;
+    const closed = machine.closed[0]!;
+    // An earlier process may have written it, and the log closes it again.
+    if (!segments.has({ group: group.id, range: closed.number })) {
+      const payloads = await readEntries(log, group.id, closed).catch((error: Error) => {
+        if (isDamage(error)) damaged(group.id, error);
+        throw error instanceof LogError ? error : new Unavailable(error.message);
+      });
+      await writeRange(segments, group.id, closed, payloads);
+    }
+    machine.copied(closed.number);
+    group.copied();
+  }
+
+  // ---- copied from other nodes ----
+
+  /** Closed ranges without a segment. */
+  *#lacking(group: number, machine: StreamMachine): Generator<SegmentId> {
+    const { segments } = this.#context;
+    const isWaiting = (range: number) => machine.closed.some(({ number }) => number === range);
+    for (const { number } of machine.ranges.values())
+      if (!segments.has({ group, range: number }) && !isWaiting(number)) yield { group, range: number };
+  }
+
+  /** Copies a range from one of the nodes that may have it, or learns that none has it. */
+  async #repair(id: SegmentId, machine: StreamMachine, holders: readonly number[]): Promise<void> {
+    const { report, holds, clock } = this.#context;
+    const answers = await Promise.all(holders.map((node) => holds(node, id, false)));
+    const mayHave = holders.filter((_, at) => answers[at] === null);
+    let problem = 'they do not answer';
+    // Retention or compaction may remove the range at any time.
+    const isGone = () => machine.ranges.get(id.range) === undefined;
+    for (const node of holders.filter((_, at) => answers[at] === true)) {
+      if (isGone()) break;
+      const failure = await this.#repairFrom(node, id, machine);
+      if (failure === null) {
+        this.#missing.delete(id);
+        // Compaction makes each replica copy ranges.
+        if (machine.ranges.get(id.range)?.isClean === true) return;
+        return report('info', 'records of streams were copied from another node', { ...id, node });
+      }
+      if (isGone()) break;
+      // The other node may notice only now that its segment is damaged.
+      if ((await holds(node, id, true)) === false) continue;
+      mayHave.push(node);
+      problem = failure;
+    }
+    if (isGone()) return this.#missing.delete(id);
+    // The ranges that an offered one is to replace have its records, too.
+    if (machine.offer?.number === id.range) throw new Unavailable('the leader does not have it');
+    if (!this.#missing.add(id, mayHave, clock.now())) return;
+    if (mayHave.length === 0) report('error', 'records of streams are lost: no node has them', { ...id });
+    else report('warn', 'records of streams are missing here', { ...id, mayBeAt: mayHave.join(' '), problem });
+  }
+
+  /** Null, or why this node's segment cannot be taken. */
+  async #repairFrom(node: number, { group, range }: SegmentId, machine: StreamMachine): Promise<string | null> {
+    const { segments, fetchBytes, clock, repairBytesPerSecond } = this.#context;
+    const check = new RangeCheck(machine.neededParts(machine.ranges.get(range)!));
+    const next = async (at: number) => {
+      const bytes = await fetchBytes(node, group, range, at, pieceBytes);
+      if (bytes === null) throw new Unavailable(`node ${node} does not have it`);
+      const milliseconds = (1000 * bytes.length) / repairBytesPerSecond;
+      if (bytes.length > 0) await new Promise<void>((resolve) => void clock.after(milliseconds, resolve));
+      return bytes;
+    };
+    try {
+      await segments.receive(
+        { group, range },
+        next,
+        (row, block) => check.block(row, block),
+        () => check.end(),
+      );
+      return null;
+    } catch (error) {
+      if (error instanceof Unavailable || error instanceof SegmentError) return error.message;
+      throw error;
+    }
+  }
+
+  // ---- removed and rewritten ----
+
+  /** A segment that no state refers to. Ranges that the state here has not reached yet stay. */
+  #obsolete(replicas: readonly StreamReplica[]): Task | null {
+    const { segments, isForeign } = this.#context;
+    const isOver = ({ group, range }: SegmentId): boolean => {
+      const machine = replicas.find((replica) => replica.group.id === group)?.machine;
+      if (machine === undefined) return isForeign(group);
+      const isComing = range > machine.ranges.last || range === machine.reserved.number;
+      return !isComing && machine.ranges.get(range) === undefined;
+    };
+    for (const group of segments.groups())
+      for (const range of segments.ranges(group)) {
+        const id = { group, range };
+        if (!segments.isRead(id) && isOver(id)) return () => segments.remove(id);
+      }
+    for (const id of segments.setAside()) if (isOver(id)) return () => segments.removeSetAside(id);
+    return null;
+  }
+
+  /** A segment that is mostly records of deleted streams, or that retention has removed. */
+  #sparse(replicas: readonly StreamReplica[]): Task | null {
+    const { segments } = this.#context;
+    for (const { group, machine } of replicas)
+      for (const range of machine.ranges.values()) {
+        if (range.live === range.length || !segments.has({ group: group.id, range: range.number })) continue;
+        const name = `${group.id}/${range.number}`;
+        const parts = machine.neededParts(range);
+        const left = bytesOf(parts.values());
+        const before = this.#rewritten.get(name) ?? range.bytes.reduce((sum, bytes) => sum + bytes, 0);
+        if (left >= leftMin * before) continue;
+        return async () => {
+          await this.#rewrite(group.id, range.number, parts);
+          this.#rewritten.set(name, left);
+        };
+      }
+    return null;
+  }
+
+  /** A segment from before encryption was turned on, or off. All of them are written again, each followed by a pause for its bytes. */
+  #outdated(): Task | null {
+    const { segments, clock, repairBytesPerSecond } = this.#context;
+    if (segments.outdatedFiles === 0 || clock.now() < this.#rewriteFrom) return null;
+    return async () => {
+      const partsOf = ({ group, range }: SegmentId) => {
+        const machine = this.#machineOf(group);
+        const found = machine?.ranges.get(range);
+        return found === undefined ? undefined : machine!.neededParts(found);
+      };
+      const id = await segments.findOutdated((one) => partsOf(one) !== undefined);
+      const parts = id === null ? undefined : partsOf(id);
+      if (id === null || parts === undefined) {
+        // The others are removed soon, or their replicas have no state yet.
+        if (segments.outdatedFiles !== null) this.#rewriteFrom = clock.now() + restMilliseconds;
+        return;
+      }
+      const bytes = bytesOf(parts.values());
+      await this.#rewrite(id.group, id.range, parts);
+      this.#rewritten.set(`${id.group}/${id.range}`, bytes);
+      this.#rewriteFrom = clock.now() + (1000 * bytes) / repairBytesPerSecond;
+    };
+  }
+
+  async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
+    const { segments } = this.#context;
+    const id = { group, range };
+    await segments.write(id, async (filler) => {
+      const read = await segments.eachBlock(id, (row, block) => {
+        if (!parts.has(row.uid)) return;
+        checkBlock(block, 0);
+        filler.blocks.copy(row, block);
+        if (filler.isFull) return filler.flush();
+      });
+      if (read === null) throw new Unavailable('it was found damaged');
+    });
+  }
+}
+
+const bytesOf = (parts: Iterable<RangePart>): number => {
+  let sum = 0;
+  for (const { bytes } of parts) sum += bytes;
+  return sum;
+};
+
+/** Not now, or not from this node: another attempt follows. */
+class Unavailable extends Error {}
+
+/** Checks the blocks of a segment against what the state says of its range. */
+export class RangeCheck {
+  readonly #left: Map<number, RangePart>;
+  #uid = 0;
+  #sum = new PartSum(0);
+
+  /** `parts`: those that the segment must have, by uid. */
+  constructor(parts: ReadonlyMap<number, RangePart>) {
+    this.#left = new Map(parts);
+  }
+
+  block({ uid }: BlockRow, block: Buffer): void {
+    const part = this.#left.get(uid);
+    if (part === undefined) return;
+    if (uid !== this.#uid) {
+      this.#uid = uid;
+      this.#sum = new PartSum(part.first);
+    }
+    const sum = this.#sum;
+    readBlock(block, 0, 0, (record) => {
+      if (record.offset < sum.next) throw new SegmentError(`record ${record.offset} of stream ${uid} is out of place`);
+      sum.add(record);
+    });
+    if (sum.next < endOf(part)) return;
+    if (sum.next > endOf(part) || sum.sum !== part.sum)
+      throw new SegmentError(`the records of stream ${uid} are not those that were confirmed`);
+    this.#left.delete(uid);
+  }
+
+  /** All blocks were read. */
+  end(): void {
+    const [uid] = this.#left.keys();
+    if (uid !== undefined) throw new SegmentError(`it lacks records of stream ${uid}`);
+  }
+}

@@ -1,0 +1,426 @@
+// The streams of this node, as the broker and the host see them. It connects the parts of this folder:
+//
+//   local-reader.ts   reads replicas here        keeper.ts      copies, repairs and removes segments (`segments.ts`); missing-ranges.ts: those that no node gave
+//   asker.ts          asks other nodes           answerer.ts    answers them
+//   waiters.ts        tells of new records       first-group.ts   makes the first group of streams
+//   wholeness.ts      which replicas have all records            loads.ts   how full groups are
+//   compactor.ts      removes records that later ones replace
+//
+// State owned: places of named readers until they are sent.
+
+import type { Group } from '../group/group.ts';
+import type { LeaderBatches } from '../leading/leader-batches.ts';
+import { metadataGroup } from '../machine/groups.ts';
+import { streamsKind } from '../machine/metadata/group-table.ts';
+import type { MetadataView } from '../machine/metadata-types.ts';
+import { StreamMachine } from '../machine/streams/stream-machine.ts';
+import type { ClusterLimits } from '../options.ts';
+import type { Pipe } from '../origin/pipe.ts';
+import type { Clock } from '../ports.ts';
+import { Answerer, type AnswererContext } from './answerer.ts';
+import type { StreamAnswer, StreamStart, StreamStatus, Streams } from './api.ts';
+import { Asker, type AskerContext } from './asker.ts';
+import { Compactor } from './compactor.ts';
+import { Keeper, type KeeperContext, type StreamReplica } from './keeper.ts';
+import { Loads } from './loads.ts';
+import { LocalReader, type LocalReaderContext } from './local-reader.ts';
+import type { StreamGap } from './missing-ranges.ts';
+import type { RecordFormat } from './record-format.ts';
+import type { Segments } from './segments.ts';
+import { decodePiece, decodeQuestion, encodePiece, type StreamQuestion } from './stream-wire.ts';
+import { Waiters } from './waiters.ts';
+import { Wholeness } from './wholeness.ts';
+
+export interface StreamServiceContext {
+  readonly node: number;
+  readonly limits: ClusterLimits;
+  readonly clock: Clock;
+  readonly segments: Segments;
+  readonly metadata: MetadataView & { readonly lastUid: number };
+  readonly groups: ReadonlyMap<number, Group>;
+  readonly batches: LeaderBatches;
+  readonly reader: Pick<LocalReaderContext, 'log' | 'readMessages' | 'damaged'>;
+  readonly asker: Pick<AskerContext, 'sources' | 'send'>;
+  readonly answerer: Pick<AnswererContext, 'send' | 'bufferedBytes'>;
+  readonly keeper: Pick<KeeperContext, 'report' | 'fatal' | 'isForeign' | 'holders'>;
+  /** Null: no stream is compacted. */
+  readonly format: RecordFormat | null;
+  pipe(group: number): Pipe;
+  leaderOf(group: number): number;
+}
+
+/** How long another node watches for new records before it is asked again. */
+const awaitMilliseconds = 30_000;
+const placesMilliseconds = 1_000;
+/** Gaps that a node describes. */
+const gapsMax = 100;
+const nothing: readonly Buffer[] = [Buffer.alloc(0)];
+
+interface Place {
+  readonly group: number;
+  readonly uid: number;
+  readonly name: Buffer;
+  next: number;
+}
+
+export class StreamService implements Streams {
+  readonly #context: StreamServiceContext;
+  readonly #reader: LocalReader;
+  readonly #asker: Asker;
+  readonly #answerer: Answerer;
+  readonly #waiters: Waiters;
+  readonly #keeper: Keeper;
+  /** By group, stream and reader: places that changed since the last ones were sent. */
+  readonly #places = new Map<string, Place>();
+  #placesAt = 0;
+  readonly #wholeness: Wholeness;
+  readonly #loads: Loads;
+  readonly #compactor: Compactor | null;
+
+  constructor(context: StreamServiceContext) {
+    this.#context = context;
+    const { clock, limits, segments, reader, keeper } = context;
+    const machine = (group: number) => {
+      const replica = context.groups.get(group);
+      return replica?.isReadable === true && replica.machine instanceof StreamMachine ? replica.machine : undefined;
+    };
+    // The metadata here may be older than the stream.
+    const exists = (uid: number) => uid > context.metadata.lastUid || context.metadata.queueByUid(uid) !== undefined;
+    const now = () => clock.now();
+    this.#reader = new LocalReader({
+      ...reader,
+      report: keeper.report,
+      segments,
+      machine,
+      exists,
+      isLost: (id) => this.#keeper.isLost(id),
+    });
+    this.#asker = new Asker({ ...context.asker, limits: limits.feed, now });
+    this.#answerer = new Answerer({ ...context.answerer, limits: limits.feed });
+    this.#waiters = new Waiters({
+      clock,
+      machine,
+      exists,
+      askElsewhere: (group, uid, from, told) =>
+        this.#asker.ask(group, { kind: 'await', uid, from }, () => true, told, awaitMilliseconds),
+    });
+    this.#wholeness = new Wholeness({
+      node: context.node,
+      lookMilliseconds: limits.balanceMilliseconds,
+      now,
+      isWhole: (group) => this.isWhole(group),
+      offeredAt: ({ machine }) => (machine instanceof StreamMachine ? machine.offeredAt : 0),
+      ask: (node, group) => this.#asker.askNode(node, group, { kind: 'whole' }),
+    });
+    this.#loads = new Loads({
+      limits: limits.streams,
+      now,
+      ask: (groups, told) => this.#askLeaders(groups, told),
+    });
+    const { format, batches } = context;
+    const areCopied = (group: Group, index: number) => this.#wholeness.areCopied(group, index);
+    const { report, fatal } = keeper;
+    this.#compactor =
+      format === null
+        ? null
+        : new Compactor({
+            limits: limits.streams.compaction,
+            clock,
+            segments,
+            format,
+            batches,
+            areCopied,
+            report,
+            fatal,
+          });
+    this.#keeper = new Keeper({
+      ...keeper,
+      clock,
+      segments,
+      log: reader.log,
+      damaged: reader.damaged,
+      repairBytesPerSecond: limits.catchUpBytesPerSecond,
+      scrubBytesPerSecond: limits.streams.scrubBytesPerSecond,
+      replicas: () => this.#replicas(),
+      holds: async (node, { group, range }, isChecked) => {
+        const answer = await this.#asker.askNode(node, group, { kind: 'holds', range, isChecked });
+        return answer === null ? null : answer[0] === 1;
+      },
+      fetchBytes: (node, group, range, at, length) =>
+        this.#asker.askNode(node, group, { kind: 'bytes', range, at, length }),
+    });
+  }
+
+  // ---- what the broker calls ----
+
+  streamStatus(group: number, uid: number, done: (status: StreamStatus | undefined) => void): void {
+    const { clock, limits } = this.#context;
+    let isOver = false;
+    const end = (status: StreamStatus | undefined) => {
+      if (!isOver) done(status);
+      isOver = true;
+    };
+    const timer = clock.after(limits.feed.statusMilliseconds, () => end(undefined));
+    const here = (answer: (status: StreamStatus | undefined | 'unknown') => void) =>
+      answer(this.#reader.status(group, uid));
+    const decode = (bytes: Buffer) => (JSON.parse(bytes.toString('utf8')) as StreamStatus | null) ?? undefined;
+    this.#findOut(
+      group,
+      { kind: 'status', uid },
+      () => !isOver,
+      here,
+      decode,
+      (status) => {
+        timer.cancel();
+        end(status);
+      },
+    );
+  }
+
+  readStream(
+    group: number,
+    uid: number,
+    from: StreamStart,
+    bytesMax: number,
+    isWanted: () => boolean,
+    done: (answer: StreamAnswer) => void,
+  ): void {
+    const here = (answer: (found: StreamAnswer | 'unknown') => void) =>
+      this.#reader.read(group, uid, from, bytesMax, answer);
+    this.#findOut(group, { kind: 'read', uid, from, bytesMax }, isWanted, here, decodePiece, done);
+  }
+
+  /** Asks the replica here and other nodes in turn, until one can tell or `isWanted` returns false. */
+  #findOut<T>(
+    group: number,
+    question: StreamQuestion,
+    isWanted: () => boolean,
+    here: (answer: (found: T | 'unknown') => void) => void,
+    decode: (answer: Buffer) => T,
+    done: (found: T) => void,
+    asked = 0,
+  ): void {
+    const again = () => {
+      if (isWanted()) this.#findOut(group, question, isWanted, here, decode, done, asked + 1);
+    };
+    here((found) => {
+      if (!isWanted()) return;
+      if (found !== 'unknown') return done(found);
+      const { clock, limits, asker } = this.#context;
+      const sources = asker.sources(group);
+      const node = sources[asked % Math.max(1, sources.length)];
+      const later = () => void clock.after(limits.feed.retryMilliseconds, again);
+      if (node === undefined) return later();
+      void this.#asker.askNode(node, group, question).then((answer) => {
+        const found = answer === null ? null : decoded(answer, decode);
+        if (found === null) later();
+        else if (isWanted()) done(found.value);
+      });
+    });
+  }
+
+  awaitStream(group: number, uid: number, from: number, readable: () => void): () => void {
+    return this.#waiters.wait(group, uid, from, readable);
+  }
+
+  storeStreamPlace(group: number, uid: number, name: string, next: number): void {
+    const key = `${group}/${uid}/${name}`;
+    const place = this.#places.get(key);
+    if (place !== undefined) place.next = next;
+    else this.#places.set(key, { group, uid, name: Buffer.from(name).subarray(0, 255), next });
+  }
+
+  // ---- what the host tells ----
+
+  /** Entries of the group were applied here. */
+  applied(group: Group): void {
+    if (!(group.machine instanceof StreamMachine)) return;
+    this.#waiters.applied(group.id);
+    if (group.machine.closed.length > 0) this.#keeper.drive();
+  }
+
+  /** The replica's state was replaced, or it halted, left this node, or became readable. */
+  groupChanged(group: number): void {
+    this.#waiters.groupChanged(group);
+  }
+
+  peerDown(node: number): void {
+    this.#asker.peerDown(node);
+    this.#answerer.peerDown(node);
+  }
+
+  tick(): void {
+    this.#asker.tick();
+    this.#answerer.tick();
+    const { clock, pipe } = this.#context;
+    if (this.#places.size === 0 || clock.now() < this.#placesAt) return;
+    this.#placesAt = clock.now() + placesMilliseconds;
+    for (const { group, uid, name, next } of this.#places.values()) pipe(group).place(this, uid, name, next);
+    this.#places.clear();
+  }
+
+  /** Called every now and then. */
+  drive(): void {
+    this.#keeper.drive();
+    this.#keeper.scrub();
+    const led = this.#replicas().filter(({ group }) => group.leads);
+    for (const replica of led) this.#closeOld(replica);
+    this.#loads.drive(led, this.#groupsToPlan());
+    this.#compactor?.drive(led);
+  }
+
+  /** All groups of streams if this node leads the metadata, and so plans; else none. */
+  #groupsToPlan(): number[] {
+    const { groups, metadata } = this.#context;
+    if (groups.get(metadataGroup)?.leads !== true) return [];
+    return Array.from(metadata.placements()).flatMap(([group, { kind }]) => (kind === streamsKind ? [group] : []));
+  }
+
+  #askLeaders(groups: readonly number[], told: (answer: Buffer) => void): void {
+    const { node: self, leaderOf } = this.#context;
+    const leaders = new Map(groups.map((group) => [leaderOf(group), group]));
+    for (const [node, group] of leaders) {
+      if (node === 0 || node === self) continue;
+      void this.#asker.askNode(node, group, { kind: 'loads' }).then((answer) => answer !== null && told(answer));
+    }
+  }
+
+  /** How full each group of streams is, while this node leads the metadata. */
+  get fullness(): ReadonlyMap<number, number> {
+    return this.#loads.fullness;
+  }
+
+  stop(): void {
+    this.#keeper.stop();
+    this.#compactor?.stop();
+  }
+
+  #replicas(): StreamReplica[] {
+    const replicas: StreamReplica[] = [];
+    for (const group of this.#context.groups.values()) {
+      const { machine } = group;
+      if (machine instanceof StreamMachine && group.halted === null) replicas.push({ group, machine });
+    }
+    return replicas;
+  }
+
+  /** Limits by age count for closed ranges only, and a slow group may not fill its range for weeks. */
+  #closeOld({ group, machine }: StreamReplica): void {
+    const { openSince } = machine;
+    if (openSince === null) return;
+    const open = group.stamp() - openSince.time;
+    if (open < this.#context.limits.streams.closeMilliseconds || open < machine.shortestAge) return;
+    this.#close(group, openSince.number);
+  }
+
+  #close(group: Group, range: number): void {
+    this.#context.batches.append(group, (batch) => void batch.addCloseRange(range));
+  }
+
+  /** The log has grown long, and records of this group are in its oldest files. A few are written again there; many go into a segment, which ends their use of the log. */
+  pressed(group: Group): void {
+    const { machine, leads } = group;
+    if (!leads || !(machine instanceof StreamMachine)) return;
+    const { openSince } = machine;
+    if (openSince !== null && openSince.bytes >= this.#context.limits.streams.earlyCloseBytesMin)
+      this.#close(group, openSince.number);
+  }
+
+  /** The stream with the most bytes on this node. */
+  largest(): { readonly uid: number; readonly bytes: number } | null {
+    let largest: { readonly uid: number; readonly bytes: number } | null = null;
+    for (const { machine } of this.#replicas())
+      for (const { uid, bytes } of machine.streams()) if (bytes > (largest?.bytes ?? -1)) largest = { uid, bytes };
+    return largest;
+  }
+
+  // ---- replicas ----
+
+  /** Records that replicas here lack, and could not copy from other nodes. */
+  gaps(): StreamGap[] {
+    return this.#keeper.gaps(gapsMax);
+  }
+
+  /** True if the replica here has all records: in segments, or in its log. */
+  isWhole(group: Group): boolean {
+    return !(group.machine instanceof StreamMachine) || this.#keeper.isWhole({ group, machine: group.machine });
+  }
+
+  /** True if a group led here may have these voters without leaving records with fewer copies. */
+  mayChange(group: Group, voters: readonly number[]): boolean {
+    return !(group.machine instanceof StreamMachine) || this.#wholeness.mayChange(group, voters);
+  }
+
+  // ---- other nodes' questions ----
+
+  question(from: number, frame: Buffer): boolean {
+    const asked = decodeQuestion(frame);
+    if (asked === null) return false;
+    const { request, group, question } = asked;
+    this.#answer(group, question, (pieces) => this.#answerer.answer(from, request, pieces));
+    return true;
+  }
+
+  answer(from: number, frame: Buffer): boolean {
+    return this.#asker.answer(from, frame);
+  }
+
+  #answer(group: number, question: StreamQuestion, done: (pieces: readonly Buffer[] | null) => void): void {
+    const { limits, segments, groups } = this.#context;
+    switch (question.kind) {
+      case 'read': {
+        const { uid, from, bytesMax } = question;
+        const bytes = Math.min(bytesMax, limits.feed.answerBytesMax);
+        return this.#reader.read(group, uid, from, bytes, (piece) =>
+          done(piece === 'unknown' ? null : encodePiece(piece)),
+        );
+      }
+      case 'status': {
+        const status = this.#reader.status(group, question.uid);
+        return done(status === 'unknown' ? null : [Buffer.from(JSON.stringify(status ?? null))]);
+      }
+      case 'await': {
+        if (groups.get(group)?.isReadable !== true) return done(null);
+        const stop = this.#waiters.wait(group, question.uid, question.from, () => done(nothing));
+        // By then the node asks again.
+        this.#context.clock.after(awaitMilliseconds, stop);
+        return;
+      }
+      case 'bytes': {
+        const { range, at, length } = question;
+        segments.bytes({ group, range }, at, Math.min(length, limits.feed.answerBytesMax)).then(
+          (bytes) => done(bytes === null ? null : [bytes]),
+          () => done(null),
+        );
+        return;
+      }
+      case 'holds':
+        this.#keeper.holds({ group, range: question.range }, question.isChecked).then(
+          (holds) => done(holds === null ? null : [Buffer.of(holds ? 1 : 0)]),
+          () => done(null),
+        );
+        return;
+      case 'whole': {
+        const answer = this.#wholeness.tellWhole(groups.get(group));
+        return done(answer === null ? null : [answer]);
+      }
+      case 'loads':
+        return done([this.#loads.encode()]);
+      default:
+        question satisfies never;
+    }
+  }
+}
+
+/** Null: the answer is of a later version, or damaged. */
+function decoded<T>(answer: Buffer, decode: (answer: Buffer) => T): { readonly value: T } | null {
+  try {
+    return { value: decode(answer) };
+  } catch {
+    return null;
+  }
+}
+
+/** True if this is a stream. `shard`: the group in the record of the queue. */
+export const isStream = (metadata: Pick<MetadataView, 'placement'>, shard: number): boolean =>
+  shard !== metadataGroup && metadata.placement(shard)?.kind === streamsKind;

@@ -1,0 +1,200 @@
+// The audit log: who did what, from where, and with which result. JSON lines in files of the data folder; any node answers for all (`GET /api/audit`).
+//
+//   note ──► lines that wait ──► one write at a time, durable at its end ──► the newest file; full: the next one, and the oldest goes
+//
+// State owned: the files, and lines that wait. Invariants: a line is written once. If the disk is too slow or fails, lines are dropped, and the next one that is
+// written says how many.
+
+import { mkdirSync, readdirSync, statSync, unlinkSync } from 'node:fs';
+import { type FileHandle, open, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { AuditEntry } from '../broker/api.ts';
+import type { Log } from '../process/log.ts';
+
+export interface AuditOptions {
+  readonly folder: string;
+  readonly bytesMax: number;
+  readonly days: number;
+}
+
+/** An entry with its time, in milliseconds since 1970, and the name of its node. */
+export interface AuditLine extends AuditEntry {
+  readonly at: number;
+  readonly node: string;
+}
+
+/** Absent fields match everything. */
+export interface AuditFilter {
+  readonly user?: string;
+  readonly event?: string;
+  readonly vhost?: string;
+  readonly object?: string;
+  /** Milliseconds since 1970. */
+  readonly since?: number;
+  readonly until?: number;
+  readonly limit: number;
+}
+
+const fileBytesMax = 2 * 1024 * 1024;
+const waitingBytesMax = 8 * 1024 * 1024;
+const fileMilliseconds = 60_000;
+const dayMilliseconds = 86_400_000;
+const filePattern = /^([0-9]{13,})\.jsonl$/;
+
+export class Audit {
+  readonly #options: AuditOptions;
+  readonly #node: string;
+  readonly #wall: () => number;
+  readonly #log: Pick<Log, 'error'>;
+  #waiting: string[] = [];
+  #waitingBytes = 0;
+  #dropped = 0;
+  #writing: Promise<void> | null = null;
+  /** Called when the lines of this moment are written, or dropped. */
+  #readers: (() => void)[] = [];
+  #file: { readonly handle: FileHandle; readonly at: number; bytes: number } | null = null;
+  #hasFailed = false;
+
+  constructor(options: AuditOptions, node: string, wall: () => number, log: Pick<Log, 'error'>) {
+    this.#options = options;
+    this.#node = node;
+    this.#wall = wall;
+    this.#log = log;
+    mkdirSync(options.folder, { recursive: true, mode: 0o700 });
+  }
+
+  readonly note = (entry: AuditEntry): void => {
+    if (this.#waitingBytes > waitingBytesMax) {
+      this.#dropped++;
+      return;
+    }
+    const line = `${JSON.stringify({ at: this.#wall(), node: this.#node, ...entry })}\n`;
+    this.#waiting.push(line);
+    this.#waitingBytes += line.length;
+    this.#writing ??= this.#write();
+  };
+
+  /** Waits for the lines of this moment only: on a busy node there are always others. */
+  #flushed(): Promise<void> {
+    return this.#writing === null ? Promise.resolve() : new Promise((resolve) => this.#readers.push(resolve));
+  }
+
+  /** Resolves when everything is on the disk. */
+  async close(): Promise<void> {
+    await this.#writing;
+    await this.#file?.handle.close();
+    this.#file = null;
+  }
+
+  async #write(): Promise<void> {
+    // Lines of this turn are written together.
+    await null;
+    while (this.#waiting.length > 0) {
+      const lines = this.#waiting;
+      const readers = this.#readers.splice(0);
+      const droppedIfFailed = this.#dropped + lines.length;
+      this.#waiting = [];
+      this.#waitingBytes = 0;
+      if (this.#dropped > 0) {
+        const lost = {
+          event: 'entriesLost',
+          user: '',
+          remoteAddress: '',
+          result: `${this.#dropped} entries were dropped`,
+        };
+        lines.push(`${JSON.stringify({ at: this.#wall(), node: this.#node, ...lost })}\n`);
+        this.#dropped = 0;
+      }
+      try {
+        // A write that failed may have left a part of a line.
+        const bytes = Buffer.from(`${this.#hasFailed ? '\n' : ''}${lines.join('')}`);
+        const file = await this.#fileFor(bytes.length);
+        await file.handle.appendFile(bytes);
+        await file.handle.datasync();
+        file.bytes += bytes.length;
+        this.#hasFailed = false;
+      } catch (error) {
+        this.#dropped += droppedIfFailed;
+        if (!this.#hasFailed) this.#log.error({ err: error }, 'the audit log cannot be written');
+        this.#hasFailed = true;
+      }
+      for (const done of readers) done();
+    }
+    this.#writing = null;
+    for (const done of this.#readers.splice(0)) done();
+  }
+
+  async #fileFor(bytes: number) {
+    const now = this.#wall();
+    const known = this.#file;
+    const isFull = known !== null && known.bytes > 0 && known.bytes + bytes > fileBytesMax;
+    if (known !== null && !isFull && now - known.at < dayMilliseconds) return known;
+    this.#file = null;
+    await known?.handle.close();
+    this.#deleteOld(now);
+    // Names grow, even if the clock was set back.
+    const at = Math.max(now, (this.#files().at(-1)?.at ?? 0) + 1);
+    const handle = await open(join(this.#options.folder, `${at}.jsonl`), 'a', 0o600);
+    this.#file = { handle, at, bytes: 0 };
+    return this.#file;
+  }
+
+  /** The files, the oldest first. */
+  #files(): { readonly path: string; readonly at: number }[] {
+    const found = readdirSync(this.#options.folder).flatMap((name) => {
+      const [, at] = filePattern.exec(name) ?? [];
+      return at === undefined ? [] : [{ path: join(this.#options.folder, name), at: Number(at) }];
+    });
+    return found.sort((a, b) => a.at - b.at);
+  }
+
+  /** Makes room for one more file. */
+  #deleteOld(now: number): void {
+    const { bytesMax, days } = this.#options;
+    const files = this.#files().map((file) => {
+      const { size, mtimeMs } = statSync(file.path);
+      return { ...file, bytes: size, writtenAt: mtimeMs };
+    });
+    let bytes = files.reduce((sum, file) => sum + file.bytes, fileBytesMax);
+    for (const file of files) {
+      if (bytes <= bytesMax && now - file.writtenAt <= days * dayMilliseconds) return;
+      unlinkSync(file.path);
+      bytes -= file.bytes;
+    }
+  }
+
+  /** Returns the latest matching entries, the latest first. */
+  async read(filter: AuditFilter): Promise<AuditLine[]> {
+    await this.#flushed();
+    const found: AuditLine[] = [];
+    const { since = 0, until = Number.POSITIVE_INFINITY, limit } = filter;
+    const files = this.#files().reverse();
+    for (const [index, { path, at }] of files.entries()) {
+      const endsAt = index === 0 ? Number.POSITIVE_INFINITY : files[index - 1]!.at;
+      if (endsAt < since || found.length >= limit) break;
+      // An entry has its time a moment before its file.
+      if (at - fileMilliseconds > until) continue;
+      const text = await readFile(path, 'utf8').catch(() => '');
+      for (const line of text.split('\n').reverse()) {
+        const entry = parse(line);
+        if (entry !== null && entry.at >= since && entry.at <= until && isWanted(entry, filter)) found.push(entry);
+        if (found.length >= limit) break;
+      }
+    }
+    return found;
+  }
+}
+
+const isWanted = (entry: AuditLine, filter: AuditFilter): boolean =>
+  (['user', 'event', 'vhost', 'object'] as const).every(
+    (key) => filter[key] === undefined || filter[key] === entry[key],
+  );
+
+/** Null: an empty line, or the part of one that the machine did not finish. */
+function parse(line: string): AuditLine | null {
+  try {
+    return line === '' ? null : (JSON.parse(line) as AuditLine);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,64 @@
+// Every door calls this after a client has proved its identity, or has failed to: by password, certificate, cookie or signature.
+//
+//   proof is right ──► `welcome`: null, or why this user may not come from there (`loopback.users`)
+//   proof is wrong ──► `failed`: logs it, also in the audit log, and resolves when the client may get its answer. Await it before you answer
+//
+//   const refusal = entrance.welcome(principal, remoteAddress);
+//   if (refusal !== null) {
+//     await entrance.failed(principal.user, remoteAddress, refusal.detail);
+//     throw refusal;
+//   }
+//
+// State owned: counts of refusals, which delay only the clients that are refused again and again.
+
+import type { Clock } from '../../cluster/index.ts';
+import type { AuditEntry, Principal } from '../broker/api.ts';
+import { loopbackRefusal } from '../broker/logins.ts';
+import { BrokerError, refusedLogin } from '../errors.ts';
+import type { Log } from '../process/log.ts';
+import { Refusals } from './refusals.ts';
+
+export interface EntranceOptions {
+  /** Users who may connect only from this machine. */
+  readonly loopbackUsers: readonly string[];
+  /** False: only holders of tokens may log in. */
+  readonly takesUsers?: boolean;
+}
+
+export class Entrance {
+  readonly #options: EntranceOptions;
+  readonly #log: Pick<Log, 'warn'>;
+  readonly #clock: Pick<Clock, 'now' | 'after'>;
+  readonly #refusals: Refusals;
+  readonly #note: (entry: AuditEntry) => void;
+
+  /** `note`: keeps an entry of the audit log. */
+  constructor(
+    options: EntranceOptions,
+    clock: Pick<Clock, 'now' | 'after'>,
+    log: Pick<Log, 'warn'>,
+    note: (entry: AuditEntry) => void = () => {},
+  ) {
+    this.#note = note;
+    this.#options = options;
+    this.#log = log;
+    this.#clock = clock;
+    this.#refusals = new Refusals(clock);
+  }
+
+  /** Call this for each connection, or each request of a protocol without connections. `remoteAddress`: with or without a port. */
+  welcome({ user, grant }: Principal, remoteAddress: string): BrokerError | null {
+    if (this.#options.takesUsers === false && grant === undefined)
+      return new BrokerError('login-refused', 'only holders of a token may log in (auth.backends)');
+    return loopbackRefusal(user, remoteAddress, this.#options.loopbackUsers);
+  }
+
+  /** `user`: the name that the client gave, or the id of an unknown access key. `reason`: for the log, not for the client. Never rejects. */
+  async failed(user: string, remoteAddress: string, reason: string): Promise<void> {
+    const details = refusedLogin(user, remoteAddress, new BrokerError('login-refused', reason));
+    this.#log.warn(details, 'login refused');
+    this.#note({ event: 'login', user: details.user, remoteAddress, result: reason });
+    const milliseconds = this.#refusals.add(user, remoteAddress);
+    if (milliseconds > 0) await new Promise<void>((resolve) => this.#clock.after(milliseconds, resolve));
+  }
+}

@@ -1,0 +1,208 @@
+// One consumer of a stream: reads its records in order, and gives them to the channel as far as the client has room.
+//
+//   read ──► records that wait for the client ──► delivered ──► acknowledged
+//    └─► no record yet: wait for the next one
+//
+// State owned: the place in the stream, and the offsets that the client has not acknowledged. Reading changes nothing in the stream, and other readers
+// do not matter. A named reader stores its place in the stream, so that it can continue there through any node.
+//
+// Invariants: offsets ascend, and each record is delivered once. One read or wait is pending at most.
+
+import type { LostRecords, MessageView, QueueRecord, StreamRecord, StreamStart } from '../../../cluster/index.ts';
+import type { BrokerError } from '../../errors.ts';
+import { withStreamOffset } from '../../message/stream-offset.ts';
+import type { ChannelEvents } from '../api.ts';
+import type { BrokerContext } from '../context.ts';
+import { hasHiddenHeaders, shownMessage } from '../hidden-headers.ts';
+import type { ConsumerTally } from '../tallies.ts';
+import { passes, type StreamFilter } from './filter.ts';
+import { recordsLost } from './lost.ts';
+import { singles } from './singles.ts';
+
+/** One read takes at most this much, and at least `pieceBytesMin`: about twice what the client has room for. */
+const pieceBytesMax = 256 * 1024;
+const pieceBytesMin = 4 * 1024;
+/** Assumed size of records before the first ones have come. */
+const recordBytes = 1_024;
+
+export interface ReaderTerms {
+  readonly queue: QueueRecord;
+  readonly from: StreamStart;
+  /** The client knows of lost records before this offset, and skips them; 0: it knows of none. */
+  readonly skipTo: number;
+  /** Records that the client may have without an acknowledgement; 0: only the channel's limit counts. */
+  readonly prefetch: number;
+  readonly filter: StreamFilter | null;
+  /** The name under which the stream keeps the reader's place; null: none. */
+  readonly name: string | null;
+}
+
+export class StreamReader {
+  readonly number: number;
+  readonly queue: QueueRecord;
+  readonly tally: ConsumerTally;
+  readonly #broker: BrokerContext;
+  readonly #events: ChannelEvents;
+  readonly #terms: ReaderTerms;
+  /** Called when there are further records, or the stream was deleted (`isGone`). */
+  readonly #goOn: () => void;
+  /** Offsets that the client has, ascending. */
+  readonly #held = new Set<number>();
+  #records: readonly StreamRecord[] = [];
+  /** Index of the next record to deliver. */
+  #at = 0;
+  /** Where the next read begins. */
+  #from: StreamStart;
+  /** The offset after the last record that was delivered or passed over. Null: not known yet, because the reader begins at a time. */
+  #next: number | null;
+  #recordBytes = recordBytes;
+  #isReading = false;
+  #isOver = false;
+  #stopWaiting: (() => void) | null = null;
+  isGone = false;
+  /** Why the reader cannot go on: its next records are lost. */
+  lost: BrokerError | null = null;
+
+  constructor(broker: BrokerContext, events: ChannelEvents, terms: ReaderTerms, goOn: () => void) {
+    this.number = broker.newConsumerNumber();
+    this.queue = terms.queue;
+    this.tally = broker.tallies.newConsumer(terms.queue.uid, false);
+    this.#broker = broker;
+    this.#events = events;
+    this.#terms = terms;
+    this.#from = terms.from;
+    this.#next = typeof terms.from === 'number' ? terms.from : null;
+    this.#goOn = goOn;
+  }
+
+  get held(): number {
+    return this.#held.size;
+  }
+
+  /** The name under which the stream keeps the place. */
+  get name(): string | null {
+    return this.#terms.name;
+  }
+
+  /** Everything before this offset is acknowledged; null: the stream has not told yet where the reader begins. */
+  get acknowledgedTo(): number | null {
+    for (const offset of this.#held) return offset;
+    return this.#next;
+  }
+
+  get #hasRoom(): boolean {
+    const { prefetch } = this.#terms;
+    return (prefetch === 0 || this.#held.size < prefetch) && this.#events.canDeliver && this.#events.room > 0;
+  }
+
+  /** Looks at `max` records at most, and returns how many it was. */
+  deliver(max: number): number {
+    const { filter } = this.#terms;
+    let count = 0;
+    while (count < max && !this.#isOver && this.#hasRoom) {
+      if (this.#at === this.#records.length && !this.#read()) break;
+      const { offset, message } = this.#records[this.#at++]!;
+      count++;
+      this.#next = offset + 1;
+      if (filter === null || passes(filter, message)) this.#deliver(offset, message);
+    }
+    // The records of a read keep its whole piece of the log in memory.
+    if (this.#at === this.#records.length && this.#at > 0) {
+      this.#records = [];
+      this.#at = 0;
+    }
+    return count;
+  }
+
+  #deliver(offset: number, message: MessageView): void {
+    const shown = (message.flags & hasHiddenHeaders) === 0 ? message : shownMessage(message);
+    this.#held.add(offset);
+    const { tally } = this;
+    tally.delivered++;
+    if (!tally.isListed) this.#broker.tallies.listConsumer(tally);
+    // Doors count from 1.
+    this.#events.deliver(this.number, offset + 1, withStreamOffset(shown, offset), false, 0);
+  }
+
+  /** The client is done with deliveries [first, first + count), whatever it thinks of them. */
+  settle(first: number, count: number): void {
+    for (let offset = first - 1; offset < first - 1 + count; offset++) this.#held.delete(offset);
+    const { tally } = this;
+    const { cluster, tallies } = this.#broker;
+    tally.acknowledged += count;
+    if (!tally.isListed) tallies.listConsumer(tally);
+    const { shard, uid } = this.queue;
+    if (this.#terms.name !== null) cluster.storeStreamPlace(shard, uid, this.#terms.name, this.acknowledgedTo!);
+  }
+
+  close(): void {
+    this.#isOver = true;
+    this.#records = [];
+    this.#at = 0;
+    this.#stopWaiting?.();
+    this.#stopWaiting = null;
+  }
+
+  /** Returns true if records are there already; otherwise `#goOn` is called when there are some. */
+  #read(): boolean {
+    if (this.#isReading || this.isGone || this.lost !== null) return false;
+    this.#isReading = true;
+    const { shard, uid } = this.queue;
+    let isInCall = true;
+    const isWanted = () => !this.#isOver;
+    this.#broker.cluster.readStream(shard, uid, this.#from, this.#pieceBytes, isWanted, (found) => {
+      if (this.#isOver) return;
+      if (found?.lostFrom !== undefined) return this.#skip(found);
+      const { unpackedBytesMax } = this.#broker.options;
+      const piece = found === null ? null : singles(found, this.#from, this.queue.name, unpackedBytesMax);
+      if (piece !== null && piece.records.length === 0) return this.#wait(piece.next);
+      this.#isReading = false;
+      if (piece === null) this.isGone = true;
+      else {
+        this.#from = piece.next;
+        this.#records = piece.records;
+        this.#at = 0;
+        // Retention may have removed records in between.
+        this.#next = piece.records[0]!.offset;
+        this.#measure(piece.records);
+      }
+      if (!isInCall) this.#goOn();
+    });
+    isInCall = false;
+    return this.#at < this.#records.length;
+  }
+
+  #skip(found: LostRecords): void {
+    const { skipTo } = this.#terms;
+    if (skipTo < found.next) this.lost = recordsLost(this.queue, found);
+    else this.#from = skipTo;
+    this.#isReading = false;
+    // In a later turn, because the caller may be asking for records.
+    this.#broker.clock.soon(() => {
+      if (!this.#isOver) this.#goOn();
+    });
+  }
+
+  #wait(next: number): void {
+    const { shard, uid } = this.queue;
+    this.#from = next;
+    this.#next ??= next;
+    this.#stopWaiting = this.#broker.cluster.awaitStream(shard, uid, next, () => {
+      this.#stopWaiting = null;
+      this.#isReading = false;
+      if (!this.#isOver) this.#goOn();
+    });
+  }
+
+  get #pieceBytes(): number {
+    const { prefetch } = this.#terms;
+    const wanted = prefetch === 0 ? pieceBytesMax : 2 * prefetch * this.#recordBytes;
+    return Math.min(pieceBytesMax, Math.max(pieceBytesMin, wanted));
+  }
+
+  #measure(records: readonly StreamRecord[]): void {
+    let bytes = 0;
+    for (const { message } of records) bytes += message.bodyEnd - message.keyStart;
+    this.#recordBytes = Math.ceil(bytes / records.length);
+  }
+}

@@ -1,0 +1,220 @@
+// The readers of one channel: which consumers of streams a client may have, and whose turn it is.
+//
+// State owned: the channel's readers, and the pause after work that others wait for.
+
+import type { Arguments, QueueRecord, StreamStart, StreamStatus, Timer } from '../../../cluster/index.ts';
+import { BrokerError } from '../../errors.ts';
+import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, HeldSettlement, Reply } from '../api.ts';
+import { misplacedArgument } from '../arguments.ts';
+import type { BrokerContext, SessionContext } from '../context.ts';
+import { noQueue, unavailable } from '../topology.ts';
+import { readFilter, type StreamFilter } from './filter.ts';
+import { offsetArgument, offsetsAllowed, readOffset } from './offsets.ts';
+import { StreamReader } from './reader.ts';
+import { notForStreams } from './refusals.ts';
+
+/** A reader with this argument continues after its last acknowledgement, by its consumer tag; as in LavinMQ. */
+const trackingArgument = 'x-stream-automatic-offset-tracking';
+/** Tags that the node has made up: they name no reader. */
+const generatedTag = 'amq.ctag-';
+const nameBytesMax = 255;
+/** Records of one turn of the event loop, over all readers of the channel. */
+const recordsPerTurnMax = 2_048;
+/** Records of one reader before it is the next one's turn. */
+const recordsAtOnceMax = 256;
+
+/** What a client has asked for. */
+interface Wanted {
+  readonly start: StreamStart;
+  readonly filter: StreamFilter | null;
+  readonly name: string | null;
+}
+
+export class StreamReaders {
+  readonly #broker: BrokerContext;
+  readonly #session: SessionContext;
+  readonly #events: ChannelEvents;
+  readonly #readers = new Map<number, StreamReader>();
+  #isClosed = false;
+  /** `pump` runs at the end of this turn. */
+  #isAsked = false;
+  /** The limit of this turn is reached. */
+  #isPaused = false;
+  #rest: Timer | null = null;
+  /** Milliseconds spent since the last rest. */
+  #worked = 0;
+
+  constructor(session: SessionContext, events: ChannelEvents) {
+    this.#broker = session.broker;
+    this.#session = session;
+    this.#events = events;
+  }
+
+  /** `channelLimit`: unsettled deliveries that the whole channel may have; 0: no limit. */
+  consume(queue: QueueRecord, request: ConsumeRequest, channelLimit: number, reply: Reply<Consuming>): void {
+    const fail = (error: BrokerError) => reply({ ok: false, error });
+    const { clock, cluster, streamReaders } = this.#broker;
+    const wanted = readWanted(queue, request, channelLimit, clock.wall());
+    if (wanted instanceof BrokerError) return fail(wanted);
+    cluster.streamStatus(queue.shard, queue.uid, (status) => {
+      if (this.#isClosed) return;
+      if (status === undefined)
+        return fail(cluster.metadata.queueByUid(queue.uid) ? unavailable(queue) : noQueue(queue.vhost, queue.name));
+      // The user may have lost the right since.
+      const refused = this.#session.rights.refusal('receive messages', 'queue', queue.name);
+      if (refused !== null) return fail(refused);
+      const { start, filter, name } = wanted;
+      const skipTo = typeof start === 'number' ? start : 0;
+      const terms = { queue, from: placeOf(wanted, status), skipTo, prefetch: request.prefetch, filter, name };
+      const reader = new StreamReader(this.#broker, this.#events, terms, () => this.pump());
+      this.#readers.set(reader.number, reader);
+      streamReaders.add(reader);
+      reply({ ok: true, value: { consumer: reader.number, timeoutMilliseconds: 0 } });
+      this.#pumpSoon();
+    });
+  }
+
+  /** Returns false if there is no such reader. What the client has stays settleable. */
+  cancel(number: number): boolean {
+    const reader = this.#readers.get(number);
+    if (reader === undefined) return false;
+    reader.close();
+    this.#broker.streamReaders.delete(reader);
+    // A named reader may still acknowledge what it has.
+    if (reader.held === 0) this.#readers.delete(number);
+    return true;
+  }
+
+  settle(number: number, first: number, count: number): void {
+    const reader = this.#readers.get(number);
+    if (reader === undefined) return;
+    reader.settle(first, count);
+    if (this.#broker.streamReaders.has(reader)) this.#pumpSoon();
+    else if (reader.held === 0) this.#readers.delete(number);
+  }
+
+  /** Settles what readers have got. Returns the other settlements. */
+  settleOwn(settlements: readonly HeldSettlement[]): readonly HeldSettlement[] {
+    return settlements.filter(({ consumer, first, count }) => {
+      if (!this.#readers.has(consumer)) return true;
+      this.settle(consumer, first, count);
+      return false;
+    });
+  }
+
+  figuresOf(number: number): ConsumerFigures | null {
+    const reader = this.#readers.get(number);
+    if (reader === undefined) return null;
+    return { held: reader.held, ackRate: reader.tally.ackRate, acknowledgedTo: reader.acknowledgedTo };
+  }
+
+  /** Cancels readers whose user may not read their stream any more. */
+  followPermission(): void {
+    for (const { number, queue } of [...this.#readers.values()]) {
+      const refused = this.#session.rights.refusal('receive messages', 'queue', queue.name);
+      if (refused !== null && this.cancel(number)) this.#events.cancelled(number, refused);
+    }
+  }
+
+  /** Settlements that come together make room together. */
+  #pumpSoon(): void {
+    if (this.#isAsked) return;
+    this.#isAsked = true;
+    this.#broker.clock.soon(() => {
+      this.#isAsked = false;
+      this.pump();
+    });
+  }
+
+  /** Delivers records as far as the clients take them, over several turns if there are many. */
+  pump(): void {
+    if (this.#isPaused || this.#rest !== null || this.#isClosed) return;
+    const { clock } = this.#broker;
+    const began = clock.now();
+    let left = recordsPerTurnMax;
+    for (let isMoving = true; isMoving && left > 0; ) {
+      isMoving = false;
+      for (const reader of [...this.#readers.values()]) {
+        const count = reader.deliver(Math.min(left, recordsAtOnceMax));
+        left -= count;
+        if (count > 0) isMoving = true;
+        if ((reader.isGone || reader.lost !== null) && this.cancel(reader.number)) {
+          if (reader.isGone) this.#readers.delete(reader.number);
+          this.#events.cancelled(reader.number, reader.lost ?? undefined);
+        }
+      }
+    }
+    this.#worked += clock.now() - began;
+    if (left <= 0) this.#continueLater();
+  }
+
+  /** While other clients are busy, a replay leaves half of the time to them. */
+  #continueLater(): void {
+    const { clock, cluster, options } = this.#broker;
+    const milliseconds = Math.min(this.#worked, options.consumerRestMillisecondsMax);
+    this.#worked = 0;
+    if (milliseconds >= 1 && cluster.isBusy) {
+      this.#rest = clock.after(milliseconds, () => {
+        this.#rest = null;
+        this.pump();
+      });
+      return;
+    }
+    this.#isPaused = true;
+    clock.nextTurn(() => {
+      this.#isPaused = false;
+      this.pump();
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#rest?.cancel();
+    for (const reader of this.#readers.values()) {
+      reader.close();
+      this.#broker.streamReaders.delete(reader);
+    }
+    this.#readers.clear();
+  }
+}
+
+/** Returns what the request asks for, or why it is refused. Errors as in RabbitMQ. */
+function readWanted(
+  queue: QueueRecord,
+  { tag, noAck, prefetch, arguments: table }: ConsumeRequest,
+  channelLimit: number,
+  now: number,
+): Wanted | BrokerError {
+  const what = `queue '${queue.name}' in vhost '${queue.vhost}'`;
+  if (noAck) return notForStreams(queue, 'automatic acknowledgement');
+  if (prefetch === 0 && channelLimit === 0)
+    return new BrokerError(
+      'precondition-failed',
+      `consumer prefetch count is not set for '${what}': a reader of a stream needs one (basic.qos)`,
+    );
+  if (table['x-priority'] !== undefined) return misplacedArgument('x-priority', what, queue.arguments);
+  const invalid = (name: string, problem: string) =>
+    new BrokerError('precondition-failed', `invalid arg '${name}' for ${what}: ${problem}`);
+  const { [offsetArgument]: offset = 'next' } = table;
+  const start = readOffset(offset, now);
+  if (start === null) return invalid(offsetArgument, `${JSON.stringify(offset)} is none of ${offsetsAllowed}`);
+  const filter = readFilter(table);
+  if (typeof filter === 'string') return invalid('x-stream-filter', filter);
+  const isTracked = readTracking(table);
+  if (isTracked === null) return invalid(trackingArgument, 'it must be true or false');
+  if (isTracked && (tag.startsWith(generatedTag) || Buffer.byteLength(tag) > nameBytesMax))
+    return invalid(trackingArgument, 'the place is kept by the consumer tag, so the consumer needs a tag of its own');
+  return { start, filter, name: isTracked ? tag : null };
+}
+
+function readTracking({ [trackingArgument]: value = false }: Arguments): boolean | null {
+  return typeof value === 'boolean' ? value : null;
+}
+
+/** The offset to begin with is fixed before the client hears that it consumes: it gets all records from then on. */
+function placeOf({ start, name }: Wanted, { first, next, places }: StreamStatus): StreamStart {
+  if (name !== null && Object.hasOwn(places, name)) return places[name]!;
+  if (start === 'first') return first;
+  if (start === 'last') return Math.max(first, next - 1);
+  return start === 'next' ? next : start;
+}

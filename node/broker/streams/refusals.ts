@@ -1,0 +1,19 @@
+// What streams refuse. Their records stay where they are, so nothing can take, return or delete single ones.
+
+import { isStream, type MetadataView, type QueueRecord } from '../../../cluster/index.ts';
+import { BrokerError } from '../../errors.ts';
+
+/** Returns the error for an operation that works with queues only, or null. RabbitMQ's text, which clients parse. */
+export function streamRefusal(metadata: MetadataView, queue: QueueRecord, operation: string): BrokerError | null {
+  return isStream(metadata, queue.shard) ? notForStreams(queue, operation) : null;
+}
+
+export const notForStreams = ({ vhost, name }: Pick<QueueRecord, 'vhost' | 'name'>, operation: string): BrokerError =>
+  new BrokerError('not-implemented', `${operation} not supported by stream queues queue '${name}' in vhost '${vhost}'`);
+
+/** The error for clients that lease messages for a time, which RabbitMQ does not know. */
+export const notReceived = ({ vhost, name }: Pick<QueueRecord, 'vhost' | 'name'>): BrokerError =>
+  new BrokerError(
+    'not-implemented',
+    `queue '${name}' in vhost '${vhost}' is a stream: its records are read from an offset on, and stay there`,
+  );

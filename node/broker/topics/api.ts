@@ -1,0 +1,142 @@
+// Topics: streams as Kafka's clients know them, for the door that speaks their protocol. Types only.
+//
+//   a stream in partitions `orders` (the exchange `orders` with the streams `orders-0`, `orders-1`, …)   a topic with these partitions
+//   any other stream                                                                                    a topic with one partition
+//
+// Every node serves every partition: it passes batches on to the leader, and reads from its own replica or another node. Clients save a hop if they ask the
+// leader, whom `TopicPartition.leader` names.
+
+import type { Arguments, LostRecords } from '../../../cluster/index.ts';
+import type { BrokerError } from '../../errors.ts';
+import type { StoredMessage } from '../../message/types.ts';
+
+export interface TopicPartition {
+  /** From 0. */
+  readonly number: number;
+  /** The name of the stream. */
+  readonly stream: string;
+  /** Uid of the stream, and the group that it is in. */
+  readonly uid: number;
+  readonly group: number;
+  /** The node that clients should ask. While there is no leader, another node with a replica. */
+  readonly leader: number;
+  readonly replicas: readonly number[];
+  /** Replicas on nodes that are up. */
+  readonly inSync: readonly number[];
+}
+
+export interface Topic {
+  readonly name: string;
+  /** False for a single stream: partitions cannot be added to it. */
+  readonly isPartitioned: boolean;
+  /** Never empty; `partitions[i].number` is `i`. */
+  readonly partitions: readonly TopicPartition[];
+  /** True if a client of Kafka made the topic, and so expects Kafka's defaults. */
+  readonly isOfKafka: boolean;
+  /** The arguments that its first stream was declared with. */
+  readonly declared: Arguments;
+  /** How long it was declared to keep records; null: for ever. */
+  readonly declaredMilliseconds: number | null;
+}
+
+/** The argument of the exchange of a topic that a client of Kafka made. */
+export const ofKafka = 'x-kafka-topic';
+
+/** A node that serves clients. */
+export interface TopicNode {
+  readonly node: number;
+  /** The rack or availability zone; '': none. */
+  readonly zone: string;
+  /** Where clients reach the node: HOST:PORT by the name of the protocol. */
+  readonly doors: Readonly<Record<string, string>>;
+}
+
+/** What a client wants to do with a topic: its user needs the right to. `see`: any right is enough. */
+export type TopicUse = 'see' | 'write' | 'read' | 'configure';
+
+/** What a read finds. Null: the stream was deleted. */
+export type ReadAnswer = readonly TopicRecord[] | LostRecords | null;
+export const isLost = (answer: ReadAnswer): answer is LostRecords => answer !== null && 'lostFrom' in answer;
+
+/**
+ * The outcome of a batch. `out-of-order`: earlier records of its producer are missing. `old-epoch`: the producer has begun again since. `no-room`, `no-majority`:
+ * the batch was not stored, and a later attempt may succeed. `unknown`: it may be stored all the same.
+ */
+export type Appended =
+  | { readonly kind: 'stored'; readonly offset: number }
+  | { readonly kind: 'out-of-order' | 'old-epoch' | 'no-room' | 'no-majority' | 'unknown' | 'refused' | 'gone' };
+
+/** Kafka's settings of a topic, by name. */
+export type TopicSettings = Readonly<Record<string, string>>;
+
+export interface PartitionState {
+  /** Offset of the first record that is left, and of the next one to come. */
+  readonly first: number;
+  readonly next: number;
+  readonly bytes: number;
+}
+
+/** A message, or a batch of Kafka's format, which takes several offsets and whose properties are its head. */
+export interface TopicRecord {
+  readonly offset: number;
+  /** Offsets that it takes. */
+  readonly count: number;
+  /** When it was stored, in milliseconds since 1970. */
+  readonly time: number;
+  readonly isBatch: boolean;
+  readonly message: StoredMessage;
+}
+
+type Reply<T> = (
+  outcome: { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: BrokerError },
+) => void;
+
+export interface BrokerTopics {
+  readonly clusterId: string;
+  /** This node, and the nodes that clients can reach. */
+  readonly node: number;
+  nodes(): readonly TopicNode[];
+  /** All topics of the virtual host that the user may see, by name. */
+  all(): readonly Topic[];
+  /** `not-found`, or `access-refused`. A user without any right on the name learns nothing of it. */
+  find(name: string, use: TopicUse): Topic | BrokerError;
+  /** The topic and partition of a stream; null: the user may not see it, or it is none. */
+  placeOf(uid: number): { readonly topic: string; readonly partition: number } | null;
+  /** Why the user may not be in a consumer group, or null: it takes the right to read the group's name. */
+  groupRefusal(name: string): BrokerError | null;
+  /**
+   * Stores a checked batch of this many records. Batches of one session are stored in the order of the calls. Its bytes must never change. `reply` is called once, unless the session
+   * ends.
+   */
+  append(partition: TopicPartition, batch: Buffer, records: number, reply: (outcome: Appended) => void): void;
+  /** Milliseconds that a producer should wait before its next batch, because of the limits of its user or virtual host; 0: none. */
+  readonly waitMilliseconds: number;
+  /** Removes the records before an offset. False: it is not known whether they are removed. */
+  trim(partition: TopicPartition, offset: number, reply: (isDone: boolean) => void): void;
+  /** Null: the stream was deleted, or no node answers in time. */
+  state(partition: TopicPartition, reply: (state: PartitionState | null) => void): void;
+  /** Calls `done` once `state` has everything that was confirmed before this call. False: that takes too long. */
+  whenUpToDate(group: number, done: (isUpToDate: boolean) => void): void;
+  /**
+   * Reads records from an offset or a time on, until they have about `bytesMax` bytes; at least one if there is one. Returns a function that gives up.
+   */
+  read(
+    partition: TopicPartition,
+    from: number | { readonly time: number },
+    bytesMax: number,
+    reply: (answer: ReadAnswer) => void,
+  ): () => void;
+  /** Calls `readable` once when there may be a record at this offset. Returns a function that stops the waiting. */
+  wait(partition: TopicPartition, from: number, readable: () => void): () => void;
+  /** The settings that clients have stored for a topic. */
+  settings(name: string): TopicSettings;
+  /** Replaces them; null: removes them. The caller has checked the right to configure the topic. */
+  setSettings(name: string, settings: TopicSettings | null, reply: Reply<void>): void;
+  /**
+   * Changes the arguments that the topic's streams follow; those that they were declared with stay what a declaration is compared with. The caller has checked
+   * the right to configure the topic.
+   */
+  configure(topic: Topic, argumentsOf: (declared: Arguments) => Arguments, reply: Reply<void>): void;
+  /** Returns an id for an idempotent producer, unique in the cluster for ever. */
+  newProducer(): bigint;
+}

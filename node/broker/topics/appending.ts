@@ -1,0 +1,97 @@
+// Stores the batches of one session's producers, and tells them the offsets.
+//
+// State owned: batches without an outcome, by their tags.
+
+import { batchHeadBytes, type ConfirmTarget, noExtras, ResultCode } from '../../../cluster/index.ts';
+import type { SessionContext } from '../context.ts';
+import type { RouteTally } from '../tallies.ts';
+import type { Appended, TopicPartition } from './api.ts';
+
+/** A key of one byte marks a batch: the number of its format. */
+const batchKey = Buffer.from([2]);
+const noExpiration = 0xffff_ffff;
+const extras = { ...noExtras, tellsPlace: true };
+
+interface Pending {
+  readonly reply: (outcome: Appended) => void;
+  outcome: Appended | null;
+}
+
+export class Appending {
+  readonly #session: SessionContext;
+  readonly #pending = new Map<number, Pending>();
+  readonly #target: ConfirmTarget;
+  /** By the uid of the stream. */
+  #tallies = new Map<number, RouteTally>();
+  #talliesVersion = -1;
+  #lastTag = 0;
+
+  constructor(session: SessionContext) {
+    this.#session = session;
+    this.#target = {
+      confirmed: (first, last, ok) => {
+        for (let tag = first; tag <= last; tag++) this.#end(tag, ok);
+      },
+      unroutable: (tag) => this.#note(tag, { kind: 'gone' }),
+      placed: (tag, offset) => this.#note(tag, { kind: 'stored', offset }),
+      refused: (tag, code) => this.#note(tag, refusalOf(code)),
+    };
+  }
+
+  append(partition: TopicPartition, batch: Buffer, records: number, reply: (outcome: Appended) => void): void {
+    const { broker } = this.#session;
+    const { cluster } = broker;
+    // Clients try again later. Pausing them would also stop the heartbeats of their consumers.
+    if (cluster.alarm !== null || cluster.refusesRecords(partition.group)) return reply({ kind: 'no-room' });
+    const pipe = cluster.pipe(partition.group);
+    if (pipe.isStalled) return reply({ kind: 'no-majority' });
+    this.#session.spend(records, batch.length);
+    const tag = ++this.#lastTag;
+    this.#pending.set(tag, { reply, outcome: null });
+    const message = {
+      flags: 0,
+      priority: 0,
+      expiration: noExpiration,
+      key: batchKey,
+      properties: batch.subarray(0, batchHeadBytes),
+      body: [batch.subarray(batchHeadBytes)],
+      bodyBytes: batch.length - batchHeadBytes,
+      extras,
+    };
+    pipe.publish(this.#session, [partition.uid], message, this.#target, tag);
+    this.#count(partition, records);
+    this.#session.published(pipe);
+  }
+
+  #count({ uid, group }: TopicPartition, records: number): void {
+    const { cluster, tallies } = this.#session.broker;
+    const { topologyVersion } = cluster.metadata;
+    if (topologyVersion !== this.#talliesVersion) this.#tallies = new Map();
+    this.#talliesVersion = topologyVersion;
+    let tally = this.#tallies.get(uid);
+    if (tally === undefined) {
+      tally = tallies.newRoute(this.#session.vhost, '', { shards: [{ shard: group, queues: [uid] }] });
+      this.#tallies.set(uid, tally);
+    }
+    if (tally.publishes === 0) tallies.listRoute(tally);
+    tally.publishes += records;
+  }
+
+  #note(tag: number, outcome: Appended): void {
+    const pending = this.#pending.get(tag);
+    if (pending !== undefined) pending.outcome = outcome;
+  }
+
+  #end(tag: number, isStored: boolean): void {
+    const pending = this.#pending.get(tag);
+    if (pending === undefined) return;
+    this.#pending.delete(tag);
+    if (isStored) this.#session.broker.tallies.confirmed++;
+    pending.reply(pending.outcome ?? { kind: 'unknown' });
+  }
+}
+
+function refusalOf(code: ResultCode): Appended {
+  if (code === ResultCode.outOfOrder) return { kind: 'out-of-order' };
+  return { kind: code === ResultCode.oldEpoch ? 'old-epoch' : 'refused' };
+}

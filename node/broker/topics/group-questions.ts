@@ -1,0 +1,143 @@
+// Consumer groups of the whole cluster, on any node: asks the nodes that coordinate them, and lets these change them.
+//
+//   list, find      every node answers with its own groups          setOffsets, remove      every node is asked, and the coordinator acts
+//
+// State owned: the last list, which viewers share for a while.
+
+import type { Cluster } from '../../../cluster/index.ts';
+import { type GroupLag, type LagSources, lagOf, ownGroup, ownGroups } from './group-lags.ts';
+import type { CommittedOffsets, GroupOutcome } from './groups-api.ts';
+
+const listQuestion = 'consumer groups';
+const findQuestion = 'consumer group';
+const changeQuestion = 'change of a consumer group';
+
+/** The most groups that one node lists. Those that are furthest behind stay. */
+const listedMax = 10_000;
+
+/** A question has a limit of bytes. */
+const offsetsAtOnce = 1_000;
+
+/** A group in lists. */
+export interface ListedGroup extends Pick<GroupLag, 'vhost' | 'name' | 'protocol' | 'changedAt'> {
+  /** Null for readers of AMQP. */
+  readonly state: string | null;
+  readonly members: number | null;
+  readonly topics: readonly string[];
+  readonly partitions: number;
+  readonly lag: number;
+}
+
+interface Change {
+  readonly vhost: string;
+  readonly name: string;
+  /** Null: deletes the group. */
+  readonly offsets: CommittedOffsets | null;
+}
+
+/** Lets other nodes, and this one, ask about the groups of this node. */
+export function answerGroups(sources: LagSources): void {
+  const { cluster, consumerGroups } = sources;
+  cluster.answer(listQuestion, async () => {
+    const rows: ListedGroup[] = [];
+    for await (const group of ownGroups(sources)) rows.push(listed(group));
+    if (rows.length > listedMax) rows.sort((a, b) => b.lag - a.lag).length = listedMax;
+    return rows;
+  });
+  cluster.answer(findQuestion, (body) => {
+    const { vhost, name } = body as Pick<Change, 'vhost' | 'name'>;
+    return ownGroup(sources, vhost, name);
+  });
+  cluster.answer(changeQuestion, (body) => {
+    const { vhost, name, offsets } = body as Change;
+    const { live } = consumerGroups;
+    if (live === null) return 'outdated';
+    return new Promise<GroupOutcome>((resolve) => {
+      if (offsets === null) live.remove(vhost, name, resolve);
+      else live.setOffsets(vhost, name, offsets, resolve);
+    });
+  });
+}
+
+const topicsMax = 100;
+
+const listed = (group: GroupLag): ListedGroup => {
+  const { vhost, name, protocol, changedAt, live, partitions } = group;
+  const topics = [...new Set(partitions.map(({ topic }) => topic))].slice(0, topicsMax);
+  const [state, members] = [live?.state ?? null, live?.members.length ?? null];
+  return { vhost, name, protocol, changedAt, state, members, topics, partitions: partitions.length, lag: lagOf(group) };
+};
+
+export interface GroupList {
+  readonly groups: readonly ListedGroup[];
+  /** Some node did not answer, so groups may be missing. */
+  readonly isComplete: boolean;
+}
+
+export class GroupQuestions {
+  readonly #cluster: Cluster;
+  readonly #milliseconds: number;
+  #last: { readonly at: number; readonly list: Promise<GroupList> } | null = null;
+
+  constructor(cluster: Cluster, milliseconds: number) {
+    this.#cluster = cluster;
+    this.#milliseconds = milliseconds;
+  }
+
+  /** `sharedMilliseconds`: an earlier answer is good for this time. */
+  list(sharedMilliseconds: number): Promise<GroupList> {
+    const now = performance.now();
+    if (this.#last === null || now - this.#last.at >= sharedMilliseconds) this.#last = { at: now, list: this.#list() };
+    return this.#last.list;
+  }
+
+  /** Readers of AMQP have the streams of a topic on several nodes, so their parts are added. */
+  async #list(): Promise<GroupList> {
+    const { answers, missing } = await this.#ask(listQuestion, null);
+    const groups = new Map<string, ListedGroup>();
+    for (const { value } of answers)
+      for (const group of value as readonly ListedGroup[]) {
+        const key = [group.vhost, group.protocol, group.name].join('\n');
+        const known = groups.get(key);
+        groups.set(key, known === undefined ? group : joined(known, group));
+      }
+    return { groups: [...groups.values()], isComplete: missing.length === 0 };
+  }
+
+  /** Undefined: there is none. Null: a node did not answer, and may have it. */
+  async find(vhost: string, name: string): Promise<GroupLag | null | undefined> {
+    const { answers, missing } = await this.#ask(findQuestion, { vhost, name });
+    const found = answers.map(({ value }) => value as GroupLag | null).find((value) => value !== null);
+    return found ?? (missing.length === 0 ? undefined : null);
+  }
+
+  /** A long list is stored in parts: if one of them fails, the earlier ones stay. */
+  async setOffsets(vhost: string, name: string, offsets: CommittedOffsets): Promise<GroupOutcome> {
+    for (let at = 0; at < offsets.length; at += offsetsAtOnce) {
+      const part = offsets.slice(at, at + offsetsAtOnce);
+      const outcome = await this.#change({ vhost, name, offsets: part });
+      if (outcome !== 'stored') return outcome;
+    }
+    return 'stored';
+  }
+  remove(vhost: string, name: string): Promise<GroupOutcome> {
+    return this.#change({ vhost, name, offsets: null });
+  }
+
+  async #change(change: Change): Promise<GroupOutcome> {
+    const { answers } = await this.#ask(changeQuestion, change);
+    const outcomes = answers.map(({ value }) => value as GroupOutcome);
+    return outcomes.find((outcome) => outcome !== 'outdated') ?? 'unknown';
+  }
+
+  #ask(question: string, body: unknown) {
+    return this.#cluster.ask(question, body, { milliseconds: this.#milliseconds });
+  }
+}
+
+/** After a change of leaders two nodes may list a group: the later one knows more. */
+function joined(first: ListedGroup, second: ListedGroup): ListedGroup {
+  if (first.protocol === 'kafka') return first.changedAt >= second.changedAt ? first : second;
+  const topics = [...new Set([...first.topics, ...second.topics])].sort();
+  return { ...first, topics, partitions: first.partitions + second.partitions, lag: first.lag + second.lag };
+}

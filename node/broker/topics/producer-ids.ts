@@ -1,0 +1,25 @@
+// Ids of idempotent producers: 14 bits for the node, 21 for its incarnation and 28 for a counter, so that no two producers of a cluster ever share one.
+//
+// State owned: the counter.
+
+import type { Cluster } from '../../../cluster/index.ts';
+
+const nodeBits = 14;
+const incarnationBits = 21;
+const counterBits = 28;
+
+export class ProducerIds {
+  readonly #cluster: Pick<Cluster, 'node' | 'incarnation'>;
+  #count = 0;
+
+  constructor(cluster: Pick<Cluster, 'node' | 'incarnation'>) {
+    this.#cluster = cluster;
+  }
+
+  next(): bigint {
+    const { node, incarnation } = this.#cluster;
+    const begun = BigInt.asUintN(nodeBits, BigInt(node)) << BigInt(incarnationBits);
+    const place = begun | BigInt.asUintN(incarnationBits, BigInt(incarnation));
+    return (place << BigInt(counterBits)) | BigInt.asUintN(counterBits, BigInt(this.#count++));
+  }
+}

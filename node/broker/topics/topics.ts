@@ -1,0 +1,188 @@
+// The topics of a virtual host, as the user of one session may use them.
+//
+// State owned: that of `appending.ts`. Rights are checked when a topic is looked up, so the door looks it up for each request.
+
+import { type Arguments, isRecordBatch, offsetsOf, ResultCode, type StreamRecord } from '../../../cluster/index.ts';
+import type { OperationName } from '../../access/operations.ts';
+import { BrokerError } from '../../errors.ts';
+import type { Reply } from '../api.ts';
+import { noted } from '../auditing.ts';
+import type { SessionContext } from '../context.ts';
+import { shownMessage } from '../hidden-headers.ts';
+import { metadataUnavailable } from '../unavailable.ts';
+import type {
+  Appended,
+  BrokerTopics,
+  PartitionState,
+  ReadAnswer,
+  Topic,
+  TopicNode,
+  TopicPartition,
+  TopicRecord,
+  TopicSettings,
+  TopicUse,
+} from './api.ts';
+import { Appending } from './appending.ts';
+
+/** Parameters of this component have the settings of topics, by their names. */
+const settingsComponent = 'kafka';
+
+/** The operations whose rights each use requires. */
+const operationOf = {
+  see: 'ask for one queue',
+  write: 'publish messages',
+  read: 'receive messages',
+  configure: 'declare and delete queues',
+} as const satisfies Record<TopicUse, OperationName>;
+
+export class SessionTopics implements BrokerTopics {
+  readonly #session: SessionContext;
+  readonly #appending: Appending;
+
+  constructor(session: SessionContext) {
+    this.#session = session;
+    this.#appending = new Appending(session);
+  }
+
+  get clusterId(): string {
+    return this.#session.broker.cluster.clusterId;
+  }
+  get node(): number {
+    return this.#session.broker.cluster.node;
+  }
+  nodes(): readonly TopicNode[] {
+    return this.#session.broker.topics.nodes();
+  }
+
+  all(): readonly Topic[] {
+    const { broker, vhost } = this.#session;
+    return broker.topics.names(vhost).flatMap((name) => {
+      const topic = this.find(name, 'see');
+      return topic instanceof BrokerError ? [] : [topic];
+    });
+  }
+
+  find(name: string, use: TopicUse): Topic | BrokerError {
+    const { broker, vhost } = this.#session;
+    const refused = this.#refusal(name, use);
+    if (refused !== null) return refused;
+    const topic = broker.topics.find(vhost, name);
+    if (topic === undefined) return new BrokerError('not-found', `no topic '${name}' in vhost '${vhost}'`);
+    // Readers need the right on the streams too, as through every other door.
+    const [first] = topic.partitions;
+    return (use === 'read' && first!.stream !== name ? this.#refusal(first!.stream, use) : null) ?? topic;
+  }
+
+  placeOf(uid: number): { readonly topic: string; readonly partition: number } | null {
+    const { broker, vhost } = this.#session;
+    const place = broker.topics.placeOf(vhost, uid);
+    return place === null || this.#refusal(place.topic, 'see') !== null ? null : place;
+  }
+  groupRefusal(name: string): BrokerError | null {
+    return this.#refusal(name, 'read');
+  }
+
+  #refusal(name: string, use: TopicUse): BrokerError | null {
+    const { rights } = this.#session;
+    if (use === 'write') return rights.refusal(operationOf.write, 'exchange', name);
+    return rights.refusal(operationOf[use], 'queue', name);
+  }
+
+  append(partition: TopicPartition, batch: Buffer, records: number, reply: (outcome: Appended) => void): void {
+    this.#appending.append(partition, batch, records, reply);
+  }
+
+  get waitMilliseconds(): number {
+    return this.#session.waitMilliseconds;
+  }
+
+  trim({ group, uid, stream }: TopicPartition, offset: number, reply: (isDone: boolean) => void): void {
+    const { cluster } = this.#session.broker;
+    const answer: Reply<void> = ({ ok }) => reply(ok);
+    const done = noted(this.#session, 'deleteRecords', stream, answer, { before: offset });
+    cluster
+      .pipe(group)
+      .trim(this.#session, uid, offset, (result) =>
+        done(
+          result?.code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() },
+        ),
+      );
+  }
+
+  state({ group, uid }: TopicPartition, reply: (state: PartitionState | null) => void): void {
+    this.#session.broker.cluster.streamStatus(group, uid, (status) => reply(status ?? null));
+  }
+
+  whenUpToDate(group: number, done: (isUpToDate: boolean) => void): void {
+    const { cluster } = this.#session.broker;
+    cluster.pipe(group).whenUpToDate(this.#session, (result) => done(result !== null));
+  }
+
+  read(
+    { group, uid }: TopicPartition,
+    from: number | { readonly time: number },
+    bytesMax: number,
+    reply: (answer: ReadAnswer) => void,
+  ): () => void {
+    let isWanted = true;
+    this.#session.broker.cluster.readStream(
+      group,
+      uid,
+      from,
+      bytesMax,
+      () => isWanted,
+      (answer) => reply(answer === null || answer.lostFrom !== undefined ? answer : answer.records.map(recordOf)),
+    );
+    return () => {
+      isWanted = false;
+    };
+  }
+
+  wait({ group, uid }: TopicPartition, from: number, readable: () => void): () => void {
+    return this.#session.broker.cluster.awaitStream(group, uid, from, readable);
+  }
+
+  settings(name: string): TopicSettings {
+    const { broker, vhost } = this.#session;
+    const stored = broker.cluster.metadata.parameters.parameter(vhost, settingsComponent, name)?.value;
+    return typeof stored === 'object' && stored !== null ? (stored as TopicSettings) : {};
+  }
+
+  setSettings(name: string, settings: TopicSettings | null, done: Reply<void>): void {
+    // Settings go with their topic, whose end has an entry of its own.
+    const reply = settings === null ? done : noted(this.#session, 'configureTopic', name, done, settings);
+    const { broker, vhost } = this.#session;
+    const parameter = { vhost, component: settingsComponent, name };
+    const { cluster } = broker;
+    if (settings === null && cluster.metadata.parameters.parameter(vhost, settingsComponent, name) === undefined)
+      return reply({ ok: true, value: undefined });
+    cluster.changeMetadata(
+      settings === null
+        ? { kind: 'clearParameter', ...parameter }
+        : { kind: 'setParameter', ...parameter, value: settings },
+      (result) => reply(result === null ? { ok: false, error: metadataUnavailable() } : { ok: true, value: undefined }),
+    );
+  }
+
+  configure({ partitions }: Topic, argumentsOf: (declared: Arguments) => Arguments, reply: Reply<void>): void {
+    const { cluster } = this.#session.broker;
+    let left = partitions.length;
+    let isDone = true;
+    for (const { uid } of partitions) {
+      const declared = cluster.metadata.queueByUid(uid)?.arguments ?? {};
+      cluster.changeMetadata({ kind: 'configureQueue', uid, arguments: argumentsOf(declared) }, (result) => {
+        isDone &&= result !== null;
+        if (--left === 0) reply(isDone ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() });
+      });
+    }
+  }
+
+  newProducer(): bigint {
+    return this.#session.broker.producerIds.next();
+  }
+}
+
+const recordOf = ({ offset, time, message }: StreamRecord): TopicRecord => {
+  const isBatch = isRecordBatch(message);
+  return { offset, count: offsetsOf(message), time, isBatch, message: isBatch ? message : shownMessage(message) };
+};

@@ -1,0 +1,48 @@
+// `warren audit`: the audit log of all nodes.
+
+import type { Programs } from '../command.ts';
+
+interface Entry {
+  readonly time: string;
+  readonly node: string;
+  readonly event: string;
+  readonly user: string;
+  readonly remote_address: string;
+  readonly vhost?: string;
+  readonly object?: string;
+  readonly result: string;
+}
+
+const filters = ['user', 'event', 'vhost', 'object', 'since', 'until'];
+
+export const audit: Programs = {
+  '': async ({ api, given, isJson, printer }) => {
+    const wanted = Object.fromEntries(filters.map((name) => [name, given.text(name)]));
+    const limit = given.whole('limit', 100, 1, 1_000);
+    const { items, missing_nodes: missing } = await (await api()).read<{
+      readonly items: readonly Entry[];
+      readonly missing_nodes: readonly string[];
+    }>('/api/audit', {
+      ...wanted,
+      limit,
+    });
+    if (isJson) printer.json(items);
+    else
+      printer.table(
+        [
+          { title: 'time', of: ({ time }) => time },
+          { title: 'user', of: ({ user }) => user },
+          { title: 'from', of: ({ remote_address: address }) => address },
+          { title: 'event', of: ({ event }) => event },
+          { title: 'vhost', of: ({ vhost = '' }) => vhost },
+          { title: 'object', of: ({ object = '' }) => object },
+          { title: 'result', of: ({ result }) => result },
+        ],
+        items,
+        'no entries',
+      );
+    if (missing.length > 0)
+      printer.note(`entries of these nodes are missing, because they do not answer: ${missing.join(', ')}`);
+    return 0;
+  },
+};

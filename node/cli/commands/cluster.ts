@@ -1,0 +1,168 @@
+// `warren cluster`: shows the nodes of a cluster, prints how to add one, removes one.
+//
+// Invariant: a node leaves the cluster that the user named. Its id goes with the request, so no other cluster at that address takes it.
+
+import type { Api } from '../api.ts';
+import type { Programs } from '../command.ts';
+import { CommandError, usageError } from '../errors.ts';
+import type { ClusterView } from '../find-cluster.ts';
+
+type Member = ClusterView['nodes'][number];
+
+const namePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+
+export const cluster: Programs = {
+  status: async ({ api, isJson, printer }) => {
+    const view = await viewOf(await api('any'));
+    if (isJson) printer.json(view);
+    else printer.line(statusText(view));
+    return 0;
+  },
+  join: async ({ api, words: [name = ''], isJson, printer }) => {
+    checkNames(name);
+    const view = await viewOf(await api());
+    if (isJson) printer.json({ command: joinCommand(view, name, null) });
+    else printer.line(joinText(view, name, null));
+    return 0;
+  },
+  replace: async ({ api, words: [node = '', name = ''], isJson, printer }) => {
+    checkNames(node, name);
+    const view = await viewOf(await api());
+    const replaced = memberOf(view, node).name;
+    if (isJson) printer.json({ command: joinCommand(view, name, replaced) });
+    else printer.line(joinText(view, name, replaced));
+    return 0;
+  },
+  leave: async ({ api, words: [name = ''], given, isJson, printer }) => {
+    checkNames(name);
+    const node = await api();
+    const view = await viewOf(node);
+    const member = memberOf(view, name);
+    const query = { cluster: view.clusterId, force: given.has('force') ? 'true' : undefined };
+    const answer = await node.answer(`/cluster/nodes/${member.node}/leave`, { method: 'POST', query });
+    if (answer.status === 409) throw new CommandError(`${member.name} cannot leave: ${node.refusalOf(answer)}`);
+    if (answer.status !== 202) throw new CommandError(node.refusalOf(answer));
+    if (isJson) printer.json(answer.value);
+    else printer.line(leaveText(member));
+    return 0;
+  },
+};
+
+/** Throws a usage error for words that name no node. Empty ones were left out. */
+function checkNames(...names: readonly string[]): void {
+  const strange = names.find((name) => name !== '' && !namePattern.test(name));
+  if (strange !== undefined) throw usageError(`"${strange}": must be the name or number of a node`);
+}
+
+async function viewOf(node: Api): Promise<ClusterView> {
+  const view = await node.read<ClusterView | null>('/cluster');
+  if (!Array.isArray(view?.nodes)) throw new CommandError(`${node.name} answers, but is not a Warren node`);
+  return view;
+}
+
+function memberOf(view: ClusterView, name: string): Member {
+  const member = view.nodes.find((known) => known.name === name || String(known.node) === name);
+  if (member === undefined) throw new CommandError(`the cluster has no node "${name}": ${namesOf(view)}`);
+  return member;
+}
+
+function leaveText({ name, up }: Member): string {
+  const end = up
+    ? 'then its process ends by itself.\nDo not stop it before.'
+    : 'then the cluster forgets the node.\nDo not start it again.';
+  return `${name} leaves: its replicas move to other nodes, one shard at a time, ${end} "warren cluster status" shows the progress.`;
+}
+
+const namesOf = (view: ClusterView): string => view.nodes.map(({ name }) => name).join(', ');
+
+/** Formats the nodes as a table, and the shards that are moving. */
+export function statusText(view: ClusterView): string {
+  const { clusterName, clusterId, nodes, placements } = view;
+  const nameOf = (node: number) => nodes.find((known) => known.node === node)?.name ?? `node ${node}`;
+  const rows = nodes.map(({ node, name, state, up, peer, amqp, http }) => [
+    String(node),
+    name,
+    state,
+    up ? 'yes' : 'NO',
+    String(placements.filter(({ leader }) => leader === node).length),
+    String(placements.filter(({ voters }) => voters.includes(node)).length),
+    peer,
+    amqp,
+    http,
+  ]);
+  const lines = [`cluster ${clusterName} (${clusterId})`, ''];
+  lines.push(...tableLines([['node', 'name', 'state', 'up', 'leads', 'holds', 'peers', 'amqp', 'http'], ...rows]), '');
+  const sizes = [...new Set(placements.map(({ voters }) => voters.length))].sort((a, b) => a - b);
+  lines.push(`${placements.length} shards, on ${sizes.join(' or ')} ${sizes.at(-1) === 1 ? 'node' : 'nodes'} each`);
+  for (const { group, voters, target } of placements) {
+    if (target === null) continue;
+    const isWithin = target.length === voters.length && target.every((node) => voters.includes(node));
+    const [from, to] = [voters, target].map((all) => all.map(nameOf).join(', '));
+    lines.push(
+      isWithin ? `shard-${group} moves to another process of ${to}` : `shard-${group} moves from ${from} to ${to}`,
+    );
+  }
+  for (const { group, leader } of placements) if (leader === 0) lines.push(`shard-${group} has no leader`);
+  for (const { name, state } of nodes) if (state !== 'member') lines.push(`${name} is ${state}`);
+  for (const { name, up, processes = [] } of nodes) {
+    const down = processes.filter((process) => !process.up).map((process) => process.name);
+    if (up && down.length > 0) lines.push(`${name} lacks processes: ${down.join(', ')}`);
+  }
+  return lines.join('\n');
+}
+
+function tableLines(rows: readonly (readonly string[])[]): string[] {
+  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
+  return rows.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column]!))
+      .join('  ')
+      .trimEnd(),
+  );
+}
+
+/** Returns the command that starts a joining node. `replaces`: the node that then leaves. */
+export function joinCommand(view: ClusterView, given: string, replaces: string | null): string {
+  const { clusterName, nodes } = view;
+  const present = presentOf(view);
+  const contacts = present.filter((node) => node.name !== replaces).map(({ peer }) => peer);
+  const settings = [
+    `--node.name ${newNameIn(view, given)}`,
+    `--cluster.name ${clusterName}`,
+    `--cluster.join ${contacts.join(',')}`,
+  ];
+  if (replaces !== null) settings.push(`--cluster.replaces ${replaces}`);
+  if (isOnOneMachine(view)) {
+    // The new node needs ports of its own.
+    const next = (addresses: readonly string[]) =>
+      Math.max(...addresses.map((text) => Number(/[0-9]*$/.exec(text)![0]))) + 1;
+    settings.push(`--amqp.port ${next(nodes.map(({ amqp }) => amqp))}`);
+    settings.push(`--http.port ${next(nodes.map(({ http }) => http))}`);
+    const peers = present.flatMap(({ peer, processes = [] }) => [peer, ...processes.map((process) => process.peer)]);
+    settings.push(`--peer.port ${next(peers.filter((peer) => peer !== ''))}`);
+  } else settings.push('--peer.host ITS-ADDRESS');
+  // The line is to be pasted: without npx a shell finds only what is installed for all projects.
+  const warren = process.env.npm_command === 'exec' ? 'npx warren' : 'warren';
+  return `${warren} node ${settings.join(' ')}`;
+}
+
+/** Returns the text that explains how to start a joining node. */
+export function joinText(view: ClusterView, given: string, replaces: string | null): string {
+  const name = newNameIn(view, given);
+  const what = replaces === null ? `${name} joins` : `${name} joins, and ${replaces} leaves with it`;
+  return [
+    `${what} when this is started${isOnOneMachine(view) ? '' : ' on its machine'}, with an empty data folder:`,
+    '',
+    `  WARREN_CLUSTER_SECRET=… ${joinCommand(view, given, replaces)}`,
+    '',
+    'Use the secret of the other nodes (cluster.secret). "warren start" keeps its secret in the file "secret" of its data folder.',
+    '"warren cluster status" shows the progress.',
+  ].join('\n');
+}
+
+const presentOf = ({ nodes }: ClusterView): readonly Member[] => nodes.filter(({ peer }) => peer !== '');
+const isOnOneMachine = (view: ClusterView): boolean =>
+  presentOf(view).every(({ peer }) => /^(127\.|localhost:|\[?::1)/.test(peer));
+/** `given`: '' chooses a name. */
+const newNameIn = ({ nodes }: ClusterView, given: string): string =>
+  given === '' ? `n${Math.max(...nodes.map(({ node }) => node)) + 1}` : given;

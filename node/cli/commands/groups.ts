@@ -1,0 +1,136 @@
+// `warren groups`: consumer groups of Kafka's clients, and named readers of AMQP.
+
+import { pathOf } from '../api.ts';
+import type { Programs } from '../command.ts';
+import { CommandError } from '../errors.ts';
+import { counted, countOf } from '../format.ts';
+import type { Column } from '../table.ts';
+import { readRows, wantedBy } from './rows.ts';
+
+interface GroupRow {
+  readonly vhost: string;
+  readonly name: string;
+  readonly protocol: 'kafka' | 'amqp';
+  /** Null for readers of AMQP, as `members`. */
+  readonly state: string | null;
+  readonly members: number | null;
+  readonly topics: readonly string[];
+  readonly lag: number;
+}
+
+interface PartitionRow {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  /** Null: the topic does not answer, as `lag`. */
+  readonly end: number | null;
+  readonly lag: number | null;
+  readonly member: string | null;
+}
+
+interface MemberRow {
+  readonly id: string;
+  readonly client: string;
+  readonly host: string;
+  readonly partitions: readonly object[];
+}
+
+interface MovedRow {
+  readonly topic: string;
+  readonly partition: number;
+  readonly before: number | null;
+  readonly offset: number;
+}
+
+/** What the API calls the columns that users sort by. */
+const sorting = { name: 'name', lag: 'lag', members: 'members' } as const;
+
+const columnsOf = (rows: readonly GroupRow[]): Column<GroupRow>[] => [
+  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: GroupRow) => row.vhost }] : []),
+  { title: 'group', of: ({ name }) => name },
+  { title: 'state', of: ({ state }) => state ?? 'reader by AMQP' },
+  { title: 'members', of: ({ members }) => (members === null ? '' : counted(members)), isNumber: true },
+  { title: 'behind', of: ({ lag }) => counted(lag), isNumber: true },
+  { title: 'topics', of: ({ topics }) => topics.join(', ') },
+];
+
+const placeColumns = <Row extends Pick<PartitionRow, 'topic' | 'partition'>>(): Column<Row>[] => [
+  { title: 'topic', of: ({ topic }) => topic },
+  { title: 'partition', of: ({ partition }) => `${partition}`, isNumber: true },
+];
+
+const partitionColumns: readonly Column<PartitionRow>[] = [
+  ...placeColumns<PartitionRow>(),
+  { title: 'offset', of: ({ offset }) => counted(offset), isNumber: true },
+  { title: 'end', of: ({ end }) => counted(end ?? undefined), isNumber: true },
+  { title: 'behind', of: ({ lag }) => counted(lag ?? undefined), isNumber: true },
+  { title: 'member', of: ({ member }) => member ?? '' },
+];
+
+const memberColumns: readonly Column<MemberRow>[] = [
+  { title: 'member', of: ({ id }) => id },
+  { title: 'client', of: ({ client }) => client },
+  { title: 'address', of: ({ host }) => host },
+  { title: 'partitions', of: ({ partitions }) => counted(partitions.length), isNumber: true },
+];
+
+const movedColumns: readonly Column<MovedRow>[] = [
+  ...placeColumns<MovedRow>(),
+  { title: 'from', of: ({ before }) => (before === null ? '' : counted(before)), isNumber: true },
+  { title: 'to', of: ({ offset }) => counted(offset), isNumber: true },
+];
+
+export const groups: Programs = {
+  list: async ({ api, given, isJson, printer }) => {
+    const vhost = given.text('vhost');
+    const path = vhost === undefined ? '/api/consumer-groups' : pathOf('consumer-groups', vhost);
+    const { rows, rest } = await readRows<GroupRow>(await api(), path, sorting, wantedBy(given));
+    if (isJson) printer.json(rows);
+    else printer.table(columnsOf(rows), rows, 'no consumer groups');
+    if (rest > 0) printer.note(`${countOf(rest, 'more group')}: --limit shows more`);
+    return 0;
+  },
+
+  show: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
+    const path = pathOf('consumer-groups', vhost, name);
+    const group = await (await api()).read<{
+      readonly state: string;
+      readonly lag: number;
+      readonly members: readonly MemberRow[];
+      readonly partitions: readonly PartitionRow[];
+    }>(path);
+    if (isJson) {
+      printer.json(group);
+      return 0;
+    }
+    const { state, lag, members, partitions } = group;
+    const progress = lag === 0 ? 'up to date' : `${countOf(lag, 'record')} behind`;
+    printer.line(`group '${name}': ${state}, ${progress}`);
+    printer.line();
+    printer.table(partitionColumns, partitions, 'no offsets are stored');
+    printer.line();
+    printer.table(memberColumns, members, 'no members');
+    return 0;
+  },
+
+  reset: async ({ api, words: [name = ''], vhost, given, isJson, printer }) => {
+    const [to, topic, partition] = ['to', 'topic', 'partition'].map((flag) => given.text(flag));
+    if (to === undefined) throw new CommandError('--to is missing: earliest, latest, an offset, a time or an age');
+    if (partition !== undefined && !/^\d{1,9}$/.test(partition))
+      throw new CommandError(`--partition is a whole number, and not '${partition}'`);
+    const body = { to, topic, ...(partition === undefined ? {} : { partition: Number(partition) }) };
+    const path = `${pathOf('consumer-groups', vhost, name)}/offsets`;
+    const { value } = await (await api()).ask(path, { method: 'POST', body });
+    const moved = value as readonly MovedRow[];
+    if (isJson) printer.json(moved);
+    else printer.table(movedColumns, moved, `group '${name}' has no offsets: --topic names a topic`);
+    return 0;
+  },
+
+  delete: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
+    await (await api()).ask(pathOf('consumer-groups', vhost, name), { method: 'DELETE' });
+    if (isJson) printer.json({ group: name, vhost, deleted: true });
+    else printer.line(`group '${name}' is deleted`);
+    return 0;
+  },
+};

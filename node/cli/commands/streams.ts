@@ -1,0 +1,142 @@
+// `warren streams`: a stream is a queue, so `warren queues` works with it too.
+
+import { type Api, pathOf } from '../api.ts';
+import type { Programs } from '../command.ts';
+import { CommandError } from '../errors.ts';
+import { bytesText, counted, countOf, durationText, rateText } from '../format.ts';
+import type { Column } from '../table.ts';
+import { type QueueRow, queueSorting, rateOf } from './queues.ts';
+import { readRows, wantedBy } from './rows.ts';
+
+interface StreamRow extends QueueRow {
+  readonly messages?: number;
+  readonly first_offset?: number;
+  readonly next_offset?: number;
+  /** Milliseconds since 1970. */
+  readonly first_time?: number | null;
+  /** Records that the slowest reader has not acknowledged; null: there is no reader. */
+  readonly behind?: number | null;
+}
+
+/** A reader of a stream, as the management API describes it. */
+interface ReaderRow {
+  readonly name: string;
+  readonly client?: string | null;
+  /** Null: the reader is not connected. */
+  readonly connection: string | null;
+  readonly user?: string;
+  readonly node?: string;
+  readonly next_offset: number | null;
+  readonly behind: number | null;
+  readonly ack_rate?: number | null;
+}
+
+const columnsOf = (rows: readonly StreamRow[]): Column<StreamRow>[] => [
+  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: StreamRow) => row.vhost }] : []),
+  { title: 'stream', of: ({ name }) => name },
+  { title: 'records', of: ({ messages }) => counted(messages), isNumber: true },
+  { title: 'bytes', of: (row) => bytesText(row.message_bytes), isNumber: true },
+  { title: 'goes back', of: ({ first_time: time }) => ageText(time), isNumber: true },
+  { title: 'first', of: (row) => counted(row.first_offset), isNumber: true },
+  { title: 'next', of: (row) => counted(row.next_offset), isNumber: true },
+  { title: 'readers', of: ({ consumers }) => counted(consumers), isNumber: true },
+  { title: 'behind', of: ({ behind }) => (behind === null ? '' : counted(behind)), isNumber: true },
+  { title: 'in', of: rateOf('publish'), isNumber: true },
+  { title: 'state', of: ({ state }) => (state === 'running' ? '' : state) },
+];
+
+const readerColumns: readonly Column<ReaderRow>[] = [
+  { title: 'reader', of: ({ name }) => name },
+  { title: 'behind', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
+  { title: 'next', of: ({ next_offset: next }) => counted(next ?? undefined), isNumber: true },
+  { title: 'reads', of: ({ ack_rate: rate }) => rateText(rate ?? undefined), isNumber: true },
+  { title: 'user', of: ({ user = '' }) => user },
+  { title: 'node', of: ({ node = '' }) => node },
+  { title: 'client', of: ({ client, connection }) => client ?? connection ?? 'not connected' },
+];
+
+const ageText = (time: number | null | undefined): string =>
+  typeof time === 'number' ? durationText(Math.max(0, (Date.now() - time) / 1000)) : '';
+
+export const streams: Programs = {
+  list: async ({ api, given, isJson, printer }) => {
+    const vhost = given.text('vhost');
+    const path = vhost === undefined ? '/api/queues' : pathOf('queues', vhost);
+    const wanted = { ...wantedBy(given), only: 'stream' };
+    const { rows, rest } = await readRows<StreamRow>(await api(), path, queueSorting, wanted);
+    if (isJson) printer.json(rows);
+    else printer.table(columnsOf(rows), rows, 'no streams');
+    if (rest > 0) printer.note(`${countOf(rest, 'more stream')}: --limit shows more`);
+    return 0;
+  },
+
+  show: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
+    const stream = await streamNamed(await api(), vhost, name);
+    if (isJson) printer.json(stream);
+    else {
+      printer.table(columnsOf([stream]), [stream], '');
+      printer.line();
+      printer.table(readerColumns, stream.readers ?? [], 'no readers');
+    }
+    return 0;
+  },
+
+  declare: async ({ api, words: [name = ''], vhost, given, isJson, printer }) => {
+    const [age, bytes, partitions] = ['max-age', 'max-bytes', 'partitions'].map((flag) => given.text(flag));
+    if (bytes !== undefined && !/^\d+$/.test(bytes))
+      throw new CommandError(`--max-bytes is a whole number of bytes, and not '${bytes}'`);
+    if (age !== undefined && !/^[1-9]\d*[YMDhms]$/.test(age))
+      throw new CommandError(`--max-age is a number and Y, M, D, h, m or s, such as 7D, and not '${age}'`);
+    const limits = {
+      ...(age === undefined ? {} : { 'x-max-age': age }),
+      ...(bytes === undefined ? {} : { 'x-max-length-bytes': Number(bytes) }),
+    };
+    const [path, body] =
+      partitions === undefined
+        ? [pathOf('queues', vhost, name), { durable: true, arguments: { 'x-queue-type': 'stream', ...limits } }]
+        : [pathOf('stream', 'super-streams', vhost, name), { partitions: Number(partitions), arguments: limits }];
+    const { status } = await (await api()).ask(path, { method: 'PUT', body });
+    const isNew = status === 201;
+    if (isJson) printer.json({ stream: name, vhost, created: isNew });
+    else printer.line(`stream '${name}' ${isNew ? 'is there now' : 'was there already'}`);
+    return 0;
+  },
+
+  delete: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
+    const node = await api();
+    const partitions = await partitionsOf(node, vhost, name);
+    if (partitions === null) await streamNamed(node, vhost, name);
+    for (const queue of partitions ?? [name]) await node.ask(pathOf('queues', vhost, queue), { method: 'DELETE' });
+    if (partitions !== null) await node.ask(pathOf('exchanges', vhost, name), { method: 'DELETE' });
+    if (isJson) printer.json({ stream: name, vhost, deleted: true });
+    else
+      printer.line(
+        `stream '${name}' is deleted${partitions === null ? '' : `, with ${countOf(partitions.length, 'partition')}`}`,
+      );
+    return 0;
+  },
+};
+
+/** Throws if there is no such queue, or it is no stream. */
+async function streamNamed(
+  api: Api,
+  vhost: string,
+  name: string,
+): Promise<StreamRow & { readonly type?: string; readonly readers?: readonly ReaderRow[] }> {
+  const queue = await api.read<Awaited<ReturnType<typeof streamNamed>>>(pathOf('queues', vhost, name));
+  if (queue.type !== 'stream') throw new CommandError(`queue '${name}' is no stream: warren queues works with it`);
+  return queue;
+}
+
+/** Null: the stream has no partitions. */
+async function partitionsOf(api: Api, vhost: string, name: string): Promise<readonly string[] | null> {
+  const { status, value } = await api.answer(pathOf('exchanges', vhost, name));
+  const { arguments: given } = Object(value) as { readonly arguments?: Readonly<Record<string, unknown>> };
+  if (status !== 200 || given?.['x-super-stream'] !== true) return null;
+  const bindings = await api.read<readonly { readonly destination: string; readonly arguments: object }[]>(
+    `${pathOf('exchanges', vhost, name)}/bindings/source`,
+  );
+  return bindings.flatMap(({ destination, arguments: own }) =>
+    'x-stream-partition-order' in own ? [destination] : [],
+  );
+}

@@ -1,0 +1,47 @@
+// Connects to the broker to migrate from: its management API, and its address for AMQP.
+
+import type { SourceAddress } from '../migration/amqp-source.ts';
+import { Api, readAddress } from './api.ts';
+import type { Given } from './command.ts';
+import { CommandError, usageError } from './errors.ts';
+import { askSecret, readFile, readSecretFile } from './secret.ts';
+
+interface Overview {
+  readonly listeners?: readonly { readonly protocol: string; readonly port: number }[];
+}
+
+/** Connects to another broker. `at`: the address of its management API. */
+export async function openOther(
+  at: string,
+  given: Given,
+): Promise<{ readonly api: Api; readonly address: SourceAddress }> {
+  const http = readAddress(at);
+  const user = given.text('from-user') ?? 'guest';
+  const file = given.text('from-password-file');
+  const authoritiesFile = given.text('from-ca-file');
+  const authorities = authoritiesFile === undefined ? undefined : readFile('from-ca-file', authoritiesFile);
+  const password =
+    file !== undefined
+      ? readSecretFile('from-password-file', file)
+      : user === 'guest'
+        ? 'guest'
+        : await askSecret(`Password of ${user} at ${at}`, `user '${user}' needs a password: --from-password-file FILE`);
+  const api = new Api(http, { user, password }, authorities);
+  const { listeners = [] } = await api.read<Overview>('/api/overview');
+  const portOf = (protocol: string) => listeners.find((listener) => listener.protocol === protocol)?.port;
+  const named = given.text('from-amqp');
+  const [plain, secure] = [portOf('amqp'), portOf('amqp/ssl')];
+  const isSecure = http.isSecure ? secure !== undefined : plain === undefined;
+  const port = isSecure ? secure : plain;
+  if (named === undefined && port === undefined)
+    throw new CommandError(`${api.name} does not say where it listens for AMQP: --from-amqp HOST:PORT does`);
+  const place = named === undefined ? { host: http.host, port: port!, isSecure } : readAmqp(named);
+  return { api, address: { ...place, authorities, user, password } };
+}
+
+function readAmqp(text: string): Pick<SourceAddress, 'host' | 'port' | 'isSecure'> {
+  const [, scheme, host, port] = /^(?:(amqps?):\/\/)?(.+):([0-9]{1,5})\/?$/.exec(text) ?? [];
+  if (host === undefined || host.includes('@'))
+    throw usageError(`--from-amqp "${text}": must be HOST:PORT, or amqps://HOST:PORT`);
+  return { host: host.replace(/^\[|\]$/g, ''), port: Number(port), isSecure: scheme === 'amqps' };
+}

@@ -1,0 +1,59 @@
+// A stream and its readers, as the management API describes them. Pure.
+
+import type { StreamStatus } from '../../../cluster/index.ts';
+import { behindOf, type ReaderSum } from '../../broker/streams/reader-sums.ts';
+import type { Description } from './values.ts';
+
+/** Fields of a stream in lists. Times are milliseconds since 1970; null: the stream has no records. */
+export function describeStream(status: StreamStatus | undefined, readers: ReaderSum | undefined): Description {
+  if (status === undefined) return { state: 'down' };
+  const { first, next, bytes, firstTime, lastTime } = status;
+  const records = next - first;
+  return {
+    state: 'running',
+    messages: records,
+    messages_ready: records,
+    messages_unacknowledged: 0,
+    message_bytes: bytes,
+    consumers: readers?.count ?? 0,
+    first_offset: first,
+    next_offset: next,
+    first_time: firstTime,
+    last_time: lastTime,
+    behind: behindOf(status, readers),
+  };
+}
+
+/**
+ * The readers of a stream, the slowest one first: its consumers, and the readers with a name that are not connected now. `consumers`: as in lists of
+ * consumers.
+ */
+export function describeReaders(
+  { next, places }: StreamStatus,
+  consumers: readonly Description[],
+): readonly Description[] {
+  const reader = (name: unknown, place: unknown, more: Description): Description => ({
+    name,
+    next_offset: place ?? null,
+    behind: typeof place === 'number' ? Math.max(0, next - place) : null,
+    ...more,
+  });
+  const connected = consumers.map(
+    ({ consumer_tag: tag, channel_details: channel, next_offset: place, ack_rate: rate }) => {
+      const {
+        connection_name: connection,
+        number,
+        user_provided_name: client = null,
+        user,
+        node,
+      } = channel as Description;
+      return reader(tag, place, { connection, channel: number, client, user, node, ack_rate: rate ?? null });
+    },
+  );
+  const tags = new Set(consumers.map(({ consumer_tag: tag }) => tag));
+  const away = Object.entries(places).flatMap(([name, place]) =>
+    tags.has(name) ? [] : [reader(name, place, { connection: null })],
+  );
+  const behind = (row: Description) => (row.behind as number | null) ?? -1;
+  return [...connected, ...away].sort((a, b) => behind(b) - behind(a));
+}

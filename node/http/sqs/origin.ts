@@ -1,0 +1,19 @@
+// The address at which a client has reached this node, perhaps by a proxy: queue URLs begin with it. PURE.
+
+import type { IncomingMessage } from 'node:http';
+
+type Request = Pick<IncomingMessage, 'headers'> & { readonly socket: object };
+
+const hostPattern = /^[\w.:[\]-]+$/;
+
+/** Returns `scheme://host`. A client that forges these headers gets wrong URLs only in its own answers. */
+export function originOf({ headers, socket }: Request): string {
+  // The first proxy has written its part first.
+  const [forwarded = ''] = `${headers.forwarded ?? ''}`.split(',');
+  const part = (name: string) => new RegExp(`(?:^|;)\\s*${name}="?([^";]*)`, 'i').exec(forwarded)?.[1];
+  const first = (name: string) => /^[^,\s]+/.exec(`${headers[name] ?? ''}`)?.[0];
+  const scheme = (part('proto') ?? first('x-forwarded-proto') ?? '').toLowerCase();
+  const host = part('host') ?? first('x-forwarded-host') ?? '';
+  const isSecure = scheme === 'https' || (scheme !== 'http' && 'encrypted' in socket);
+  return `${isSecure ? 'https' : 'http'}://${hostPattern.test(host) ? host : (headers.host ?? 'localhost')}`;
+}

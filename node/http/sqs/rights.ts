@@ -1,0 +1,94 @@
+// The right that each operation needs on the queue it names (`access/operations.ts`), checked before the operation begins. The broker checks its own calls
+// once more.
+//
+// State owned: the rights of users in virtual hosts, cached.
+
+import { type Cluster, Memo } from '../../../cluster/index.ts';
+import { accessOf } from '../../access/operations.ts';
+import type { Principal } from '../../broker/api.ts';
+import { identityOf } from '../../broker/logins.ts';
+import { Rights } from '../../broker/rights.ts';
+import { SqsError } from './errors.ts';
+import type { QueueField, QueueName } from './queues.ts';
+
+/**
+ * `any`: one of the three rights on the queue. `create`: configure, or any right if the queue exists. `publish`: as for every publisher to a queue, write
+ * on the default exchange.
+ */
+export type Need = 'any' | 'create' | 'configure' | 'read' | 'write' | 'publish';
+
+/** The field in which each operation names its queue. Null: it names none. */
+const fields: { readonly [operation: string]: QueueField | null } = {
+  AddPermission: 'QueueUrl',
+  // The broker looks for the task's queue, and whether the user may read it.
+  CancelMessageMoveTask: null,
+  ChangeMessageVisibility: 'QueueUrl',
+  ChangeMessageVisibilityBatch: 'QueueUrl',
+  CreateQueue: 'QueueName',
+  DeleteMessage: 'QueueUrl',
+  DeleteMessageBatch: 'QueueUrl',
+  DeleteQueue: 'QueueUrl',
+  GetQueueAttributes: 'QueueUrl',
+  GetQueueUrl: 'QueueName',
+  ListDeadLetterSourceQueues: 'QueueUrl',
+  ListMessageMoveTasks: 'SourceArn',
+  // Lists the queues on which the user has any right.
+  ListQueues: null,
+  ListQueueTags: 'QueueUrl',
+  PurgeQueue: 'QueueUrl',
+  ReceiveMessage: 'QueueUrl',
+  RemovePermission: 'QueueUrl',
+  SendMessage: 'QueueUrl',
+  SendMessageBatch: 'QueueUrl',
+  SetQueueAttributes: 'QueueUrl',
+  StartMessageMoveTask: 'SourceArn',
+  TagQueue: 'QueueUrl',
+  UntagQueue: 'QueueUrl',
+};
+
+/** What each operation needs, by the table of rights. */
+export const needs: { readonly [operation: string]: readonly [QueueField, Need] | null } = Object.fromEntries(
+  Object.entries(fields).map(([operation, field]) => {
+    const { on } = accessOf(operation, 'sqs');
+    const need = on.exchange === 'write' ? 'publish' : operation === 'CreateQueue' ? 'create' : on.queue!;
+    return [operation, field === null ? null : [field, need]];
+  }),
+);
+
+export class QueueRights {
+  readonly #cluster: Pick<Cluster, 'metadata'>;
+  readonly #rights = new Memo<string, Rights>(1_000);
+
+  constructor(cluster: Pick<Cluster, 'metadata'>) {
+    this.#cluster = cluster;
+  }
+
+  has(principal: Principal, need: Need, queue: QueueName): boolean {
+    const { metadata } = this.#cluster;
+    const { vhost, name } = queue;
+    const key = `${identityOf(principal)}\0${vhost}`;
+    const rights = this.#rights.get(key, () => new Rights(() => metadata.access, principal, vhost));
+    switch (need) {
+      case 'publish':
+        return rights.has('write', 'exchange', '');
+      case 'create':
+        return this.has(principal, metadata.queue(vhost, name) === undefined ? 'configure' : 'any', queue);
+      default:
+        return rights.has(need, 'queue', name);
+    }
+  }
+
+  /** Throws unless the user has the right, also if there is no such queue: the error tells nothing about the queues of others. */
+  check(principal: Principal, need: Need, queue: QueueName): void {
+    if (this.has(principal, need, queue)) return;
+    const what = {
+      any: 'any permission for',
+      create: 'the permission to configure',
+      configure: 'the permission to configure',
+      read: 'the permission to read',
+      write: 'the permission to write to',
+      publish: "the permission to write to the exchange 'amq.default', by which messages reach",
+    }[need];
+    throw new SqsError('AccessDeniedException', `User '${principal.user}' lacks ${what} queue '${queue.name}'.`);
+  }
+}

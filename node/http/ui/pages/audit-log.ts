@@ -1,0 +1,49 @@
+// The page of the audit log: who did what, from where, and with which result, through all nodes.
+
+import { useState } from 'preact/hooks';
+import { html } from './html.ts';
+import { useLookup } from './lookup.ts';
+import { Table } from './table.ts';
+
+interface Entry {
+  readonly time: string;
+  readonly node: string;
+  readonly event: string;
+  readonly user: string;
+  readonly remote_address: string;
+  readonly vhost?: string;
+  readonly object?: string;
+  readonly result: string;
+}
+
+const filters = [
+  ['user', 'User'],
+  ['event', 'Event, such as deleteQueue'],
+  ['object', 'Queue or exchange'],
+] as const;
+
+const columns = [
+  { title: 'Time', cell: ({ time }: Entry) => new Date(time).toLocaleString('en-GB') },
+  { title: 'User', cell: ({ user }: Entry) => user },
+  { title: 'Event', cell: ({ event }: Entry) => event },
+  { title: 'Object', kind: 'name', cell: ({ object = '' }: Entry) => object },
+  { title: 'Virtual host', kind: 'w3', cell: ({ vhost = '' }: Entry) => vhost },
+  { title: 'From', kind: 'w2', cell: ({ remote_address: address }: Entry) => address },
+  { title: 'Node', kind: 'w3', cell: ({ node }: Entry) => node },
+  { title: 'Result', kind: 'name', cell: ({ result }: Entry) => result },
+];
+
+export function AuditLog() {
+  const [wanted, setWanted] = useState<Readonly<Record<string, string>>>({});
+  const query = new URLSearchParams(Object.entries(wanted).filter(([, value]) => value !== ''));
+  const log = useLookup<Entry>(`api/audit?${query}`, ({ items }) => items);
+  const choose = (name: string) => (event: Event) =>
+    setWanted({ ...wanted, [name]: (event.target as HTMLInputElement).value.trim() });
+  return html`<div class="head"><h1>Audit log</h1><div class="tools">
+      ${filters.map(([name, label]) => html`<input type="search" aria-label=${label} placeholder=${label} spellcheck=${false} onChange=${choose(name)} />`)}
+      <button class="btn" onClick=${log.again}>Look again</button></div></div>
+    ${log.problem !== null && html`<p class="panel pad" role="alert">${log.problem}</p>`}
+    ${log.problem === null && html`<div class="panel"><${Table} label="Audit log" columns=${columns} rows=${log.rows ?? []} keyOf=${keyOf} empty=${log.rows === null ? undefined : 'No entry matches.'} /></div>`}`;
+}
+
+const keyOf = ({ time, node, user, event, object }: Entry): string => `${time} ${node} ${user} ${event} ${object}`;

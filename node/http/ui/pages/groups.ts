@@ -1,0 +1,150 @@
+// Consumer groups of Kafka's clients, and named readers of AMQP: the list, and the page of one group.
+
+import { ask } from './dialogs.ts';
+import { count, counted, dash } from './format.ts';
+import { html } from './html.ts';
+import { useLive } from './live.ts';
+import { PagedList } from './paged-list.ts';
+import { visibleName } from './queue-rows.ts';
+import { apiPath, post, remove } from './requests.ts';
+import { go, linkTo, type Route } from './router.ts';
+import { type Column, Table } from './table.ts';
+
+interface ListedGroup {
+  readonly vhost: string;
+  readonly name: string;
+  readonly protocol: 'kafka' | 'amqp';
+  /** Null for readers of AMQP, as `members`. */
+  readonly state: string | null;
+  readonly members: number | null;
+  readonly topics: readonly string[];
+  readonly lag: number;
+}
+
+interface Member {
+  readonly id: string;
+  readonly client: string;
+  readonly host: string;
+  readonly partitions: readonly { readonly topic: string; readonly partition: number }[];
+}
+
+interface Place {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  /** Null: the topic does not answer, as `lag`. */
+  readonly end: number | null;
+  readonly lag: number | null;
+  readonly member: string | null;
+}
+
+interface Group {
+  readonly vhost: string;
+  readonly name: string;
+  readonly state: string;
+  readonly lag: number;
+  readonly members: readonly Member[];
+  readonly partitions: readonly Place[];
+}
+
+const columns = (showsVhost: boolean): readonly Column<ListedGroup>[] => [
+  {
+    title: 'Group',
+    kind: 'name',
+    sort: 'name',
+    cell: ({ vhost, name, protocol }) =>
+      html`${
+        protocol === 'kafka'
+          ? html`<a href=${linkTo('groups', vhost, name)}>${visibleName(name)}</a>`
+          : html`${visibleName(name)} <span class="tag">AMQP reader</span>`
+      }${showsVhost && html`<small>${vhost}</small>`}`,
+  },
+  { title: 'State', kind: 'w2', cell: ({ state }) => state ?? dash },
+  { title: 'Members', kind: 'n', sort: 'members', cell: ({ members }) => count(members ?? undefined) },
+  { title: 'Behind', kind: 'n', sort: 'lag', cell: ({ lag }) => count(lag) },
+  { title: 'Topics', kind: 'name w2', cell: ({ topics }) => topics.map(visibleName).join(', ') },
+];
+
+export function GroupsPage({ route }: { route: Route }) {
+  const topics = html`<a class="btn" href="#/queues?only=stream">Topics and streams</a>`;
+  return html`<${PagedList} route=${route} list="consumer-groups" title="Consumer groups" filter="Part of a group's name" columns=${columns}
+    keyOf=${({ vhost, protocol, name }: ListedGroup) => `${vhost}\n${protocol}\n${name}`}
+    empty="There is no consumer group. The first commit of a Kafka consumer makes one." buttons=${topics} />`;
+}
+
+const partitionColumns: readonly Column<Place>[] = [
+  { title: 'Topic', kind: 'name', cell: ({ topic }) => visibleName(topic) },
+  { title: 'Partition', kind: 'n', cell: ({ partition }) => `${partition}` },
+  { title: 'Offset', kind: 'n w2', cell: ({ offset }) => count(offset) },
+  { title: 'End', kind: 'n w2', cell: ({ end }) => count(end ?? undefined) },
+  { title: 'Behind', kind: 'n', cell: ({ lag }) => count(lag ?? undefined) },
+  { title: 'Member', kind: 'w3', cell: ({ member }) => member ?? dash },
+];
+
+const memberColumns: readonly Column<Member>[] = [
+  { title: 'Member', kind: 'name', cell: ({ id }) => id },
+  { title: 'Client', kind: 'w2', cell: ({ client }) => client },
+  { title: 'Address', kind: 'w2', cell: ({ host }) => host },
+  { title: 'Partitions', kind: 'n', cell: ({ partitions }) => count(partitions.length) },
+];
+
+export function GroupPage({ route: { names } }: { route: Route }) {
+  const [vhost = '/', name = ''] = names;
+  const path = apiPath('consumer-groups', vhost, name);
+  const answer = useLive<Group>(path);
+  const back = html`<a href=${linkTo('groups')}>Consumer groups</a>`;
+  if (answer === null) return html`<section data-page="group">${back}<h1>${visibleName(name)}</h1></section>`;
+  if (answer.status !== 200)
+    return html`<section data-page="group">${back}<h1>${visibleName(name)}</h1>
+      <p class="panel pad" role="alert">${(answer.body as unknown as { readonly reason?: string }).reason}</p></section>`;
+  const { state, lag, members, partitions } = answer.body;
+  const isBusy = members.length > 0;
+  return html`<section data-page="group">
+    <div>${back}<div class="head"><h1>${visibleName(name)}</h1><div class="tools">
+      <button class="btn" onClick=${() => moveOffsets(path, answer.body)}>Move offsets…</button></div></div>
+      <p class="muted">${state}, ${isBusy ? counted(members.length, 'member') : 'no members'}, ${lag === 0 ? 'up to date' : `${counted(lag, 'record')} behind`}</p></div>
+    <div class="panel"><h2>Partitions</h2><${Table} label="Partitions" columns=${partitionColumns} rows=${partitions}
+      keyOf=${({ topic, partition }: Place) => `${topic} ${partition}`} empty="No offsets are stored yet." /></div>
+    <div class="panel"><h2>Members</h2><${Table} label="Members" columns=${memberColumns} rows=${members} keyOf=${({ id }: Member) => id}
+      empty="No members. The group continues at its offsets when a consumer joins." /></div>
+    <div class="panel pad stack"><b>Cannot be undone</b><div class="tools"><button class="btn danger" onClick=${() => deleteGroup(path, name)}>Delete group ${visibleName(name)}…</button></div></div></section>`;
+}
+
+const allTopics = 'all topics';
+
+function moveOffsets(path: string, { name, partitions }: Group): void {
+  const topics = [...new Set(partitions.map(({ topic }) => topic))];
+  ask({
+    title: `Move offsets of ${visibleName(name)}`,
+    text: 'The group reads on from there. Its consumers must be stopped.',
+    fields: [
+      {
+        name: 'to',
+        label: 'Continue at',
+        value: 'earliest',
+        help: 'earliest, latest, an offset, a time such as 2030-01-31T12:00Z, or an age such as 2h',
+      },
+      { name: 'topic', label: 'Topic', type: 'choice', choices: [allTopics, ...topics], value: allTopics },
+    ],
+    button: 'Move offsets',
+    run: async ({ to = '', topic }) => {
+      await post(`${path}/offsets`, { to: to.trim(), ...(topic === allTopics ? {} : { topic }) });
+      return `Group ${name} continues at ${to}.`;
+    },
+  });
+}
+
+function deleteGroup(path: string, name: string): void {
+  ask({
+    title: `Delete group ${visibleName(name)}?`,
+    text: 'The group forgets how far it has read. Its consumers must be stopped.',
+    name,
+    button: 'Delete group',
+    isDanger: true,
+    run: async () => {
+      await remove(path);
+      go(linkTo('groups'));
+      return `Group ${name} is deleted.`;
+    },
+  });
+}

@@ -1,0 +1,38 @@
+// Parts that the pages of queues and of streams have in common.
+
+import { bindingRemoval } from './bindings.ts';
+import { counted, dash } from './format.ts';
+import { html } from './html.ts';
+import { linkTo } from './router.ts';
+import type { Binding, Queue } from './types.ts';
+
+export function describe({ vhost, durable, type, members, leader, node, exclusive }: Queue): string {
+  const parts = [
+    `Virtual host ${vhost}`,
+    durable === true ? 'durable' : 'not durable',
+    type && `type ${type}`,
+    exclusive === true && 'exclusive',
+  ];
+  const home = leader ?? node;
+  return [...parts, members && counted(members.length, 'replica'), home && `led by ${home}`].filter(Boolean).join(', ');
+}
+
+export function Bindings({ bindings }: { bindings: readonly Binding[] }) {
+  const own = bindings.filter(({ source }) => source !== '');
+  if (own.length === 0)
+    return html`<p class="pad muted">No bindings. Messages come only through the default exchange, by the queue's name.</p>`;
+  return html`<dl class="kv">${own.map(
+    (binding) => html`<dt><a href=${linkTo('exchanges', binding.vhost, binding.source)}>${binding.source}</a></dt>
+      <dd><span class="mono">${binding.routing_key || '(no key)'}</span> <button class="link small" onClick=${() => bindingRemoval(binding)}>unbind</button></dd>`,
+  )}</dl>`;
+}
+
+export function Replicas({ queue: { members, online, leader, node } }: { queue: Queue }) {
+  if (members === undefined)
+    return html`<div class="panel"><h2>Replicas</h2><p class="pad muted">${node ? `Only on ${node}.` : dash}</p></div>`;
+  const stateOf = (name: string) => {
+    if (!(online ?? []).includes(name)) return html`<span class="tag bad lone">no answer</span>`;
+    return name === leader ? 'leads' : 'follows';
+  };
+  return html`<div class="panel"><h2>Replicas</h2><dl class="kv">${members.map((name) => html`<dt>${name}</dt><dd>${stateOf(name)}</dd>`)}</dl></div>`;
+}

@@ -1,0 +1,63 @@
+// What the handlers of requests need of a client's connection.
+
+import type { Timer } from '../../cluster/index.ts';
+import type { BrokerChannel, Reply } from '../broker/api.ts';
+import type { BrokerTopics } from '../broker/topics/api.ts';
+import type { Counters } from '../listener/counters.ts';
+import type { Coordinator } from './groups/coordinator.ts';
+import type { Api } from './messages/api.ts';
+
+/** All clients of a port are told where the nodes have the same port. */
+export type DoorName = 'kafka' | 'kafka/outside' | 'kafkas';
+
+export interface KafkaOptions {
+  /** Largest request. */
+  readonly requestBytesMax: number;
+  /** Most records in one answer, except for a larger batch. */
+  readonly fetchBytesMax: number;
+  /** Batches that are larger when unpacked are not looked into. */
+  readonly unpackedBytesMax: number;
+  /** Partitions of topics whose client does not say how many. */
+  readonly partitions: number;
+  readonly createsTopics: boolean;
+  /** Whether clients may log in by the token of an OAuth 2 provider. */
+  readonly takesTokens?: boolean;
+  /** Where clients find this node: HOST:PORT by the name of their door. Without a host it is the one that the client has reached. */
+  readonly addresses: Readonly<Record<string, string>>;
+  /** The port for clients outside of the nodes' network; 0: none. */
+  readonly outsidePort: number;
+}
+
+/** A client that has logged in. */
+export interface KafkaClient {
+  readonly options: KafkaOptions;
+  /** The port by which the client came, as nodes name it to each other. */
+  readonly door: DoorName;
+  /** The address of this node that the client has reached, without its port. */
+  readonly dialledHost: string;
+  /** The client is on this node's machine. */
+  readonly isLocal: boolean;
+  readonly topics: BrokerTopics;
+  readonly coordinator: Coordinator;
+  readonly counters: Counters;
+  readonly vhost: string;
+  /** What the client calls itself, and where it is. */
+  readonly clientId: string;
+  readonly remoteHost: string;
+  /** Changes topics as the client's user. Rejects with a `BrokerError`. */
+  ask<T>(question: (channel: BrokerChannel, reply: Reply<T>) => void): Promise<T>;
+  after(milliseconds: number, task: () => void): Timer;
+  /** The client is told an address that only programs on that node's machine can reach. */
+  reportUnreachable(node: number, address: string): void;
+  /** Calls `task` if the client goes before the returned function was called. */
+  onGone(task: () => void): () => void;
+}
+
+/** Ends the connection: the client cannot be told otherwise. The text is for the log. */
+export class EndConnection extends Error {}
+
+/** Answers the requests of one operation. Null: the client expects no answer. */
+export type HandlerOf<A> =
+  A extends Api<infer Request, infer Answer>
+    ? (client: KafkaClient, request: Request, version: number) => Promise<Answer | null> | Answer | null
+    : never;

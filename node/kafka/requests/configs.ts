@@ -1,0 +1,130 @@
+// Shows and changes Kafka's settings of topics, and tells tools what there is to tell about nodes.
+
+import type { Topic } from '../../broker/topics/api.ts';
+import { BrokerError } from '../../errors.ts';
+import type { HandlerOf, KafkaClient } from '../client.ts';
+import { codeOf, ErrorCode } from '../errors.ts';
+import { noPause } from '../messages/api.ts';
+import type {
+  alterConfigs,
+  describeAcls,
+  describeConfigs,
+  describeLogDirs,
+  incrementalAlterConfigs,
+} from '../messages/topics.ts';
+import { changesStreams, settingProblem, settingsShown, streamArguments, usualsOf } from './settings.ts';
+
+const Resource = { topic: 2, broker: 4 } as const;
+/** What an incremental change does with a value. */
+const Operation = { set: 0, remove: 1, append: 2, subtract: 3 } as const;
+
+export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = (client, { resources }) => ({
+  pause: noPause,
+  resources: resources.map(({ kind, name, keys }) => {
+    const head = { kind, name, message: null, settings: [] };
+    // Nodes have Warren's own settings, which are in their files.
+    if (kind === Resource.broker) return { ...head, error: ErrorCode.none };
+    if (kind !== Resource.topic)
+      return { ...head, error: ErrorCode.invalidRequest, message: `there are no settings of kind ${kind}` };
+    const topic = client.topics.find(name, 'see');
+    if (topic instanceof BrokerError) return { ...head, error: codeOf(topic), message: topic.detail };
+    const settings = settingsShown(client.topics.settings(name), keys, usualsOf(topic));
+    return { ...head, error: ErrorCode.none, settings };
+  }),
+});
+
+interface Change {
+  readonly name: string;
+  readonly operation: number;
+  readonly value: string | null;
+}
+
+/** Changes the settings of one topic, or of none. Returns the error and its text. */
+async function change(
+  client: KafkaClient,
+  { kind, name }: { readonly kind: number; readonly name: string },
+  changes: readonly Change[],
+  replacesAll: boolean,
+  isTrial: boolean,
+) {
+  const refuse = (error: ErrorCode, message: string) => ({ kind, name, error, message });
+  if (kind !== Resource.topic)
+    return refuse(ErrorCode.invalidRequest, 'settings of nodes are in their files and variables: see the manual');
+  const topic: Topic | BrokerError = client.topics.find(name, 'configure');
+  if (topic instanceof BrokerError) return refuse(codeOf(topic), topic.detail);
+  const before = client.topics.settings(name);
+  const after: Record<string, string> = replacesAll ? {} : { ...before };
+  for (const { name: key, operation, value } of changes) {
+    const wanted = operation === Operation.remove ? null : merged(after[key], operation, value ?? '');
+    const problem = wanted === null ? null : settingProblem(key, wanted);
+    if (problem !== null) return refuse(ErrorCode.invalidConfig, problem);
+    if (wanted === null) delete after[key];
+    else after[key] = wanted;
+  }
+  if (isTrial) return { kind, name, error: ErrorCode.none, message: null };
+  // Streams first: after half a change the stored settings are the old ones, so a repetition tells the streams again.
+  if (changesStreams(before, after))
+    await client.ask<void>((_, reply) =>
+      client.topics.configure(topic, (declared) => streamArguments(after, declared, topic.isOfKafka), reply),
+    );
+  await client.ask<void>((_, reply) => client.topics.setSettings(name, after, reply));
+  return { kind, name, error: ErrorCode.none, message: null };
+}
+
+function merged(old: string | undefined, operation: number, value: string): string {
+  if (operation === Operation.set) return value;
+  const has = (old ?? '').split(',').filter((item) => item !== '');
+  const given = value.split(',');
+  const rest = has.filter((item) => !given.includes(item));
+  return (operation === Operation.append ? [...rest, ...given] : rest).join(',');
+}
+
+export const answerAlterConfigs: HandlerOf<typeof alterConfigs> = async (client, { resources, isTrial }) => ({
+  pause: noPause,
+  resources: await Promise.all(
+    resources.map((resource) => {
+      const changes = resource.settings.map((setting) => ({ ...setting, operation: Operation.set }));
+      return change(client, resource, changes, true, isTrial);
+    }),
+  ),
+});
+
+export const answerIncrementalAlterConfigs: HandlerOf<typeof incrementalAlterConfigs> = async (
+  client,
+  { resources, isTrial },
+) => ({
+  pause: noPause,
+  resources: await Promise.all(
+    resources.map((resource) => change(client, resource, resource.settings, false, isTrial)),
+  ),
+});
+
+/** Sizes of partitions, which tools show by node: this one has a replica of them, or passes on what another node says. */
+export const answerDescribeLogDirs: HandlerOf<typeof describeLogDirs> = async (client, { topics }) => {
+  const { node } = client.topics;
+  const wanted = topics === null ? client.topics.all() : topics.map(({ name }) => client.topics.find(name, 'see'));
+  const described = wanted.flatMap((topic) => {
+    if (topic instanceof BrokerError) return [];
+    const sizes = topic.partitions
+      .filter(({ replicas }) => replicas.includes(node))
+      .map(
+        (partition) =>
+          new Promise<{ partition: number; bytes: number; lag: number; isFuture: boolean }>((resolve) =>
+            client.topics.state(partition, (state) =>
+              resolve({ partition: partition.number, bytes: state?.bytes ?? 0, lag: 0, isFuture: false }),
+            ),
+          ),
+      );
+    return [Promise.all(sizes).then((partitions) => ({ name: topic.name, partitions }))];
+  });
+  const folder = { error: ErrorCode.none, folder: 'streams', topics: await Promise.all(described) };
+  return { pause: noPause, error: ErrorCode.none, folders: [{ ...folder, total: -1, usable: -1 }] };
+};
+
+export const answerDescribeAcls: HandlerOf<typeof describeAcls> = () => ({
+  pause: noPause,
+  error: ErrorCode.securityDisabled,
+  message:
+    'Users and their permissions are those of all protocols here: "warren users --help" shows how to change them',
+  resources: [],
+});

@@ -1,0 +1,176 @@
+// Makes, enlarges and deletes topics: each is an exchange with its streams, as `PUT /api/stream/super-streams` makes them.
+
+import type { Arguments } from '../../broker/api.ts';
+import { ofKafka, type Topic } from '../../broker/topics/api.ts';
+import { BrokerError } from '../../errors.ts';
+import type { HandlerOf, KafkaClient } from '../client.ts';
+import { codeOf, ErrorCode } from '../errors.ts';
+import { noPause } from '../messages/api.ts';
+import type { createPartitions, createTopics, deleteTopics } from '../messages/topics.ts';
+import { noUuid } from '../wire/types.ts';
+import { settingProblem, settingsShown, streamArguments, type TopicSettings } from './settings.ts';
+
+const partitionsMax = 1_000;
+const nameLengthMax = 249;
+
+/** The names that Kafka allows. */
+export const isTopicName = (name: string): boolean =>
+  name.length <= nameLengthMax && /^[A-Za-z0-9._-]+$/.test(name) && name !== '.' && name !== '..';
+
+/** An error for one topic of a request. */
+class TopicError extends Error {
+  readonly code: ErrorCode;
+  constructor(code: ErrorCode, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** Error and text for the client. Rethrows bugs. */
+function refusal(error: unknown): { readonly error: ErrorCode; readonly message: string } {
+  if (error instanceof TopicError) return { error: error.code, message: error.message };
+  if (!(error instanceof BrokerError)) throw error;
+  return { error: codeOf(error), message: error.detail };
+}
+
+const accepted = { error: ErrorCode.none, message: null } as const;
+
+const plainStream: Arguments = { 'x-queue-type': 'stream' };
+
+export async function createTopic(
+  client: KafkaClient,
+  name: string,
+  partitions: number,
+  settings: TopicSettings,
+): Promise<void> {
+  const exchange = { name, type: 'direct', durable: true, autoDelete: false, internal: false } as const;
+  await client.ask<void>((channel, reply) =>
+    channel.declareExchange({ ...exchange, arguments: { 'x-super-stream': true, [ofKafka]: true } }, reply),
+  );
+  if (Object.keys(settings).length > 0)
+    await client.ask<void>((_, reply) => client.topics.setSettings(name, settings, reply));
+  await addPartitions(client, name, 0, partitions, streamArguments(settings, plainStream, true));
+}
+
+async function addPartitions(
+  client: KafkaClient,
+  name: string,
+  from: number,
+  to: number,
+  declared: Arguments,
+): Promise<void> {
+  const add = async (number: number) => {
+    const stream = `${name}-${number}`;
+    const declaration = { name: stream, durable: true, exclusive: false, autoDelete: false, isPartition: true };
+    await client.ask((channel, reply) => channel.declareQueue({ ...declaration, arguments: declared }, reply));
+    const destination = { kind: 'queue', name: stream } as const;
+    const args = { 'x-stream-partition-order': number };
+    await client.ask<void>((channel, reply) =>
+      channel.bind({ source: name, destination, routingKey: `${number}`, arguments: args }, reply),
+    );
+  };
+  await Promise.all(Array.from({ length: to - from }, (_, number) => add(from + number)));
+}
+
+export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, isTrial }) => {
+  const { options } = client;
+  const nodes = client.topics.nodes().length;
+  const create = async (wanted: (typeof topics)[number]) => {
+    const { name, replicas, assignments, settings } = wanted;
+    const partitions = wanted.partitions === -1 ? options.partitions : wanted.partitions;
+    if (!isTopicName(name))
+      throw new TopicError(
+        ErrorCode.invalidTopic,
+        `'${name}' is no topic's name: use up to ${nameLengthMax} letters, digits, dots, dashes and underscores`,
+      );
+    if (topics.filter((other) => other.name === name).length > 1)
+      throw new TopicError(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
+    const existing = client.topics.find(name, 'configure');
+    if (!(existing instanceof BrokerError))
+      throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' exists`);
+    if (existing.code !== 'not-found') throw existing;
+    if (assignments.length > 0)
+      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the cluster places partitions itself: name no nodes');
+    if (partitions < 1 || partitions > partitionsMax)
+      throw new TopicError(ErrorCode.invalidPartitions, `partitions must be from 1 to ${partitionsMax}`);
+    if (replicas === 0 || replicas < -1 || replicas > Math.max(1, nodes))
+      throw new TopicError(
+        ErrorCode.invalidReplicationFactor,
+        `${replicas} replicas need as many nodes; there are ${nodes}`,
+      );
+    const given: Record<string, string> = {};
+    for (const { name: key, value } of settings) {
+      const problem = value === null ? null : settingProblem(key, value);
+      if (problem !== null) throw new TopicError(ErrorCode.invalidConfig, problem);
+      if (value !== null) given[key] = value;
+    }
+    if (!isTrial) await createTopic(client, name, partitions, given);
+    return { partitions, settings: settingsShown(given, null) };
+  };
+  const made = topics.map(async (wanted) => {
+    const { name } = wanted;
+    const head = { name, id: noUuid };
+    try {
+      const { partitions, settings } = await create(wanted);
+      const topic = client.topics.find(name, 'see');
+      const replicas = topic instanceof BrokerError ? wanted.replicas : topic.partitions[0]!.replicas.length;
+      return { ...head, ...accepted, partitions, replicas, settings };
+    } catch (error) {
+      return { ...head, ...refusal(error), partitions: -1, replicas: -1, settings: null };
+    }
+  });
+  return { pause: noPause, topics: await Promise.all(made) };
+};
+
+export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, names }, version) => {
+  const remove = async (topic: Topic) => {
+    const { name, isPartitioned, partitions } = topic;
+    for (const { stream } of partitions)
+      await client.ask((channel, reply) => channel.deleteQueue(stream, false, false, reply));
+    if (!isPartitioned) return;
+    await client.ask<void>((channel, reply) => channel.deleteExchange(name, false, reply));
+    await client.ask<void>((_, reply) => client.topics.setSettings(name, null, reply));
+  };
+  const wanted = version < 6 ? names : topics.map(({ name }) => name);
+  const answers = wanted.map(async (name) => {
+    const head = { name, id: noUuid };
+    // This node announces no ids of topics.
+    if (name === null) return { ...head, error: ErrorCode.unknownTopicId, message: 'topics have no ids here' };
+    try {
+      const topic = client.topics.find(name, 'configure');
+      if (topic instanceof BrokerError) throw topic;
+      await remove(topic);
+      return { ...head, ...accepted };
+    } catch (error) {
+      return { ...head, ...refusal(error) };
+    }
+  });
+  return { pause: noPause, topics: await Promise.all(answers) };
+};
+
+export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async (client, { topics, isTrial }) => {
+  const enlarge = async ({ name, count, assignments }: (typeof topics)[number]) => {
+    const topic = client.topics.find(name, 'configure');
+    if (topic instanceof BrokerError) throw topic;
+    const { partitions, isPartitioned } = topic;
+    const refuse = (text: string) => new TopicError(ErrorCode.invalidPartitions, text);
+    if (!isPartitioned)
+      throw refuse(`'${name}' is a single stream. Make a topic with partitions, and copy the records`);
+    if (count <= partitions.length || count > partitionsMax)
+      throw refuse(
+        `topic '${name}' has ${partitions.length} partitions: it can get up to ${partitionsMax}, and not ${count}`,
+      );
+    if ((assignments ?? []).length > 0)
+      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the cluster places partitions itself: name no nodes');
+    const declared = streamArguments(client.topics.settings(name), topic.declared, topic.isOfKafka);
+    if (!isTrial) await addPartitions(client, name, partitions.length, count, declared);
+  };
+  const answers = topics.map(async (wanted) => {
+    const { name } = wanted;
+    return enlarge(wanted).then(
+      () => ({ name, ...accepted }),
+      (error: unknown) => ({ name, ...refusal(error) }),
+    );
+  });
+  return { pause: noPause, topics: await Promise.all(answers) };
+};

@@ -1,0 +1,129 @@
+// Stores what producers send: one batch for each partition, confirmed when it is on the disks of a majority.
+
+import type { Appended, Topic, TopicPartition } from '../../broker/topics/api.ts';
+import { BrokerError } from '../../errors.ts';
+import { sizeClass } from '../../message/sizes.ts';
+import { type BatchProblem, batchProblem, readBatch, recordsIn } from '../../records/batch.ts';
+import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
+import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
+import { noPause } from '../messages/api.ts';
+import { type initProducerId, type produce, produceSince } from '../messages/records.ts';
+
+/** As for messages of all protocols: larger ones do not fit into the log. */
+const batchBytesMax = 16 * 1024 * 1024 - 1024;
+
+interface Refusal {
+  readonly error: ErrorCode;
+  readonly message: string;
+}
+
+const problems: Readonly<Record<BatchProblem, Refusal>> = {
+  corrupt: { error: ErrorCode.corruptMessage, message: 'the batch does not match its checksum' },
+  'old-format': {
+    error: ErrorCode.unsupportedForMessageFormat,
+    message: 'the records have the format of Kafka before 0.11: use a newer client',
+  },
+  invalid: { error: ErrorCode.invalidRecord, message: 'the batch contradicts itself' },
+  transactional: { error: ErrorCode.transactionalIdAuthorizationFailed, message: noTransactions },
+};
+
+const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> = {
+  'out-of-order': {
+    error: ErrorCode.outOfOrderSequence,
+    message: 'earlier records of this producer are missing',
+  },
+  'old-epoch': { error: ErrorCode.invalidProducerEpoch, message: 'the producer has begun again since' },
+  'no-room': { error: ErrorCode.notEnoughReplicas, message: 'a disk of the cluster is nearly full' },
+  'no-majority': {
+    error: ErrorCode.notEnoughReplicas,
+    message: 'the partition has no majority of its replicas at the moment',
+  },
+  unknown: { error: ErrorCode.requestTimedOut, message: 'no majority has confirmed the batch in time' },
+  refused: { error: ErrorCode.invalidRecord, message: 'the batch was refused' },
+  gone: { error: ErrorCode.unknownTopicOrPartition, message: 'the partition was deleted' },
+};
+
+export const answerProduce: HandlerOf<typeof produce> = async (client, request, version) => {
+  const { transactionalId, acks, topics } = request;
+  const refusal: Refusal | null =
+    version < produceSince
+      ? { error: ErrorCode.unsupportedVersion, message: 'this version of the request is too old' }
+      : transactionalId !== null
+        ? problems.transactional
+        : acks < -1 || acks > 1
+          ? { error: ErrorCode.invalidRequiredAcks, message: `acks must be all, 0 or 1, and not ${acks}` }
+          : null;
+  const answers = await Promise.all(
+    topics.map(async ({ name, partitions }) => {
+      const topic = client.topics.find(name, 'write');
+      const stored = partitions.map(async ({ partition, records }) => {
+        const outcome = refusal ?? (await store(client, topic, partition, records));
+        const isStored = 'offset' in outcome;
+        return {
+          partition,
+          error: isStored ? ErrorCode.none : outcome.error,
+          offset: isStored ? outcome.offset : -1,
+          appendTime: -1,
+          first: -1,
+          recordErrors: [],
+          message: isStored ? null : outcome.message,
+        };
+      });
+      return { name, partitions: await Promise.all(stored) };
+    }),
+  );
+  // The session pauses as long: that slows clients that ignore the field.
+  if (acks !== 0) return { topics: answers, pause: client.topics.waitMilliseconds };
+  // The client hears nothing else, so the end of its connection must tell it.
+  const failed = answers.flatMap(({ partitions }) => partitions).find(({ error }) => error !== ErrorCode.none);
+  if (failed !== undefined) throw new EndConnection(`records without acknowledgement were refused: ${failed.message}`);
+  return null;
+};
+
+/** Begins to store the batch before it returns, so that batches keep their order. */
+function store(
+  client: KafkaClient,
+  topic: Topic | BrokerError,
+  number: number,
+  records: Buffer | null,
+): Promise<Refusal | { readonly offset: number }> | Refusal {
+  if (topic instanceof BrokerError) return { error: codeOf(topic), message: topic.detail };
+  const partition = topic.partitions[number];
+  if (partition === undefined)
+    return { error: ErrorCode.unknownTopicOrPartition, message: `topic '${topic.name}' has no partition ${number}` };
+  if (records === null) return { error: ErrorCode.invalidRecord, message: 'there are no records' };
+  if (records.length > batchBytesMax)
+    return { error: ErrorCode.messageTooLarge, message: `a batch may have ${batchBytesMax} bytes at most` };
+  const problem = batchProblem(records);
+  if (problem !== null) return problems[problem];
+  if (client.topics.settings(topic.name)['cleanup.policy']?.includes('compact') && !haveKeys(client, records))
+    return {
+      error: ErrorCode.invalidRecord,
+      message: `topic '${topic.name}' is compacted, so each record needs a key`,
+    };
+  return append(client, partition, records);
+}
+
+function append({ topics, counters }: KafkaClient, partition: TopicPartition, batch: Buffer) {
+  const count = recordsIn(batch);
+  counters.publishes += count;
+  counters.publishesToConfirm += count;
+  // As they came: most are compressed together.
+  counters.publishedBytes += batch.length;
+  counters.sizes[sizeClass(batch.length / count)]! += count;
+  return new Promise<Refusal | { readonly offset: number }>((resolve) =>
+    topics.append(partition, batch, count, (outcome) => {
+      const isStored = outcome.kind === 'stored';
+      counters[isStored ? 'confirmed' : 'refused'] += count;
+      resolve(isStored ? outcome : outcomes[outcome.kind]);
+    }),
+  );
+}
+
+const haveKeys = ({ options }: KafkaClient, batch: Buffer): boolean =>
+  readBatch(batch, options.unpackedBytesMax)?.every(({ key }) => key !== null) === true;
+
+export const answerInitProducerId: HandlerOf<typeof initProducerId> = ({ topics }, { transactionalId }) =>
+  transactionalId === null
+    ? { pause: noPause, error: ErrorCode.none, producer: topics.newProducer(), epoch: 0 }
+    : { pause: noPause, error: ErrorCode.transactionalIdAuthorizationFailed, producer: -1n, epoch: -1 };

@@ -1,0 +1,88 @@
+// Reads messages that come from another broker. They are stored unchanged, and most headers have no effect, because they have acted there already.
+// Only priority, expiration and the ordered group still apply. PURE.
+//
+//   batch = *( u32 bytes, exchange and routing key as two short strings, u32 bytes, property flags and list, u32 bytes, body )
+
+import { ByteReader } from './bytes.ts';
+import { groupHeader } from './extras.ts';
+import { PropertyScan, parseExpiration, withHeaders } from './properties.ts';
+import { FieldPicker } from './table.ts';
+import type { Traits } from './types.ts';
+
+/** Additional routing keys, and counts that a broker writes at each delivery. */
+const spentHeaders = ['CC', 'BCC', 'x-delivery-count', 'x-acquired-count'];
+
+export interface MovedMessage {
+  /** Exchange and routing key of the message's first publish, as consumers see them. */
+  readonly key: Buffer;
+  readonly properties: Buffer;
+  readonly body: Buffer;
+  readonly traits: Traits;
+}
+
+/** Encodes one message of a batch, as pieces. */
+export function encodeMoved(key: Buffer, properties: Buffer, body: readonly Buffer[]): Buffer[] {
+  const bodyBytes = body.reduce((sum, { length }) => sum + length, 0);
+  return [lengthOf(key.length), key, lengthOf(properties.length), properties, lengthOf(bodyBytes), ...body];
+}
+
+function lengthOf(bytes: number): Buffer {
+  const length = Buffer.alloc(4);
+  length.writeUInt32BE(bytes);
+  return length;
+}
+
+/** Reads a batch. Null: it is not well formed. `batch`: names the messages, so that a repeated batch is stored once. */
+export function readMoved(bytes: Buffer, batch: string): readonly MovedMessage[] | null {
+  const reader = new ByteReader(bytes);
+  const messages: MovedMessage[] = [];
+  while (reader.at < reader.end) {
+    const [key, received, body] = [nextOf(reader), nextOf(reader), nextOf(reader)];
+    if (reader.failed || !isKey(key)) return null;
+    const message = readOne(key, received, body, `${batch} ${messages.length}`);
+    if (message === null) return null;
+    messages.push(message);
+  }
+  return messages;
+}
+
+/** Returns the next piece without copying it, because a body may be large. */
+function nextOf(reader: ByteReader): Buffer {
+  const length = reader.u32();
+  const at = reader.take(length);
+  return at < 0 ? Buffer.alloc(0) : reader.bytes.subarray(at, at + length);
+}
+
+const scan = new PropertyScan();
+const headers = new FieldPicker([groupHeader, ...spentHeaders]);
+
+function readOne(key: Buffer, received: Buffer, body: Buffer, repeatId: string): MovedMessage | null {
+  if (!scan.scan(received, 0, received.length)) return null;
+  const { priority, headersStart, headersEnd, expirationStart, expirationEnd } = scan;
+  const expiration = expirationStart < 0 ? -1 : parseExpiration(received, expirationStart, expirationEnd);
+  const isPicked = headersStart >= 0 && headers.pick(new ByteReader(received, headersStart, headersEnd));
+  const { [groupHeader]: group, ...spent } = isPicked ? headers.values : {};
+  const hasSpent = Object.values(spent).some((value) => value !== undefined);
+  const wishes = {
+    delay: 0,
+    delayProblem: null,
+    repeatId,
+    repeatServed: -1,
+    group: typeof group === 'string' ? group : null,
+    tellsPlace: false,
+  };
+  return {
+    key,
+    properties: hasSpent ? withHeaders(received, spentHeaders, []) : received,
+    body,
+    traits: { moreKeys: [], received: null, priority, expiration, wishes },
+  };
+}
+
+/** Whether these bytes are two short strings. */
+function isKey(key: Buffer): boolean {
+  const reader = new ByteReader(key);
+  reader.shortString();
+  reader.shortString();
+  return reader.isDone;
+}

@@ -1,0 +1,216 @@
+// The open doors of a running node. All listening for clients happens here, for every protocol. `door.ts` describes the life of a door.
+//
+// State owned: open doors, the addresses where they listen, and the node's identity for all clients with TLS.
+// Invariant: each open port listens on at least one address, or the node does not start. Optional ports that are taken are closed from the start on.
+
+import type { Server } from 'node:net';
+import { createNet, type ListenAddress, type OsNet, type StartListening, startListening } from '../../cluster/index.ts';
+import type { ConnectionDoor, Door, DoorPort, OpenDoor, RequestDoor, ServingNode } from '../door.ts';
+import { isMissingAddress } from '../errors.ts';
+import type { HttpSources } from '../http/sources.ts';
+import type { ClientSocket } from '../listener/client-socket.ts';
+import { sumCounters } from '../listener/counters.ts';
+import type { Endpoint, Listener, ListenerMeasures } from '../listener/listener.ts';
+import type { ListenerLog } from '../listener/protocol.ts';
+import type { Key, Settings } from '../settings/index.ts';
+import type { LoginCounts } from '../statistics/counts.ts';
+import { holdPort, listenAddresses } from './listen-check.ts';
+import { ProxyFront } from './proxy-front.ts';
+import { readTls, watchTls } from './tls.ts';
+
+interface Opened<D extends Door, O extends OpenDoor> {
+  readonly door: D;
+  readonly open: O;
+  endpoints: readonly Endpoint[];
+}
+
+export class OpenDoors {
+  readonly #doors: readonly Door[];
+  readonly #settings: Settings;
+  readonly #log: ListenerLog;
+  /** How servers get the connections of a port that all processes of the node share. */
+  readonly #listenShared: StartListening;
+  /** The networks of such ports. `secure`: the one with TLS; null: no port has TLS. */
+  readonly #shared: { readonly plain: OsNet; secure: OsNet | null };
+  /** The networks of ports that this process has for itself. */
+  readonly #own: { readonly plain: OsNet; secure: OsNet | null };
+  /** Reads what load balancers tell; null: there are none. */
+  readonly #front: ProxyFront | null;
+  #stopWatching: () => void = () => {};
+  readonly #forRequests: Opened<RequestDoor, OpenDoor>[] = [];
+  readonly #forConnections: Opened<ConnectionDoor, Listener>[] = [];
+  /** Configured hosts that this machine does not have, and that the log has already reported. */
+  readonly #missingHosts = new Set<string>();
+  readonly #optional: ReadonlySet<Key>;
+  /** Keeps optional ports from other programs until their doors listen. */
+  readonly #held = new Map<Key, readonly Server[]>();
+  readonly #taken = new Set<Key>();
+
+  /** `optional`: the ports without which the node starts if they are taken. `listenShared`: for one of several processes of a node. */
+  constructor(
+    doors: readonly Door[],
+    settings: Settings,
+    log: ListenerLog,
+    optional: readonly Key[] = [],
+    listenShared: StartListening = startListening,
+  ) {
+    this.#listenShared = listenShared;
+    const proxies = settings['proxies.tcp'];
+    const front = proxies.length === 0 ? null : new ProxyFront(proxies, settings['amqp.handshake.milliseconds'], log);
+    this.#front = front;
+    this.#shared = { plain: createNet({ listen: listenShared, front }), secure: null };
+    this.#own = { plain: createNet({ front }), secure: null };
+    this.#doors = doors;
+    this.#settings = settings;
+    this.#log = log;
+    this.#optional = new Set(optional);
+  }
+
+  /** The ports of all doors. Closed ones have the number 0. */
+  get ports(): readonly DoorPort[] {
+    return this.#doors.flatMap((door) => this.#portsOf(door));
+  }
+
+  #portsOf(door: Door): DoorPort[] {
+    return door.ports(this.#settings).map((port) => (this.#taken.has(port.key) ? { ...port, port: 0 } : port));
+  }
+
+  /** Opens the doors for requests, and listens for them. */
+  async openForRequests(node: HttpSources): Promise<void> {
+    const tls = readTls(this.#settings);
+    if (!tls.ok) throw new Error(tls.error);
+    if (tls.identity !== null) {
+      const shared = createNet({ tls: tls.identity, listen: this.#listenShared, front: this.#front });
+      const own = createNet({ tls: tls.identity, front: this.#front });
+      [this.#shared.secure, this.#own.secure] = [shared, own];
+      this.#stopWatching = watchTls(this.#settings, this.#log, (identity) => {
+        for (const net of [shared, own]) net.identify(identity);
+      });
+    }
+    for (const port of this.ports) if (port.port !== 0 && this.#optional.has(port.key)) await this.#hold(port);
+    for (const door of this.#doors)
+      if (door.kind === 'requests')
+        this.#forRequests.push({ door, open: await door.open(this.#settings, node), endpoints: [] });
+    for (const opened of this.#forRequests) await this.#listen(opened);
+  }
+
+  async #hold(port: DoorPort): Promise<void> {
+    const held: Server[] = [];
+    const busy = await holdPort(port, held);
+    this.#held.set(port.key, held);
+    if (busy === null) return;
+    this.#release(port.key);
+    this.#taken.add(port.key);
+    const { key, port: number, purpose } = port;
+    this.#log.warn(
+      { ...busy, port: number },
+      `port ${number} is taken, so this node has no port for ${purpose}: ${key} names another one, or 0 for none`,
+    );
+  }
+
+  #release(key: Key): void {
+    for (const server of this.#held.get(key) ?? []) server.close();
+    this.#held.delete(key);
+  }
+
+  /** Opens the doors for connections; `listenForConnections` lets clients in. */
+  async openForConnections(node: ServingNode): Promise<void> {
+    for (const door of this.#doors)
+      if (door.kind === 'connections')
+        this.#forConnections.push({ door, open: await door.open(this.#settings, node), endpoints: [] });
+  }
+
+  async listenForConnections(): Promise<void> {
+    for (const opened of this.#forConnections) await this.#listen(opened);
+  }
+
+  async #listen(opened: Opened<Door, OpenDoor>): Promise<void> {
+    for (const port of this.#portsOf(opened.door)) {
+      if (port.port === 0) continue;
+      const endpoints = await this.#listenOn(opened.open, port);
+      opened.endpoints = [...opened.endpoints, ...endpoints];
+    }
+  }
+
+  /** Listens on all addresses of a port that this machine has. */
+  async #listenOn(door: OpenDoor, port: DoorPort): Promise<Endpoint[]> {
+    const { protocol, hasTls, isPerProcess = false } = port;
+    const nets = isPerProcess ? this.#own : this.#shared;
+    const net = hasTls ? nets.secure! : nets.plain;
+    const endpoints: Endpoint[] = [];
+    let missing: unknown = null;
+    this.#release(port.key);
+    const { connectionsMax } = door;
+    for (const one of listenAddresses(port.hosts, port.port)) {
+      const address = { ...one, connectionsMax };
+      try {
+        endpoints.push({ protocol, host: address.host, port: await door.listen(address, net, port), hasTls });
+      } catch (error) {
+        if (!isMissingAddress(error)) throw error;
+        missing = error;
+        this.#reportMissing(address);
+      }
+    }
+    if (endpoints.length === 0) throw missing;
+    return endpoints;
+  }
+
+  #reportMissing({ host }: ListenAddress): void {
+    if (this.#missingHosts.has(host)) return;
+    this.#missingHosts.add(host);
+    this.#log.warn({ host }, 'the node does not listen on this address, because the machine lacks it');
+  }
+
+  /** Refuses new connections. Requests are still answered. */
+  async stopAccepting(): Promise<void> {
+    await Promise.all(this.#forConnections.map(({ open }) => open.stopAccepting()));
+    for (const opened of this.#forConnections) opened.endpoints = [];
+  }
+
+  /** Ends all connections. */
+  async disconnectClients(): Promise<void> {
+    await Promise.all(this.#forConnections.map(({ open }) => open.close()));
+  }
+
+  /** Closes the doors for requests, too. */
+  async close(): Promise<void> {
+    this.#stopWatching();
+    for (const key of [...this.#held.keys()]) this.#release(key);
+    await Promise.all(this.#forRequests.splice(0).map(({ open }) => open.close()));
+  }
+
+  /** Every address where clients can reach this node. */
+  get endpoints(): readonly Endpoint[] {
+    return [...this.#forConnections, ...this.#forRequests].flatMap(({ endpoints }) => endpoints);
+  }
+
+  get listeners(): readonly Listener[] {
+    return this.#forConnections.map(({ open }) => open);
+  }
+
+  get connectionsMax(): number {
+    return this.listeners.reduce((sum, { options }) => sum + options.connectionsMax, 0);
+  }
+
+  *clients(): Generator<ClientSocket> {
+    for (const { clients } of this.listeners) yield* clients;
+  }
+
+  /** Logins by protocol. */
+  get logins(): Readonly<Record<string, LoginCounts>> {
+    const all = [...this.#forConnections, ...this.#forRequests];
+    return Object.fromEntries(all.map(({ open }) => [open.protocol, { ...open.logins }]));
+  }
+
+  /** Connections of all doors together. */
+  measures(): ListenerMeasures {
+    const all = this.listeners.map((listener) => listener.measures());
+    const sum = (name: 'connections' | 'channels' | 'held') => all.reduce((total, one) => total + one[name], 0);
+    return {
+      connections: sum('connections'),
+      channels: sum('channels'),
+      held: sum('held'),
+      counters: sumCounters(all.map(({ counters }) => counters)),
+    };
+  }
+}

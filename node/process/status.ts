@@ -1,0 +1,93 @@
+// A node's health, derived from the status of its cluster part. Pure.
+
+/** The part of the cluster's status that health depends on. */
+export interface StatusView {
+  readonly clusterId?: string;
+  /** This node's cluster part is up to date enough to serve clients. */
+  readonly ready: boolean;
+  /** This node's replicas. */
+  readonly groups: readonly {
+    /** `meta`, or `shard-1` and so on. */
+    readonly name: string;
+    /** Number of the leader's node; 0: none known. */
+    readonly leader: number;
+    /** Why this replica stopped applying; null: it runs. */
+    readonly halted?: string | null;
+    /** What the rebuild of a damaged replica waits for; null: it is not damaged, or the rebuild has started. */
+    readonly waitsFor?: string | null;
+    /** The replica has not recovered all its lost entries yet. */
+    readonly repairing?: boolean;
+    /** Numbers of other nodes whose replicas are damaged. */
+    readonly damagedOn?: readonly number[];
+  }[];
+  /** Why publishers are paused, or null. */
+  readonly alarm?: string | null;
+  /** This node leads nothing, for maintenance. */
+  readonly drained?: boolean;
+}
+
+/** The phase of this process. */
+export type Phase = 'starting' | 'running' | 'stopping';
+
+export interface Health {
+  readonly status: 'ok' | 'unavailable';
+  /** Why the node is not healthy: at most `reasonsMax` texts; empty when it is. */
+  readonly reasons: readonly string[];
+  /** Problems that need attention although clients are served; omitted without any. At most `reasonsMax`. */
+  readonly warnings?: readonly string[];
+}
+
+export const reasonsMax = 32;
+
+/** The command that rebuilds this node's replica of a group. `http`: the node's HTTP address. */
+export const rebuildCommand = (group: string, http: string): string => `warren rebuild ${group} --http ${http}`;
+
+/** Ok: this node accepts clients, every group that it has a replica of has a leader, and none is halted. `http`: this node's address, for advice. */
+export function healthOf(
+  phase: Phase,
+  status: StatusView | null,
+  formingWith: string | null = null,
+  http: string | null = null,
+): Health {
+  const reasons: string[] = [];
+  if (formingWith !== null) reasons.push(formingWith);
+  else if (phase !== 'running') reasons.push(`node is ${phase}`);
+  else if (status === null || !status.ready) reasons.push('cluster is not ready');
+  const warnings: string[] = [];
+  if (typeof status?.alarm === 'string') warnings.push(`publishers wait: ${status.alarm}`);
+  for (const group of status?.groups ?? []) {
+    const { name, halted, waitsFor, damagedOn = [] } = group;
+    const elsewhere = damagedOn.length === 0 ? '' : `; damaged on node ${damagedOn.join(', ')} too`;
+    if (typeof halted === 'string' && typeof waitsFor === 'string')
+      reasons.push(`${name} is halted: ${halted}; its rebuild will start by itself, but ${waitsFor}${elsewhere}`);
+    else if (typeof halted === 'string') {
+      const remedy = http === null ? '' : `; to rebuild it: ${rebuildCommand(name, http)}`;
+      reasons.push(`${name} is halted: ${halted}${remedy}`);
+    } else if (group.leader === 0) {
+      const damaged = damagedOn.length === 0 ? '' : `: its replicas on node ${damagedOn.join(', ')} are damaged`;
+      reasons.push(`${name} has no leader${damaged}`);
+    } else if (group.repairing === true) warnings.push(`${name} is being rebuilt on this node`);
+    else if (damagedOn.length > 0) warnings.push(`${name} is damaged on node ${damagedOn.join(', ')}`);
+  }
+  return {
+    status: reasons.length === 0 ? 'ok' : 'unavailable',
+    reasons: reasons.slice(0, reasonsMax),
+    ...(warnings.length === 0 ? {} : { warnings: warnings.slice(0, reasonsMax) }),
+  };
+}
+
+/**
+ * Whether new clients should come to this node, and the next node of an upgrade may stop. A lost majority, and a halted replica, do not count: no node
+ * would be left for clients if all nodes share the trouble.
+ */
+export function readinessOf(phase: Phase, status: StatusView | null, formingWith: string | null = null): Health {
+  const { reasons } = healthOf(phase, status === null ? null : { ready: status.ready, groups: [] }, formingWith);
+  // With a leader there is a majority, so other nodes have the replica.
+  const rebuilding = (status?.groups ?? []).filter(({ leader, repairing }) => leader !== 0 && repairing === true);
+  const all = [
+    ...reasons,
+    ...rebuilding.map(({ name }) => `${name} is being rebuilt on this node`),
+    ...(status?.drained === true ? ['this node is drained for its maintenance'] : []),
+  ];
+  return { status: all.length === 0 ? 'ok' : 'unavailable', reasons: all.slice(0, reasonsMax) };
+}

@@ -1,0 +1,188 @@
+// Batches of records in the format of Kafka: checks what producers send, and reads and writes records. `cluster/machine/streams/record-batch.ts` has the
+// fields of the head, and how streams keep a batch. PURE.
+//
+//   record = varint bytes after this field | i8 0 | varint time, from the batch's first | varint offset, from the batch's first | sized key | sized value
+//            varint number of headers, each a sized name and a sized value;   sized = varint bytes, −1: null
+//
+// Offsets and the leader's epoch lie before the checksum's range: the broker sets them, and leaves everything else as the producer sent it.
+
+import { gzipSync } from 'node:zlib';
+import { batchHeadBytes, recordsPerByteMax } from '../../cluster/index.ts';
+import { crc32c } from './crc32c.ts';
+import { type Codec, codecs, unpack } from './unpack.ts';
+import { signedBytes, VarintReader, writeSigned } from './varints.ts';
+
+const at = {
+  length: 8,
+  epoch: 12,
+  magic: 16,
+  crc: 17,
+  attributes: 21,
+  lastDelta: 23,
+  firstTime: 27,
+  highestTime: 35,
+  producer: 43,
+  sequence: 53,
+  records: 57,
+} as const;
+const magic = 2;
+const attribute = { codec: 7, appendTime: 8, transactional: 16, control: 32 } as const;
+/** Bytes of offset and length, which the length does not count. */
+const uncounted = 12;
+
+export interface KafkaRecord {
+  /** Milliseconds since 1970. */
+  readonly time: number;
+  readonly key: Buffer | null;
+  readonly value: Buffer | null;
+  readonly headers: readonly (readonly [name: string, value: Buffer | null])[];
+}
+
+export type BatchProblem = 'corrupt' | 'old-format' | 'invalid' | 'transactional';
+
+/** Returns why a producer's bytes are not one whole batch that may be stored, or null. */
+export function batchProblem(bytes: Buffer): BatchProblem | null {
+  if (bytes.length < batchHeadBytes) return 'corrupt';
+  if (bytes[at.magic]! < magic) return 'old-format';
+  const length = bytes.readInt32BE(at.length) + uncounted;
+  if (bytes[at.magic] !== magic || length < batchHeadBytes || length > bytes.length) return 'corrupt';
+  if (crc32c(bytes, at.attributes, length) !== bytes.readUInt32BE(at.crc)) return 'corrupt';
+  const attributes = bytes.readInt16BE(at.attributes);
+  const records = bytes.readInt32BE(at.records);
+  if ((attributes & attribute.transactional) !== 0) return 'transactional';
+  const isValid =
+    length === bytes.length &&
+    (attributes & attribute.control) === 0 &&
+    (attributes & attribute.codec) < codecs.length &&
+    records >= 1 &&
+    records <= length * recordsPerByteMax &&
+    bytes.readInt32BE(at.lastDelta) === records - 1;
+  return isValid ? null : 'invalid';
+}
+
+/** Number of records of a batch. */
+export const recordsIn = (batch: Buffer): number => batch.readInt32BE(at.records);
+
+const codecOf = (head: Buffer, start: number): Codec =>
+  codecs[head.readInt16BE(start + at.attributes) & attribute.codec] ?? 'none';
+
+/** Highest time of a batch whose head begins at `start`. */
+export const highestTimeOf = (head: Buffer, start: number): number =>
+  Number(head.readBigInt64BE(start + at.highestTime));
+
+/** A record and its offset, counted from that of its batch. */
+export interface PlacedRecord extends KafkaRecord {
+  readonly place: number;
+}
+
+/** The records of a checked batch. `head`: its bytes from `start` on; `body`: those after the head. Null: they are damaged, or too large when unpacked. */
+export function readRecords(head: Buffer, start: number, body: Buffer, bytesMax: number): PlacedRecord[] | null {
+  const bytes = unpack(codecOf(head, start), body, bytesMax);
+  if (bytes === null) return null;
+  const count = head.readInt32BE(start + at.records);
+  const firstTime = Number(head.readBigInt64BE(start + at.firstTime));
+  const hasAppendTime = (head.readInt16BE(start + at.attributes) & attribute.appendTime) !== 0;
+  // Only compaction leaves gaps. Producers' own numbers count for nothing.
+  const hasGaps = head.readInt32BE(start + at.lastDelta) !== count - 1;
+  const records: PlacedRecord[] = [];
+  const reader = new VarintReader(bytes);
+  for (let number = 0; number < count; number++) {
+    const record = readRecord(reader);
+    if (reader.failed) return null;
+    const time = hasAppendTime ? highestTimeOf(head, start) : firstTime + record.time;
+    records.push({ ...record, time, place: hasGaps ? record.place : number });
+  }
+  return records;
+}
+
+/** The records of a checked batch that lies in one piece. Null: they are damaged, or too large when unpacked. */
+export const readBatch = (batch: Buffer, bytesMax: number): KafkaRecord[] | null =>
+  readRecords(batch, 0, batch.subarray(batchHeadBytes), bytesMax);
+
+function readRecord(outer: VarintReader): PlacedRecord {
+  const length = outer.signed();
+  const reader = new VarintReader(outer.bytes, outer.at, outer.at + length);
+  outer.take(length);
+  if (outer.failed) return noRecord;
+  reader.take(1);
+  const time = reader.signed();
+  const place = reader.signed();
+  const [key, value] = [reader.sized(), reader.sized()];
+  const headers: [string, Buffer | null][] = [];
+  for (let left = reader.signed(); left > 0 && !reader.failed; left--)
+    headers.push([reader.sized()?.toString('utf8') ?? '', reader.sized()]);
+  if (reader.failed) outer.failed = true;
+  return { time, key, value, headers, place };
+}
+const noRecord: PlacedRecord = { place: 0, time: 0, key: null, value: null, headers: [] };
+
+/**
+ * Returns a batch of at least one record, uncompressed, with this first offset. `places`: the offsets of the records, counted from the first one; absent: they
+ * have no gaps.
+ */
+export function writeBatch(
+  records: readonly KafkaRecord[],
+  offset: number,
+  places: readonly number[] = records.map((_, number) => number),
+): Buffer {
+  const firstTime = records[0]!.time;
+  const headers = records.map((record) => record.headers.map(([name, value]) => [Buffer.from(name), value] as const));
+  const sizes = records.map((record, number) => {
+    const { time, key, value } = record;
+    let bytes = 1 + signedBytes(time - firstTime) + signedBytes(places[number]!) + sizedBytes(key) + sizedBytes(value);
+    bytes += signedBytes(headers[number]!.length);
+    for (const [name, text] of headers[number]!) bytes += sizedBytes(name) + sizedBytes(text);
+    return bytes;
+  });
+  const bytes = sizes.reduce((sum, size) => sum + signedBytes(size) + size, batchHeadBytes);
+  const batch = Buffer.allocUnsafe(bytes);
+  let end = batchHeadBytes;
+  let highestTime = firstTime;
+  for (const [number, { time, key, value }] of records.entries()) {
+    end = writeSigned(batch, sizes[number]!, end);
+    batch[end++] = 0;
+    end = writeSigned(batch, places[number]!, writeSigned(batch, time - firstTime, end));
+    end = writeSized(batch, value, writeSized(batch, key, end));
+    end = writeSigned(batch, headers[number]!.length, end);
+    for (const [name, text] of headers[number]!) end = writeSized(batch, text, writeSized(batch, name, end));
+    highestTime = Math.max(highestTime, time);
+  }
+  batch.writeInt32BE(bytes - uncounted, at.length);
+  batch[at.magic] = magic;
+  batch.writeInt16BE(0, at.attributes);
+  batch.writeInt32BE(places[places.length - 1]!, at.lastDelta);
+  batch.writeBigInt64BE(BigInt(firstTime), at.firstTime);
+  batch.writeBigInt64BE(BigInt(highestTime), at.highestTime);
+  // No producer, no epoch, no sequence.
+  batch.fill(0xff, at.producer, at.records);
+  batch.writeInt32BE(records.length, at.records);
+  writePlace(batch, 0, offset);
+  batch.writeUInt32BE(crc32c(batch, at.attributes), at.crc);
+  return batch;
+}
+
+/** Sets what the broker decides: the first offset, and the leader's epoch, which is always 0 here. */
+export function writePlace(batch: Buffer, start: number, offset: number): void {
+  batch.writeBigInt64BE(BigInt(offset), start);
+  batch.writeInt32BE(0, start + at.epoch);
+}
+
+const sizedBytes = (bytes: Buffer | null): number =>
+  bytes === null ? signedBytes(-1) : signedBytes(bytes.length) + bytes.length;
+function writeSized(target: Buffer, bytes: Buffer | null, start: number): number {
+  const end = writeSigned(target, bytes === null ? -1 : bytes.length, start);
+  return bytes === null ? end : end + bytes.copy(target, end);
+}
+
+/** The same batch with its records packed by gzip, which all clients can read. */
+export function packed(batch: Buffer): Buffer {
+  const records = gzipSync(batch.subarray(batchHeadBytes));
+  const bytes = Buffer.concat([batch.subarray(0, batchHeadBytes), records]);
+  bytes.writeInt32BE(bytes.length - uncounted, at.length);
+  bytes.writeInt16BE(bytes.readInt16BE(at.attributes) | codecs.indexOf('gzip'), at.attributes);
+  bytes.writeUInt32BE(crc32c(bytes, at.attributes), at.crc);
+  return bytes;
+}
+
+/** True if the records of a batch whose head begins at `start` are compressed. */
+export const isPacked = (head: Buffer, start: number): boolean => codecOf(head, start) !== 'none';

@@ -1,0 +1,98 @@
+// How records of Kafka's clients look to clients of AMQP and HTTP, and the other way round. The manual has the table. PURE.
+//
+//   key            header `x-kafka-key`: text, or bytes if it is no UTF-8
+//   value          body; without a value: empty, with the header `x-kafka-null: true`
+//   headers        headers; those with the name of a property, such as `content-type`, are that property
+//   time           property `timestamp`, in seconds, and header `timestamp_in_ms`, as RabbitMQ writes both
+
+import type { Arguments, ArgumentValue } from '../../cluster/index.ts';
+import { encodeProperties, type MessageProperties, propertyKinds, readProperties } from '../message/fields.ts';
+import { bodyOf } from '../message/stored.ts';
+import { encodeShortString } from '../message/table.ts';
+import type { StoredMessage } from '../message/types.ts';
+import type { KafkaRecord } from './batch.ts';
+
+const keyHeader = 'x-kafka-key';
+const nullHeader = 'x-kafka-null';
+const timeHeader = 'timestamp_in_ms';
+const millisecondsMax = Number.MAX_SAFE_INTEGER;
+const shortBytesMax = 255;
+
+type TextProperty = {
+  [K in keyof typeof propertyKinds]: (typeof propertyKinds)[K] extends 'text' ? K : never;
+}[keyof typeof propertyKinds];
+/** Properties that only AMQP gives a meaning to. */
+const notCarried: readonly string[] = ['expiration', 'userId', 'clusterId', 'replyTo'];
+const carried = (Object.keys(propertyKinds) as (keyof typeof propertyKinds)[]).filter(
+  (name): name is TextProperty => propertyKinds[name] === 'text' && !notCarried.includes(name),
+);
+/** `content-type` and the like, by the name of the field. */
+const headerOf = new Map(carried.map((name) => [name, name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)]));
+const propertyOf = new Map(Array.from(headerOf, ([name, header]) => [header, name]));
+
+/** `queue`: the name of the stream, which stands for the routing key. */
+export function messageOf({ time, key, value, headers }: KafkaRecord, queue: string): StoredMessage {
+  const table: Record<string, ArgumentValue> = {};
+  const properties: Record<string, string> = {};
+  for (const [name, bytes] of headers) {
+    const text = bytes === null ? null : textOf(bytes);
+    const property = propertyOf.get(name);
+    if (property !== undefined && typeof text === 'string' && bytes!.length <= shortBytesMax)
+      properties[property] = text;
+    else table[name] = text;
+  }
+  if (key !== null) table[keyHeader] = textOf(key);
+  if (value === null) table[nullHeader] = true;
+  const hasTime = time >= 0 && time <= millisecondsMax;
+  if (hasTime) table[timeHeader] = time;
+  const given: MessageProperties = {
+    ...properties,
+    ...(Object.keys(table).length === 0 ? {} : { headers: table }),
+    ...(hasTime ? { timestamp: Math.floor(time / 1000) } : {}),
+    deliveryMode: 2,
+  };
+  const head = Buffer.concat([noExchange, encodeShortString(queue)]);
+  const encoded = encodeProperties(given);
+  const body = value ?? nothing;
+  const payload = Buffer.concat([head, encoded, body]);
+  const bodyStart = head.length + encoded.length;
+  const propertiesStart = head.length;
+  return { payload, keyStart: 0, propertiesStart, bodyStart, bodyEnd: payload.length, before: [] };
+}
+const noExchange = encodeShortString('');
+const nothing = Buffer.alloc(0);
+
+/** `storedAt`: the time of a message that has none itself. */
+export function recordOf(message: StoredMessage, storedAt: number): KafkaRecord {
+  const { payload, propertiesStart, bodyStart } = message;
+  const { headers: table = {}, timestamp, ...others } = readProperties(payload.subarray(propertiesStart, bodyStart));
+  const { [keyHeader]: key, [nullHeader]: isNull, [timeHeader]: exactTime, ...further } = table;
+  const headers: [string, Buffer | null][] = [];
+  for (const [name, header] of headerOf) {
+    const text = others[name];
+    if (text !== undefined) headers.push([header, Buffer.from(text)]);
+  }
+  for (const [name, value] of Object.entries(further as Arguments)) headers.push([name, bytesOf(value)]);
+  const seconds = timestamp === undefined ? storedAt : timestamp * 1000;
+  return {
+    time:
+      typeof exactTime === 'number' && Number.isSafeInteger(exactTime) ? exactTime : Math.min(seconds, millisecondsMax),
+    key: key === undefined ? null : bytesOf(key),
+    value: isNull === true ? null : bodyOf(message),
+    headers,
+  };
+}
+
+function textOf(bytes: Buffer): ArgumentValue {
+  const text = bytes.toString('utf8');
+  return text.includes('\ufffd') && !Buffer.from(text).equals(bytes) ? { bytes: bytes.toString('base64') } : text;
+}
+
+function bytesOf(value: ArgumentValue): Buffer | null {
+  if (value === null) return null;
+  if (typeof value === 'string') return Buffer.from(value);
+  if (typeof value === 'object' && 'bytes' in value) return Buffer.from(value.bytes, 'base64');
+  if (typeof value === 'object' && 'int64' in value) return Buffer.from(value.int64);
+  if (typeof value === 'object' && 'double' in value) return Buffer.from(`${value.double}`);
+  return Buffer.from(typeof value === 'object' ? JSON.stringify(value) : `${value}`);
+}

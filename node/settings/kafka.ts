@@ -1,0 +1,102 @@
+// Settings: the door for Kafka's clients.
+
+import {
+  bytes,
+  choice,
+  common,
+  GiB,
+  hostAllowed,
+  hostPattern,
+  integer,
+  KiB,
+  list,
+  MiB,
+  type Table,
+  text,
+} from './spec.ts';
+
+const address = (about: string) =>
+  text('', /^$|^(?:[A-Za-z0-9._-]{1,255}|\[[0-9A-Fa-f:.]{2,45}\]):[0-9]{1,5}$/, 'HOST:PORT', about);
+
+export const kafkaSettings = {
+  'kafka.host': list(
+    [],
+    16,
+    hostPattern,
+    `${hostAllowed}, or several, separated by commas`,
+    "addresses to listen on for Kafka's clients; default: those of amqp.host",
+  ),
+  'kafka.port': common(
+    integer(
+      9092,
+      0,
+      65535,
+      "port for Kafka's clients; 0: none. If it is not set, the node starts without it where 9092 is taken, or amqp.port is 0",
+    ),
+  ),
+  'kafka.address': common(
+    address(
+      "where Kafka's clients find this node, as all nodes tell them; default: kafka.port at the host that other nodes use",
+    ),
+  ),
+  'kafka.outside.address': common(
+    address(
+      "where Kafka's clients outside of the nodes' network find this node; opens kafka.outside.port, whose clients are told these addresses",
+    ),
+  ),
+  'kafka.outside.port': integer(9192, 1, 65535, 'port for these clients, if kafka.outside.address is given'),
+  'kafka.tls.host': list(
+    [],
+    16,
+    hostPattern,
+    `${hostAllowed}, or several, separated by commas`,
+    "addresses to listen on for Kafka's clients that use TLS; default: those of kafka.host",
+  ),
+  'kafka.tls.port': common(integer(0, 0, 65535, "port for Kafka's clients that use TLS, such as 9292; 0: none")),
+  'kafka.tls.address': address('the same as kafka.address, for clients that use TLS'),
+  'kafka.connections.max': integer(10_000, 1, 1_000_000, "connections of Kafka's clients to this node"),
+  'kafka.handshake.milliseconds': integer(
+    10_000,
+    100,
+    600_000,
+    'timeout for a Kafka client from its connection to its login; the check of its password does not count',
+  ),
+  'kafka.send.timeout.milliseconds': integer(
+    30_000,
+    0,
+    600_000,
+    'a Kafka client that reads none of its waiting data for this time is disconnected; 0: never',
+  ),
+  'kafka.request.bytes.max': bytes(32 * MiB, 64 * KiB, 1 * GiB, 'largest request of a Kafka client'),
+  'kafka.requests.bytes.max': bytes(
+    128 * MiB,
+    1 * MiB,
+    64 * GiB,
+    'memory for requests of all Kafka clients that have not arrived whole; beyond it large ones arrive one after another',
+  ),
+  'kafka.fetch.bytes.max': bytes(
+    8 * MiB,
+    64 * KiB,
+    256 * MiB,
+    'most records in one answer to a Kafka client, if it asks for more; a single batch may be larger',
+  ),
+  'kafka.unpacked.bytes.max': bytes(
+    64 * MiB,
+    64 * KiB,
+    1 * GiB,
+    'batches of Kafka clients that are larger when unpacked reach readers of AMQP and HTTP as they are',
+  ),
+  'kafka.group.delay.milliseconds': integer(
+    500,
+    0,
+    60_000,
+    'a consumer group without members waits this long for further ones before it divides the partitions',
+  ),
+  'kafka.group.members.max': integer(500, 1, 5_000, 'members of one consumer group'),
+  'kafka.partitions': integer(1, 1, 1_000, 'partitions of a topic whose client does not say how many'),
+  'kafka.auto.create': choice(
+    'on',
+    ['on', 'off'],
+    'whether a topic is made when a client asks for a missing one, if its user may',
+  ),
+} as const satisfies Table;

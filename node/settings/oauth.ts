@@ -1,0 +1,101 @@
+// Settings: logins by tokens of an OAuth 2 provider, and who else may log in. The names follow RabbitMQ's `auth_backends` and `auth_oauth2`.
+
+import { algorithms } from '../access/tokens/jwt.ts';
+import { providerUrl } from '../access/tokens/provider-url.ts';
+import { choice, common, integer, list, path, secret, type Table, text } from './spec.ts';
+
+const urlPattern = new RegExp(`^$|${providerUrl.source}`);
+const url = (doc: string) => text('', urlPattern, 'an address with https:// (http:// on this machine only)', doc);
+const parameters = (doc: string) => list([], 16, /^[^=,]+=[^,]*$/, 'NAME=VALUE, separated by commas', doc);
+
+export const oauthSettings = {
+  'auth.backends': common(
+    list(
+      ['internal'],
+      2,
+      /^(internal|oauth2)$/,
+      'internal, oauth2 or both',
+      'who may log in: internal: users of the cluster; oauth2: holders of a token, which is sent as the password',
+    ),
+  ),
+  'oauth.issuer': common(url('issuer of the tokens, which also tells where its keys are')),
+  'oauth.resource.server.id': common(
+    text(
+      '',
+      /^\S{0,255}$/,
+      'up to 255 characters without spaces',
+      'name of this cluster in the audience of tokens (aud)',
+    ),
+  ),
+  'oauth.scope.prefix': text(
+    '',
+    /^\S{0,255}$/,
+    'up to 255 characters without spaces',
+    'how scopes for this cluster begin; default: oauth.resource.server.id and a dot',
+  ),
+  'oauth.scope.aliases': list(
+    [],
+    256,
+    /^[^=]+=.+$/,
+    'NAME=SCOPE SCOPE, separated by commas',
+    'scopes that a name in a token stands for, as for roles of the provider',
+  ),
+  'oauth.additional.scopes.key': text(
+    '',
+    /^[^\0]{0,1024}$/,
+    'claims, separated by spaces',
+    'further claims with scopes, such as realm_access.roles',
+  ),
+  'oauth.username.claims': list(
+    [],
+    16,
+    /^[^,]{1,255}$/,
+    'names of claims, separated by commas',
+    "claims that have the user's name; after them sub and client_id count",
+  ),
+  'oauth.verify.aud': choice('true', ['true', 'false'], 'false: tokens for any audience are taken'),
+  'oauth.algorithms': list(
+    algorithms,
+    16,
+    new RegExp(`^(${algorithms.join('|')})$`),
+    `some of ${algorithms.join(', ')}`,
+    'how tokens may be signed',
+  ),
+  'oauth.signing.keys': list(
+    [],
+    64,
+    /^[^=]+=.+$/,
+    'ID=FILE, separated by commas',
+    'files with public keys of the provider, in PEM; for a provider that this node cannot ask',
+  ),
+  'oauth.default.key': text('', /^[^\0]{0,255}$/, 'the id of a key', 'key of tokens that name none'),
+  'oauth.jwks.uri': url("address of the provider's keys; default: what oauth.issuer tells"),
+  'oauth.discovery.path': text(
+    '.well-known/openid-configuration',
+    /^[^\s]{1,1024}$/,
+    'a path',
+    'where oauth.issuer tells its addresses',
+  ),
+  'oauth.keys.interval.milliseconds': integer(
+    5_000,
+    100,
+    3_600_000,
+    "shortest time between two requests for the provider's keys; a login with a new key waits for the next",
+  ),
+  'oauth.ca.file': path('', "file with the authorities that sign the provider's certificate; default: the usual ones"),
+  'oauth.client.id': common(
+    text(
+      '',
+      /^[^\0]{0,255}$/,
+      'up to 255 characters',
+      'the web UI at the provider; without it the UI takes passwords only',
+    ),
+  ),
+  'oauth.client.secret': secret('', /^[^\0]{0,1024}$/, 'up to 1024 characters', 'secret of that client, if it has one'),
+  'oauth.client.secret.file': path('', 'file with oauth.client.secret'),
+  'oauth.scopes': text('openid profile', /^[^\0]{1,4096}$/, 'scopes, separated by spaces', 'what the web UI asks for'),
+  'oauth.authorization.endpoint': url('where browsers sign in; default: what oauth.issuer tells'),
+  'oauth.authorization.parameters': parameters('further parameters of that address, such as resource=rabbitmq'),
+  'oauth.token.endpoint': url('where this node gets the token of a browser; default: what oauth.issuer tells'),
+  'oauth.token.parameters': parameters('further parameters of that address'),
+} as const satisfies Table;

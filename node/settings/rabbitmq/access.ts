@@ -1,0 +1,74 @@
+// Keys of rabbitmq.conf: authentication, permissions, and the first user and virtual host of a new cluster.
+
+import { only, type Rule, type Rules, same, to, unused, word } from './rule.ts';
+
+const ofBackend = unused('it belongs to an authentication backend, and the cluster keeps users itself');
+const wholeRights = only(['.*'], 'the first user may do everything. definitions.file makes users that may less');
+const byDefinitions = 'definitions.file or the management API says it';
+
+const anonymous = 'ANONYMOUS';
+
+/** RabbitMQ logs in anonymous clients as guest unless this key is set. Warren logs them in only as the user that this key names. */
+const anonymousUser: Rule = (value, others) => {
+  const allowed = others.family('auth_mechanisms.');
+  const isOff = value === 'none' || (allowed.length > 0 && !allowed.includes(anonymous));
+  return isOff ? same : { sets: [['amqp.anonymous.user', value]] };
+};
+
+const mechanisms: Rule = (value, others) => {
+  const known = others.family('auth_mechanisms.').filter((name) => ['PLAIN', 'AMQPLAIN', 'EXTERNAL'].includes(name));
+  if (known.length === 0) return { error: 'must be one of PLAIN, AMQPLAIN, EXTERNAL' };
+  if (value === anonymous && others.value('anonymous_login_user') === undefined)
+    return { unused: 'clients without name and password are let in where anonymous_login_user names their user' };
+  if (value === anonymous) return same;
+  return known.includes(value)
+    ? { sets: [['amqp.login.mechanisms', known.join(',')]] }
+    : { unused: 'Warren has the mechanisms PLAIN, AMQPLAIN, EXTERNAL and ANONYMOUS' };
+};
+
+const tags: Rule = (value, others, tag) => {
+  if (others.value('default_user_tags.administrator') !== 'true')
+    return { error: 'the first user is an administrator. definitions.file makes users that may less' };
+  return tag === 'administrator' || value === 'false'
+    ? same
+    : { unused: 'the first user is an administrator, and nothing else' };
+};
+
+export const accessRules: Rules = {
+  'auth_ldap.': ofBackend,
+  'auth_http.': ofBackend,
+  'auth_cache.': ofBackend,
+  'auth_mechanisms.': mechanisms,
+  anonymous_login_user: anonymousUser,
+  anonymous_login_pass: unused('clients that log in without a password need none'),
+  ssl_cert_login_from: word('tls.login.name', { distinguished_name: 'subject', common_name: 'common-name' }),
+  ssl_cert_login_san_: unused('the name in a certificate is its subject or its common name'),
+  password_hashing_module: unused('passwords are stored as scrypt hashes'),
+  'credential_validator.validation_backend': () => same,
+  'credential_validator.min_length': to('password.length.min'),
+  'credential_validator.regexp': to('password.pattern'),
+  'credential_validator.': unused('password.length.min and password.pattern say what new passwords must be like'),
+
+  default_user: to('default.user'),
+  default_pass: to('default.password'),
+  default_vhost: to('default.vhost'),
+  'default_user_tags.': tags,
+  'default_permissions.': wholeRights,
+  'default_users.': unused(byDefinitions),
+  'default_limits.': unused(byDefinitions),
+  'default_policies.': unused(byDefinitions),
+  'loopback_users.': (value, _, user) =>
+    value === 'true' || value === 'false'
+      ? { sets: [['loopback.users', value === 'true' ? user : '']] }
+      : { error: 'must be true or false' },
+  loopback_users: (value) => (value === 'none' ? { sets: [['loopback.users', '']] } : { error: 'must be none' }),
+
+  load_definitions: to('definitions.file'),
+  'management.load_definitions': to('definitions.file'),
+  'definitions.local.path': to('definitions.file'),
+  'definitions.import_backend': only(
+    ['local_filesystem', 'local', 'rabbit_definitions_import_local_filesystem'],
+    'fetch the definitions before the start, and name the file with definitions.file',
+  ),
+  'definitions.': unused('definitions come from a file, which is read when it has changed'),
+};

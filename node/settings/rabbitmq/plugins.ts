@@ -1,0 +1,21 @@
+// Keys of rabbitmq.conf: plugins and protocols that Warren does not have.
+
+import { type Rules, unused } from './rule.ts';
+
+const noProtocol = (name: string) => unused(`Warren has no ${name}`);
+
+export const pluginRules: Rules = {
+  'mqtt.': noProtocol('MQTT'),
+  'web_mqtt.': noProtocol('MQTT'),
+  'stomp.': noProtocol('STOMP'),
+  'web_stomp.': noProtocol('STOMP'),
+  'stream.': unused('clients read streams by AMQP, HTTP and the protocol of Kafka'),
+  'shovel.': noProtocol('shovels'),
+  'federation.': noProtocol('federation'),
+  'tracing.': noProtocol('tracing'),
+  'event_exchange.': noProtocol('exchange of events'),
+  'trust_store.': unused('clients are trusted whom tls.ca.file has signed, and no others'),
+  'aws.': noProtocol('discovery of nodes'),
+  'product.': unused('the product is Warren'),
+  motd_file: unused('the product is Warren'),
+};

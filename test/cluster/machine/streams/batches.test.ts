@@ -1,0 +1,178 @@
+// Batches of Kafka's producers in the machine of streams: their offsets, and what it remembers of idempotent producers.
+
+import { describe, expect, it } from 'vitest';
+import { OriginKind } from '../../../../cluster/machine/batch.ts';
+import { BatchBuilder } from '../../../../cluster/machine/batch-builder.ts';
+import { ResultCode } from '../../../../cluster/machine/commands.ts';
+import { drain } from '../../../../cluster/machine/snapshot-pieces.ts';
+import { type StreamBounds, streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
+import { producersMax } from '../../../../cluster/machine/streams/producers.ts';
+import { batchHeadBytes } from '../../../../cluster/machine/streams/record-batch.ts';
+import { StreamMachine } from '../../../../cluster/machine/streams/stream-machine.ts';
+import { createMemoryRandom } from '../../../support/memory-random.ts';
+import { newMessage } from '../../../support/new-message.ts';
+import { create, Recorder } from '../shard-support.ts';
+
+interface Given {
+  readonly records?: number;
+  readonly producer?: bigint;
+  readonly epoch?: number;
+  readonly sequence?: number;
+  readonly headBytes?: number;
+}
+
+function batch({ records = 1, producer = -1n, epoch = 0, sequence = -1, headBytes = batchHeadBytes }: Given) {
+  const head = Buffer.alloc(headBytes);
+  head.writeInt32BE(records - 1, 23);
+  head.writeBigInt64BE(producer, 43);
+  head.writeInt16BE(epoch, 51);
+  head.writeInt32BE(sequence, 53);
+  if (headBytes >= batchHeadBytes) head.writeInt32BE(records, 57);
+  return newMessage(Buffer.alloc(100), { key: Buffer.from([2]), properties: head });
+}
+
+const day = 24 * 3600 * 1000;
+
+class Script {
+  machine: StreamMachine;
+  stamp = 1_000;
+  readonly #sink = new Recorder();
+  readonly #builder = new BatchBuilder(256);
+  #index = 0;
+  #sequence = 0;
+
+  readonly #bounds: StreamBounds;
+
+  constructor(bounds: StreamBounds = streamBounds) {
+    this.#bounds = bounds;
+    this.machine = this.#newMachine();
+    this.machine.watch({ node: 1, incarnation: 1 }, this.#sink);
+    const changes = [1, 2].map((uid) => create(0, uid, false, { 'x-queue-type': 'stream' }));
+    this.#builder.addChanges(1, JSON.stringify({ changes: changes.map((change) => ({ ...change, version: 1 })) }));
+    this.#apply(this.#builder.seal({ kind: OriginKind.group, id: 30, incarnation: 1 }, 1, 0, 0));
+  }
+  #newMachine() {
+    return new StreamMachine(30, 10, this.#bounds);
+  }
+  #apply(payload: Buffer): void {
+    this.machine.apply({ index: ++this.#index, term: 1, stamp: this.stamp, machineVersion: 10, payload });
+  }
+
+  /** The outcome: `CODE OFFSET`. */
+  send(given: Given, uid = 1): string {
+    this.#builder.addPublish([uid], batch(given));
+    const origin = { kind: OriginKind.node, id: 1, incarnation: 1 };
+    this.#apply(this.#builder.seal(origin, ++this.#sequence, 0, this.#sequence - 1));
+    const [line = ''] = this.#sink.take().filter((text) => !text.startsWith('applied'));
+    return line.split(' ').slice(2, 4).join(' ');
+  }
+
+  trim(uid: number, offset: number): void {
+    this.#builder.addTrim(uid, offset);
+    const origin = { kind: OriginKind.node, id: 1, incarnation: 1 };
+    this.#apply(this.#builder.seal(origin, ++this.#sequence, 0, this.#sequence - 1));
+    this.#sink.take();
+  }
+
+  /** Continues with a machine that was restored from a snapshot. */
+  restart(): void {
+    const bytes = Buffer.concat(drain(this.machine.snapshot()));
+    this.machine = this.#newMachine();
+    this.machine.watch({ node: 1, incarnation: 1 }, this.#sink);
+    this.machine.restore(bytes);
+    expect(Buffer.concat(drain(this.machine.snapshot())).equals(bytes)).toBe(true);
+  }
+}
+
+const { placed, repeated, outOfOrder, oldEpoch, refused, noQueue } = ResultCode;
+
+describe('a batch', () => {
+  it('takes an offset for each record, and is refused if it cannot have that many', () => {
+    const script = new Script();
+    expect(script.send({ records: 5 })).toBe(`${placed} 0`);
+    expect(script.send({ records: 1 })).toBe(`${placed} 5`);
+    expect(script.send({ records: 1 })).toBe(`${placed} 6`);
+    for (const given of [{ records: 0 }, { records: -1 }, { records: 1_000_000 }, { headBytes: 60 }, { headBytes: 62 }])
+      expect(script.send(given)).toBe(`${refused} 0`);
+    expect(script.send({}, 9)).toBe(`${noQueue} 0`);
+    expect(script.machine.stream(1)!.next).toBe(7);
+  });
+});
+
+describe.each(Array.from({ length: 10 }, (_, seed) => seed + 1))('a stream that is trimmed %i', (seed) => {
+  it('has the same state when it is restored in between', () => {
+    const run = (isRestored: boolean) => {
+      const random = createMemoryRandom(seed);
+      const script = new Script({ ...streamBounds, rangeBytesMax: 1_500 });
+      const first = [0, 0, 0];
+      for (let step = 0; step < 300; step++) {
+        const uid = 1 + random.integer(2);
+        const stream = script.machine.stream(uid)!;
+        if (random.integer(4) > 0) script.send({ records: 1 + random.integer(5) }, uid);
+        else {
+          const offset = random.integer(3) === 0 ? stream.next : stream.first + random.integer(30);
+          script.trim(uid, offset);
+          first[uid] = Math.max(first[uid]!, Math.min(offset, stream.next));
+        }
+        if (isRestored && step % 5 === 0) script.restart();
+        const { first: found, next } = script.machine.stream(uid)!;
+        expect(found).toBe(first[uid]);
+        if (found < next) expect(script.machine.findOffset(script.machine.stream(uid)!, found)).toBeDefined();
+      }
+      for (const range of script.machine.ranges.values())
+        expect(script.machine.neededParts(range).size).toBe(range.live);
+      return [script.machine.stateHash(), script.machine.ranges.size, script.machine.ranges.last];
+    };
+    const steady = run(false);
+    expect(run(true)).toEqual(steady);
+    expect(steady[2]).toBeGreaterThan(10);
+  });
+});
+
+describe('an idempotent producer', () => {
+  const producer = 0x7fff_ffff_ffff_ffffn;
+
+  it('gets the offset of the first attempt for its last five batches, also from a restored machine', () => {
+    const script = new Script();
+    const send = (sequence: number, records = 10) => script.send({ producer, sequence, records });
+    for (let number = 0; number < 7; number++) expect(send(10 * number)).toBe(`${placed} ${10 * number}`);
+    script.restart();
+    for (let number = 2; number < 7; number++) expect(send(10 * number)).toBe(`${repeated} ${10 * number}`);
+    for (const sequence of [10, 80, 69, 71]) expect([sequence, send(sequence)]).toEqual([sequence, `${outOfOrder} 0`]);
+    expect(send(60, 9)).toBe(`${outOfOrder} 0`);
+    expect(send(70)).toBe(`${placed} 70`);
+    expect(script.send({ producer, sequence: 5 }, 2)).toBe(`${placed} 0`);
+  });
+
+  it('begins a later epoch with 0, and its earlier one is over', () => {
+    const script = new Script();
+    const send = (epoch: number, sequence: number) => script.send({ producer, epoch, sequence });
+    expect(send(3, 77)).toBe(`${placed} 0`);
+    expect(send(4, 78)).toBe(`${outOfOrder} 0`);
+    expect(send(4, 0)).toBe(`${placed} 1`);
+    expect(send(3, 78)).toBe(`${oldEpoch} 0`);
+    expect(send(4, 1)).toBe(`${placed} 2`);
+  });
+
+  it('goes on with 0 after the highest number', () => {
+    const script = new Script();
+    const send = (sequence: number, records: number) => script.send({ producer, sequence, records });
+    expect(send(2 ** 31 - 3, 5)).toBe(`${placed} 0`);
+    expect(send(2, 1)).toBe(`${placed} 5`);
+    expect(send(2 ** 31 - 3, 5)).toBe(`${repeated} 0`);
+  });
+
+  it('is forgotten after a day, or when too many came after it', () => {
+    const script = new Script();
+    const send = (id: number, sequence: number) => script.send({ producer: BigInt(id), sequence });
+    send(0, 0);
+    script.stamp += day + 1;
+    expect(send(1, 0)).toBe(`${placed} 1`);
+    expect(script.machine.stream(1)!.producers!.size).toBe(1);
+    expect(send(0, 50)).toBe(`${placed} 2`);
+    for (let id = 2; id < producersMax + 1; id++) send(id, 0);
+    expect(script.machine.stream(1)!.producers!.size).toBe(producersMax);
+    expect(send(0, 0)).toBe(`${outOfOrder} 0`);
+    expect(send(1, 7)).toBe(`${placed} ${producersMax + 2}`);
+  });
+});

@@ -1,0 +1,89 @@
+// Consumer groups as streams keep them: which commands count, and that a snapshot has everything.
+
+import { describe, expect, it } from 'vitest';
+import { ByteReader, ByteWriter } from '../../../../cluster/machine/bytes.ts';
+import { ResultCode } from '../../../../cluster/machine/commands.ts';
+import { ConsumerGroups, nextVersion, parseGroupCommand } from '../../../../cluster/machine/streams/consumer-groups.ts';
+
+const { ok, inequivalent, inUse, notFound } = ResultCode;
+const save = (version: number, members: string | null = 'm') =>
+  ({ kind: 'save', name: 'g', version, next: version + 1, generation: version, members }) as const;
+const commit = (version: number, offset: number) =>
+  ({ kind: 'commit', name: 'g', version, offsets: [[7, offset, 'ä']] }) as const;
+const drop = (version: number, streams: readonly number[] | null, unchangedSince = 1_000) =>
+  ({ kind: 'drop', name: 'g', version, streams, unchangedSince }) as const;
+
+/** As a replica has them that installs a snapshot. */
+function copyOf(groups: ConsumerGroups): ConsumerGroups {
+  const writer = new ByteWriter();
+  groups.serialise(writer);
+  const restored = new ConsumerGroups();
+  for (const _ of restored.restore(new ByteReader(Buffer.concat(writer.pieces()))));
+  return restored;
+}
+
+describe('a consumer group', () => {
+  it('refuses what an earlier coordinator has sent, members and offsets', () => {
+    const groups = new ConsumerGroups();
+    expect([groups.apply(save(0), 1), groups.apply(commit(1, 5), 2)]).toEqual([ok, ok]);
+    // Another node continues, and the commit of the first one comes late.
+    expect([groups.apply(save(1), 3), groups.apply(commit(2, 9), 4)]).toEqual([ok, ok]);
+    expect([groups.apply(commit(1, 6), 5), groups.apply(save(1), 6)]).toEqual([inequivalent, inequivalent]);
+    expect(groups.get('g')).toMatchObject({ version: 2, generation: 1, members: 'm', changedAt: 4 });
+    expect(groups.get('g')!.offsets.get(7)).toEqual({ offset: 9, note: 'ä' });
+  });
+
+  it('refuses what was sent ahead by a coordinator that did not know of another one', () => {
+    const groups = new ConsumerGroups();
+    const [first, second] = [nextVersion(0, 4), nextVersion(0, 5)];
+    expect(groups.apply({ ...save(0), next: second }, 1)).toBe(ok);
+    expect(groups.apply(commit(second, 9), 2)).toBe(ok);
+    // Both have continued from the same version, and the first one's commands come late.
+    const late = [{ ...save(0), next: first }, commit(first, 5), { ...save(first), next: nextVersion(first, 4) }];
+    expect(late.map((command) => groups.apply(command, 3))).toEqual([inequivalent, inequivalent, inequivalent]);
+    expect(groups.get('g')!.offsets.get(7)).toEqual({ offset: 9, note: 'ä' });
+  });
+
+  it('that was deleted is not made again by what an earlier coordinator has sent', () => {
+    const groups = new ConsumerGroups();
+    const [first, second] = [nextVersion(0, 4), nextVersion(0, 5)];
+    expect(groups.apply({ ...save(0, null), next: second }, 1)).toBe(ok);
+    expect(groups.apply(drop(second, null), 2)).toBe(ok);
+    const late = [{ ...save(0), next: first }, commit(first, 5)];
+    const restored = copyOf(groups);
+    for (const each of [groups, restored]) {
+      expect(late.map((command) => each.apply(command, 3))).toEqual([inequivalent, inequivalent]);
+      expect(each.size).toBe(0);
+      expect(each.apply({ ...save(0), next: second }, 4)).toBe(ok);
+    }
+  });
+
+  it('is dropped when it has no members, and has not changed since', () => {
+    const groups = new ConsumerGroups();
+    expect(groups.apply(drop(0, null), 1)).toBe(notFound);
+    groups.apply(save(0), 1);
+    groups.apply(commit(1, 5), 50);
+    expect(groups.apply(drop(1, null), 60)).toBe(inUse);
+    groups.apply(save(1, null), 70);
+    expect([groups.apply(drop(2, null, 69), 80), groups.apply(drop(2, [7]), 80)]).toEqual([inUse, ok]);
+    expect([groups.get('g')!.offsets.size, groups.apply(drop(2, null, 70), 90), groups.size]).toEqual([0, ok, 0]);
+  });
+
+  it('is in a snapshot as it was', () => {
+    const groups = new ConsumerGroups();
+    for (const command of [save(0), commit(1, 5), save(1, null)]) groups.apply(command, 9);
+    expect([...copyOf(groups).entries()]).toEqual([...groups.entries()]);
+  });
+});
+
+it('malformed commands are none', () => {
+  expect(parseGroupCommand(JSON.stringify(save(0)))).toEqual(save(0));
+  for (const broken of [
+    { ...save(0), version: -1 },
+    { ...commit(0, 1), offsets: [[7, -1, '']] },
+    { kind: 'drop', name: 'g' },
+    5,
+  ])
+    expect(parseGroupCommand(JSON.stringify(broken))).toBeNull();
+  expect(parseGroupCommand('{')).toBeNull();
+});

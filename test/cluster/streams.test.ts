@@ -1,0 +1,437 @@
+// Streams on whole nodes in one process: declared, published to, read on every node, also on those without a replica, across restarts, moves and damage.
+
+import { afterEach, describe, expect, test } from 'vitest';
+import type { StreamAnswer, StreamPiece, StreamStart } from '../../cluster/index.ts';
+import { defaultLimits, isStream } from '../../cluster/index.ts';
+import { groupKinds } from '../../cluster/machine/kinds.ts';
+import { streamBounds } from '../../cluster/machine/streams/bounds.ts';
+import { machineVersions } from '../../cluster/machine/versions.ts';
+import { segmentsFolder } from '../../cluster/streams/segments.ts';
+import { MemoryCluster } from '../support/memory-cluster.ts';
+import { newMessage } from '../support/new-message.ts';
+
+const withStreams = {
+  ...machineVersions,
+  streams: { ...streamBounds, rangeBytesMax: 8_000, bodyBytesMax: 600_000 },
+};
+
+let cluster: MemoryCluster;
+afterEach(() => {
+  for (const row of cluster.nodes) expect(row.fatal, `node ${row.node}`).toBeNull();
+});
+
+async function started(nodes: number, seed: number, limits = {}): Promise<void> {
+  cluster = new MemoryCluster(nodes, seed, { shards: 2, ...limits });
+  cluster.machineVersions = withStreams;
+  cluster.groupKinds = groupKinds;
+  await cluster.start();
+}
+
+async function within(condition: () => boolean, what: string, milliseconds = 20_000): Promise<void> {
+  if (!(await cluster.until(condition, milliseconds))) throw new Error(`not in time: ${what}`);
+}
+
+async function declare(node: number, name: string, further = {}): Promise<{ group: number; uid: number }> {
+  let code: number | null | undefined;
+  const { cluster: warren } = cluster.node(node);
+  warren.changeMetadata(
+    {
+      kind: 'declareQueue',
+      vhost: '/',
+      name,
+      durable: true,
+      autoDelete: false,
+      exclusive: null,
+      arguments: { 'x-queue-type': 'stream', ...further },
+      home: { node, incarnation: warren.incarnation },
+    },
+    (result) => {
+      code = result?.code ?? null;
+    },
+  );
+  await within(() => code !== undefined, `the declaration of ${name}`);
+  expect(code).toBe(0);
+  const { shard, uid } = warren.metadata.queue('/', name)!;
+  expect(isStream(warren.metadata, shard)).toBe(true);
+  return { group: shard, uid };
+}
+
+const bodyOf = (number: number, bytes = 200) => Buffer.alloc(bytes, `${number}.`);
+
+/** Publishes numbers [from, to), each in a batch of its own turn, and waits for their confirms. */
+async function publish(
+  node: number,
+  { group, uid }: { group: number; uid: number },
+  from: number,
+  to: number,
+  bytes?: number,
+) {
+  let confirmed = 0;
+  const target = {
+    confirmed: (first: number, last: number, ok: boolean) => void (confirmed += ok ? last - first + 1 : 0),
+  };
+  for (let number = from; number < to; number++) {
+    const { cluster: warren } = cluster.node(node);
+    warren.pipe(group).publish({}, [uid], newMessage(bodyOf(number, bytes)), { ...target, unroutable() {} }, number);
+    if (number % 5 === 0) await cluster.clock.run(2);
+  }
+  await within(() => confirmed === to - from, `${to - from} confirms`);
+}
+
+async function ask(node: number, { group, uid }: { group: number; uid: number }, from: StreamStart, bytesMax = 3_000) {
+  let piece: StreamAnswer | undefined;
+  cluster.node(node).cluster.readStream(
+    group,
+    uid,
+    from,
+    bytesMax,
+    () => true,
+    (found) => {
+      piece = found;
+    },
+  );
+  await within(() => piece !== undefined, `an answer on node ${node}`);
+  return piece!;
+}
+
+async function read(node: number, stream: { group: number; uid: number }, from: StreamStart): Promise<StreamPiece> {
+  const answer = await ask(node, stream, from);
+  if (answer?.lostFrom !== undefined) throw new Error(`records ${answer.lostFrom} to ${answer.next} are lost`);
+  return answer!;
+}
+
+/** The bodies of all records from an offset on, which must follow each other. */
+async function readAll(node: number, stream: { group: number; uid: number }, from = 0): Promise<string[]> {
+  const bodies: string[] = [];
+  for (let next = from; ; ) {
+    const { records, next: after } = await read(node, stream, next);
+    if (records.length === 0) return bodies;
+    for (const { offset, message } of records) {
+      expect(offset).toBe(next++);
+      const { payload, bodyStart, bodyEnd, before } = message;
+      bodies.push(Buffer.concat([...before, payload.subarray(bodyStart, bodyEnd)]).toString('latin1'));
+    }
+    expect(after).toBe(next);
+  }
+}
+
+const bodies = (from: number, to: number, bytes?: number) =>
+  Array.from({ length: to - from }, (_, i) => bodyOf(from + i, bytes).toString('latin1'));
+
+const segmentsOn = (node: number) =>
+  cluster
+    .node(node)
+    .disk.paths()
+    .filter(({ path }) => path.startsWith(segmentsFolder));
+
+describe('a stream', () => {
+  test('is read on every node, from segments and from the log, also after all have restarted', async () => {
+    await started(4, 1);
+    const stream = await declare(4, 's');
+    await publish(1, stream, 0, 200);
+    await within(() => segmentsOn(1).length + segmentsOn(2).length + segmentsOn(3).length >= 9, 'segments');
+    for (const { node } of cluster.nodes) expect(await readAll(node, stream)).toEqual(bodies(0, 200));
+    for (const { node } of cluster.nodes) cluster.crash(node);
+    for (const { node } of cluster.nodes) await cluster.restart(node);
+    await within(() => cluster.nodes.every((row) => row.cluster.isReady), 'the cluster is back');
+    await publish(2, stream, 200, 260);
+    for (const { node } of cluster.nodes) expect(await readAll(node, stream, 150)).toEqual(bodies(150, 260));
+    const last = await read(3, stream, 'last');
+    expect([last.records[0]!.offset, last.next]).toEqual([259, 260]);
+    expect(await read(3, stream, 'next')).toEqual({ records: [], next: 260 });
+    const { time } = (await read(1, stream, 120)).records[0]!;
+    const later = (await read(4, stream, { time })).records[0]!;
+    expect(later.time).toBe(time);
+    expect(later.offset).toBeLessThanOrEqual(120);
+  }, 60_000);
+});
+
+describe('readers', () => {
+  test('that wait hear of the next record on every node, and stop hearing when they have given up', async () => {
+    await started(4, 2);
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 3);
+    const heard: number[] = [];
+    for (const { node, cluster: warren } of cluster.nodes)
+      warren.awaitStream(stream.group, stream.uid, 3, () => void heard.push(node));
+    const stop = cluster.node(2).cluster.awaitStream(stream.group, stream.uid, 3, () => void heard.push(22));
+    cluster.node(2).cluster.awaitStream(stream.group, stream.uid, 5, () => void heard.push(25));
+    stop();
+    await cluster.clock.run(3_000);
+    expect(heard).toEqual([]);
+    await publish(3, stream, 3, 4);
+    await within(() => heard.length === 4, 'all hear');
+    expect(heard.sort()).toEqual([1, 2, 3, 4]);
+    void cluster.node(1).cluster.changeMetadata({ kind: 'deleteQueue', uid: stream.uid }, () => {});
+    await within(() => heard.includes(25), 'a deleted stream calls its readers');
+    await cluster.clock.run(500);
+    for (const { node } of cluster.nodes) expect(await ask(node, stream, 0)).toBeNull();
+  }, 60_000);
+
+  test('with a name find their place on every node, stored once a second', async () => {
+    await started(3, 3);
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 10);
+    const before = cluster
+      .leaderOf(stream.group)!
+      .cluster.status()
+      .groups.find(({ group }) => group === stream.group)!;
+    for (let next = 1; next <= 10; next++) {
+      cluster.node(2).cluster.storeStreamPlace(stream.group, stream.uid, 'reader', next);
+      await cluster.clock.run(200);
+    }
+    await cluster.clock.run(1_500);
+    const after = cluster
+      .leaderOf(stream.group)!
+      .cluster.status()
+      .groups.find(({ group }) => group === stream.group)!;
+    expect(after.lastIndex - before.lastIndex).toBeLessThanOrEqual(5);
+    for (const { cluster: warren } of cluster.nodes) {
+      let places: unknown;
+      warren.streamStatus(stream.group, stream.uid, (status) => {
+        places = status?.places;
+      });
+      await within(() => places !== undefined, 'the status');
+      expect(places).toEqual({ reader: 10 });
+    }
+  }, 60_000);
+});
+
+describe('records that no node has', () => {
+  const damage = (node: number, numbers: readonly number[]) => {
+    const { disk } = cluster.node(node);
+    for (const { path } of segmentsOn(node))
+      if (numbers.includes(Number(/-(\d+)\.range$/.exec(path)?.[1]))) disk.corrupt(path, 2_000);
+  };
+  const gapsOn = (node: number) => cluster.node(node).cluster.status().streams.gaps;
+
+  test('are named to readers at every node, who go on behind them; retention still removes the rest', async () => {
+    await started(4, 21);
+    const stream = await declare(1, 's');
+    // Further groups may have been made meanwhile: each gets one in turn.
+    let limited = await declare(1, 'limited', { 'x-max-length-bytes': 3_000 });
+    for (let other = 1; limited.group !== stream.group && other < 10; other++)
+      limited = await declare(1, `limited-${other}`, { 'x-max-length-bytes': 3_000 });
+    expect(limited.group).toBe(stream.group);
+    await publish(1, stream, 0, 300);
+    const { voters } = cluster.node(1).cluster.metadata.placement(stream.group)!;
+    await within(() => voters.every((node) => segmentsOn(node).length >= 7), 'segments');
+    for (const node of voters) damage(node, [2, 3, 5]);
+    /** Reads everything, past the gaps. A node notices damage when it reads. */
+    const readAround = async (node: number) => {
+      const [gaps, found] = [[] as unknown[], [] as number[]];
+      for (let next = 0; next < 300; ) {
+        const answer = await ask(node, stream, next);
+        if (answer?.lostFrom !== undefined) gaps.push([answer.lostFrom, answer.next]);
+        else found.push(...answer!.records.map(({ offset }) => offset));
+        next = answer!.next;
+      }
+      return { gaps, found };
+    };
+    for (const node of voters) await readAround(node);
+    await within(() => voters.every((node) => gapsOn(node).length === 2), 'all nodes know two gaps');
+    const gaps = gapsOn(voters[0]!).map(({ first, next }) => [first, next] as const);
+    const isLost = (offset: number) => gaps.some(([first, next]) => offset >= first && offset < next);
+    const left = Array.from({ length: 300 }, (_, offset) => offset).filter((offset) => !isLost(offset));
+    expect(gapsOn(voters[0]!)[0]).toMatchObject({ uid: stream.uid, mayHave: [] });
+    for (const { node } of cluster.nodes) expect(await readAround(node)).toEqual({ gaps, found: left });
+    const [lostFrom, next] = gaps[0]!;
+    expect(await ask(1, stream, lostFrom + 3)).toEqual({ lostFrom: lostFrom + 3, next });
+    // A node that lacks records for good does its other work.
+    for (let from = 300; from < 500; from += 20) await publish(1, limited, from, from + 20);
+    await within(() => voters.every((node) => segmentsOn(node).length <= 12), 'old segments go');
+    expect(
+      cluster
+        .node(voters[0]!)
+        .cluster.status()
+        .groups.every(({ repairing }) => !repairing),
+    ).toBe(true);
+  }, 60_000);
+
+  test('do not count as lost while a node that may have them is down, and are there once it is back', async () => {
+    await started(3, 22);
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 300);
+    await within(() => [1, 2, 3].every((node) => segmentsOn(node).length >= 7), 'segments');
+    cluster.kill(3);
+    for (const node of [1, 2]) damage(node, [2]);
+    const answers: StreamAnswer[] = [];
+    const read = async () => {
+      for (let next = 0; next < 300; ) {
+        const answer = await ask(1, stream, next);
+        answers.push(answer);
+        if (answer?.lostFrom !== undefined) return;
+        next = answer!.next;
+      }
+    };
+    const reading = read().catch((error: Error) => error);
+    await within(() => gapsOn(1).length === 1, 'the node notices');
+    await cluster.clock.run(5_000);
+    expect(gapsOn(1)).toMatchObject([{ uid: stream.uid, mayHave: [3] }]);
+    await cluster.restart(3);
+    expect(await reading).toBeUndefined();
+    expect(answers.every((answer) => answer?.lostFrom === undefined)).toBe(true);
+    await within(() => gapsOn(1).length === 0 && gapsOn(2).length === 0, 'the segments are copied');
+    expect(await readAll(2, stream)).toEqual(bodies(0, 300));
+  }, 60_000);
+});
+
+describe('large records', () => {
+  test('come in parts, and are whole in the log, in segments and on other nodes', async () => {
+    await started(4, 4);
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 3, 560_000);
+    await publish(2, stream, 3, 60);
+    await publish(3, stream, 60, 62, 300_000);
+    const all = [...bodies(0, 3, 560_000), ...bodies(3, 60), ...bodies(60, 62, 300_000)];
+    for (const { node } of cluster.nodes) expect((await readAll(node, stream)).join() === all.join()).toBe(true);
+  }, 60_000);
+});
+
+describe('a replica that lacks records', () => {
+  const others = (group: number) =>
+    [...cluster.node(1).cluster.metadata.placement(group)!.voters].filter(
+      (node) => cluster.leaderOf(group)?.node !== node,
+    );
+  const numbers = (node: number) => segmentsOn(node).map(({ path }) => path.slice(segmentsFolder.length + 1));
+
+  test('copies damaged and lost segments from others, and stays a replica meanwhile', async () => {
+    await started(3, 5);
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 300);
+    const [node = 0] = others(stream.group);
+    await within(() => segmentsOn(node).length >= 7, 'segments');
+    const before = numbers(node);
+    cluster.kill(node);
+    const { disk } = cluster.node(node);
+    const [first, second] = segmentsOn(node);
+    disk.put(first!.path, null);
+    disk.corrupt(second!.path, 5_000);
+    await cluster.restart(node);
+    await within(() => cluster.node(node).cluster.isReady, 'the node is back');
+    expect(await readAll(node, stream)).toEqual(bodies(0, 300));
+    await within(() => before.every((name) => numbers(node).includes(name)), 'the segments are back');
+    const copies = () =>
+      cluster.node(node).logs.filter(({ event }) => event.startsWith('records of streams were copied'));
+    await within(() => copies().length === 2, 'both were copied');
+    expect(cluster.node(node).logs.filter(({ event }) => event.includes('built anew'))).toEqual([]);
+  }, 60_000);
+
+  test('is rebuilt if the whole log of streams is lost, and does not vote as if it were new', async () => {
+    await started(3, 8);
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 100);
+    const [node = 0] = others(stream.group);
+    cluster.kill(node);
+    const { disk } = cluster.node(node);
+    for (const { path } of disk.paths()) if (path.startsWith('streams/')) disk.put(path, null);
+    await cluster.restart(node);
+    await within(
+      () => cluster.node(node).logs.some(({ event }) => event === 'a replica was built anew'),
+      'the rebuild',
+    );
+    await publish(2, stream, 100, 120);
+    for (const row of cluster.nodes) expect(await readAll(row.node, stream)).toEqual(bodies(0, 120));
+  }, 60_000);
+
+  test('does not vote before it has them: a group that moves loses no copy', async () => {
+    await started(3, 6, { shardsPerNode: 0, snapshotEveryEntries: 20, balanceMilliseconds: 1_500 });
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 300);
+    expect(await cluster.join(1)).toBe(4);
+    await within(() => cluster.node(1).cluster.metadata.member(4)?.state === 'member', 'the node joins');
+    const record = () => cluster.node(1).cluster.metadata.placement(stream.group)!;
+    const target = [...record().voters.slice(1), 4];
+    cluster.node(1).cluster.changeMetadata({ kind: 'place', group: stream.group, target }, () => {});
+    let wasIncomplete = false;
+    await within(() => {
+      const leader = cluster.leaderOf(stream.group);
+      const votes = leader?.cluster.status().groups.find(({ group }) => group === stream.group);
+      wasIncomplete ||= votes !== undefined && segmentsOn(4).length < 5;
+      return record().voters.includes(4);
+    }, 'the group moves');
+    expect(wasIncomplete).toBe(true);
+    expect(segmentsOn(4).length).toBeGreaterThanOrEqual(7);
+    expect(await readAll(4, stream)).toEqual(bodies(0, 300));
+    const [left = 0] = [1, 2, 3].filter((node) => !record().voters.includes(node));
+    await within(() => segmentsOn(left).length === 0, 'the old replica has removed its segments');
+  }, 60_000);
+});
+
+test('no voter leaves a group while a replica that stays still copies records', async () => {
+  await started(3, 10, { shardsPerNode: 0, catchUpBytesPerSecond: 5_000 });
+  const stream = await declare(1, 's');
+  await publish(1, stream, 0, 300);
+  const { voters } = cluster.node(1).cluster.metadata.placement(stream.group)!;
+  const [node = 0] = voters.filter((voter) => cluster.leaderOf(stream.group)?.node !== voter);
+  await within(() => segmentsOn(node).length >= 7, 'segments');
+  const all = segmentsOn(node).length;
+  cluster.kill(node);
+  for (const { path } of segmentsOn(node)) cluster.node(node).disk.put(path, null);
+  await cluster.restart(node);
+  await within(() => cluster.node(node).cluster.isReady, 'the node is back');
+  const { cluster: warren } = cluster.node(1);
+  const answers: unknown[] = [];
+  warren.changeMetadata({ kind: 'place', group: stream.group, target: [node] }, (result) => void answers.push(result));
+  let before = 0;
+  await within(() => {
+    const isAlone = warren.metadata.placement(stream.group)!.voters.length === 1;
+    if (!isAlone) before = segmentsOn(node).length;
+    return isAlone;
+  }, 'the others leave');
+  expect(answers).toMatchObject([{ code: 0 }]);
+  expect(before).toBe(all);
+  expect(await readAll(1, stream)).toEqual(bodies(0, 300));
+}, 60_000);
+
+test('a node alone leads its streams again as soon as it has started', async () => {
+  await started(1, 11);
+  const stream = await declare(1, 's');
+  await publish(1, stream, 0, 20);
+  cluster.kill(1);
+  await cluster.restart(1);
+  const began = cluster.clock.now();
+  await within(() => cluster.node(1).cluster.isReady, 'the node is back');
+  expect(cluster.leaderOf(stream.group)?.node).toBe(1);
+  expect(cluster.clock.now() - began).toBeLessThan(defaultLimits.electionTicks * defaultLimits.tickMilliseconds);
+}, 60_000);
+
+test('a disk that fills up refuses records of streams, while queues still take messages', async () => {
+  await started(3, 9, { disk: { freeBytesMin: 200_000, reserveBytes: 20_000, checkMilliseconds: 100 } });
+  const stream = await declare(1, 's');
+  await publish(1, stream, 0, 20);
+  const [node = 0] = cluster.node(1).cluster.metadata.placement(stream.group)!.voters;
+  const { disk } = cluster.node(node);
+  disk.put('filler', Buffer.alloc(5_000_000));
+  disk.capacity = disk.usedBytes() + 300_000;
+  await within(() => cluster.node(1).cluster.status().streams.refusedBy.includes(node), 'the node tells');
+  await cluster.clock.run(1_000);
+  expect(cluster.node(1).cluster.status()).toMatchObject({ alarm: null, streams: { largest: { uid: stream.uid } } });
+  let confirmed = 0;
+  const target = { confirmed: () => void confirmed++, unroutable() {} };
+  cluster
+    .node(1)
+    .cluster.pipe(stream.group)
+    .publish({}, [stream.uid], newMessage(bodyOf(20)), target, 0);
+  await cluster.clock.run(3_000);
+  expect(confirmed).toBe(0);
+  disk.capacity = Number.POSITIVE_INFINITY;
+  await within(() => confirmed === 1, 'the record is taken');
+}, 60_000);
+
+describe('retention', () => {
+  test('removes segments without records, and rewrites those with few', async () => {
+    await started(3, 7);
+    const small = await declare(1, 'small', { 'x-max-length-bytes': 3_000 });
+    const whole = await declare(1, 'whole');
+    for (let from = 0; from < 300; from += 20) {
+      await publish(1, small, from, from + 20);
+      if (from < 40) await publish(1, whole, from, from + 2);
+    }
+    const left = () => segmentsOn(1).reduce((sum, { bytes }) => sum + bytes, 0);
+    await within(() => left() < 20_000, 'old segments go');
+    const { records } = await read(1, small, 'first');
+    expect(records[0]!.offset).toBeGreaterThan(200);
+    expect(await readAll(2, whole)).toEqual([...bodies(0, 2), ...bodies(20, 22)]);
+  }, 60_000);
+});

@@ -1,0 +1,178 @@
+// One replica that compacts a stream, with changes of the stream between any two steps of a pass.
+
+import { expect, it } from 'vitest';
+import type { RecordFormat } from '../../../cluster/index.ts';
+import { OriginKind } from '../../../cluster/machine/batch.ts';
+import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
+import { streamBounds } from '../../../cluster/machine/streams/bounds.ts';
+import { StreamMachine } from '../../../cluster/machine/streams/stream-machine.ts';
+import { Compactor, type CompactorContext } from '../../../cluster/streams/compactor.ts';
+import { writeRange } from '../../../cluster/streams/copier.ts';
+import type { StreamReplica } from '../../../cluster/streams/keeper.ts';
+import { Segments } from '../../../cluster/streams/segments.ts';
+import { createMemoryClock } from '../../support/memory-clock.ts';
+import { createMemoryDisk } from '../../support/memory-disk.ts';
+import { newMessage } from '../../support/new-message.ts';
+import { create } from '../machine/shard-support.ts';
+
+const [group, uid, other] = [30, 7, 8];
+const tombstoneMilliseconds = 5_000;
+const limits: CompactorContext['limits'] = {
+  lookMilliseconds: 100,
+  dirtyShare: 0.1,
+  keyBytesMax: 1_000_000,
+  rangeBytesMax: 1_000_000,
+  partsMax: 2,
+  copyMilliseconds: 1_000,
+};
+
+/** Bodies are `key=value`; without a value the key is deleted. */
+const format: RecordFormat = {
+  read({ offset, message: { payload, bodyStart, bodyEnd } }) {
+    const [key = '', value] = payload.toString('latin1', bodyStart, bodyEnd).split('=');
+    return [{ offset, key, isTombstone: value === '', content: null, bytes: bodyEnd - bodyStart }];
+  },
+  join() {
+    throw new Error('there are no batches');
+  },
+};
+
+class World {
+  readonly clock = createMemoryClock();
+  // Each entry with records closes its range.
+  readonly machine = new StreamMachine(group, 255, { ...streamBounds, rangeBytesMax: 1 });
+  readonly compactor: Compactor;
+  /** Called before a command of the compactor is applied. */
+  meanwhile: (command: { readonly kind: string; readonly part?: unknown }) => void = () => {};
+  readonly segments = new Segments({
+    disk: createMemoryDisk().mount(),
+    clock: this.clock,
+    readsMax: 2,
+    damaged: (_, error) => expect(error).toBeNull(),
+  });
+  readonly #replica: StreamReplica;
+  readonly #builder = new BatchBuilder(256);
+  #index = 0;
+  #sequence = 0;
+
+  constructor() {
+    const stamp = () => this.clock.now() + 1_000_000;
+    this.#replica = { machine: this.machine, group: { id: group, leads: true, raft: { term: 1 }, stamp } } as never;
+    this.compactor = new Compactor({
+      limits,
+      clock: this.clock,
+      segments: this.segments,
+      format,
+      batches: {
+        append: (_, add) => {
+          const command = new BatchBuilder(256);
+          const addCompaction = (json: string) => {
+            this.meanwhile(JSON.parse(json));
+            return command.addCompaction(json);
+          };
+          add({ addCompaction } as never);
+          this.#apply(command.seal({ kind: OriginKind.group, id: group, incarnation: 1 }, this.#index, 0, 0));
+          return true;
+        },
+      },
+      areCopied: () => true,
+      report() {},
+      fatal: (error) => expect(error).toBeNull(),
+    });
+    const terms = { 'x-queue-type': 'stream', 'x-compact-after': 0, 'x-tombstone-age': tombstoneMilliseconds };
+    this.#builder.addChanges(
+      1,
+      JSON.stringify({ changes: [create(1, uid, false, terms), create(1, other, false, terms)] }),
+    );
+    this.#apply(this.#builder.seal({ kind: OriginKind.group, id: group, incarnation: 1 }, 1, 0, 0));
+  }
+
+  #apply(payload: Buffer): number {
+    const stamp = this.#replica.group.stamp();
+    this.machine.apply({ index: ++this.#index, term: 1, stamp, machineVersion: 11, payload });
+    return this.#index;
+  }
+
+  send(add: (builder: BatchBuilder) => void): { readonly index: number; readonly payload: Buffer } {
+    add(this.#builder);
+    const origin = { kind: OriginKind.node, id: 1, incarnation: 1 };
+    const payload = this.#builder.seal(origin, ++this.#sequence, 0, this.#sequence - 1);
+    return { index: this.#apply(payload), payload };
+  }
+
+  publish(...texts: readonly string[]): Promise<void> {
+    return this.publishTo(uid, texts);
+  }
+
+  async publishTo(stream: number, texts: readonly string[]): Promise<void> {
+    for (const text of texts) {
+      const message = newMessage(Buffer.from(text));
+      const { index, payload } = this.send((builder) => void builder.addPublish([stream], message));
+      const closed = this.machine.closed[0]!;
+      await writeRange(this.segments, group, closed, new Map([[index, payload]]));
+      this.machine.copied(closed.number);
+    }
+  }
+
+  /** Lets the compactor work. */
+  async run(milliseconds: number): Promise<void> {
+    for (let left = milliseconds; left > 0; left -= 100) {
+      this.compactor.drive([this.#replica]);
+      await this.clock.run(100);
+    }
+  }
+
+  async readAll(stream = uid): Promise<string[]> {
+    const found: string[] = [];
+    for (const { range, part } of this.machine.ranges.partsOf(this.machine.stream(stream)!))
+      for (const { offset, message } of (await this.segments.read({ group, range }, stream, part.first, 0, 1_000_000))!)
+        found.push(`${offset} ${message.payload.toString('latin1', message.bodyStart, message.bodyEnd)}`);
+    return found;
+  }
+}
+
+it('does not bring back a deleted key when records before it go in the middle of a pass', async () => {
+  const world = new World();
+  await world.publish('a=1', 'b=1', 'k=old', 'l=old');
+  await world.run(1_000);
+  await world.publish('a=2', 'b=2', 'k=', 'l=');
+  let isTrimmed = false;
+  world.meanwhile = ({ kind, part }) => {
+    if (kind !== 'offer' || part !== null || isTrimmed) return;
+    isTrimmed = true;
+    world.send((builder) => void builder.addTrim(uid, 2));
+  };
+  await world.run(4 * tombstoneMilliseconds);
+  expect(isTrimmed).toBe(true);
+  await world.publish('b=3', 'b=4');
+  await world.run(4 * tombstoneMilliseconds);
+  expect(await world.readAll()).toEqual(['4 a=2', '9 b=4']);
+});
+
+it('compacts a stream whose oldest record is billions of offsets behind', async () => {
+  const world = new World();
+  await world.publish('a=1');
+  world.machine.stream(uid)!.next = 2 ** 32;
+  await world.publish('b=1', 'c=1', 'c=2');
+  await world.run(30_000);
+  expect(await world.readAll()).toEqual(['0 a=1', `${2 ** 32} b=1`, `${2 ** 32 + 2} c=2`]);
+});
+
+it('compacts other streams when one has lost records', async () => {
+  const world = new World();
+  await world.publish('a=1', 'long=1', 'long=2', 'long=3', 'long=4');
+  await world.segments.remove({ group, range: 1 });
+  await world.publishTo(other, ['b=1', 'b=2']);
+  await world.run(2_000);
+  expect(await world.readAll(other)).toEqual(['1 b=2']);
+});
+
+it('keeps the last record of a stream, so that readers reach its end', async () => {
+  const world = new World();
+  await world.publish('a=1', 'k=1', 'j=', 'k=');
+  await world.run(4 * tombstoneMilliseconds);
+  expect(await world.readAll()).toEqual(['0 a=1', '3 k=']);
+  await world.publish('b=1');
+  await world.run(4 * tombstoneMilliseconds);
+  expect(await world.readAll()).toEqual(['0 a=1', '4 b=1']);
+});

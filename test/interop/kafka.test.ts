@@ -1,0 +1,161 @@
+// Clients of Kafka in several languages, each of which writes to a topic while a node dies, and reads it in a group while another one does. And Kafka's
+// own programs: its tools, Streams and Connect.
+
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { freePorts } from '../../chaos/local-cluster.ts';
+import { uniqueName } from './brokers.ts';
+import { type Command, cacheFolder, isMissing, source, useHarness } from './programs.ts';
+
+const free = await freePorts(12);
+const ports = free.slice(0, 3);
+const harness = useHarness({
+  ports: free.slice(3),
+  settingsOf: (node) => ({ 'kafka.port': `${ports[node - 1]}` }),
+});
+const servers = ports.map((port) => `127.0.0.1:${port}`).join(',');
+const lines = ['created', 'produced', 'consumed', 'continued', 'deleted'];
+
+async function round(command: Command): Promise<void> {
+  const program = harness().start({ ...command, args: [...command.args, servers, uniqueName('round')] });
+  expect(await program.finished()).toEqual(lines);
+}
+
+test.skipIf(isMissing('kcat', { command: 'kcat', args: ['-V'] }))('kcat runs the examples of the manual', () => {
+  const page = readFileSync(source('../../node/docs/kafka.md'), 'utf8');
+  const [, ...examples] = /```sh\n([\s\S]*?)```/.exec(page)![1]!.trim().split('\n');
+  const ported = examples
+    .join('\n')
+    .replace(/127\.0\.0\.1:909(\d)/g, (_, digit) => `127.0.0.1:${ports[Number(digit) - 2]}`);
+  const printed = execFileSync('bash', ['-ec', ported], { encoding: 'utf8', timeout: 60_000, stdio: 'pipe' });
+  expect(printed).toBe('ann buys two shoes\ntwo shoes\n');
+});
+
+async function put(path: string, body: object): Promise<void> {
+  const authorization = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
+  const request = { method: 'PUT', headers: { authorization }, body: JSON.stringify(body) };
+  expect((await fetch(`${harness().http[0]}/api/${path}`, request)).ok).toBe(true);
+}
+
+test.skipIf(isMissing('kcat', { command: 'kcat', args: ['-V'] }))('users log in by PLAIN and SCRAM', async () => {
+  await put('users/ann', { password: 'right', tags: '', scram: true });
+  await put('users/bob', { password: 'right', tags: '' });
+  for (const user of ['ann', 'bob']) await put(`permissions/%2F/${user}`, { configure: '.*', write: '.*', read: '.*' });
+  const logIn = (user: string, password: string, mechanism: string) => {
+    const settings = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': mechanism };
+    const login = { ...settings, 'sasl.username': user, 'sasl.password': password };
+    const flags = Object.entries(login).flatMap(([key, value]) => ['-X', `${key}=${value}`]);
+    const { stdout } = spawnSync('kcat', ['-b', `127.0.0.1:${ports[0]}`, '-L', '-m', '10', ...flags], {
+      encoding: 'utf8',
+    });
+    return stdout.includes('3 brokers');
+  };
+  for (const mechanism of ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])
+    expect([mechanism, logIn('ann', 'right', mechanism), logIn('ann', 'wrong', mechanism)]).toEqual([
+      mechanism,
+      true,
+      false,
+    ]);
+  // Users have keys for SCRAM only if they were asked for.
+  expect([logIn('bob', 'right', 'PLAIN'), logIn('bob', 'right', 'SCRAM-SHA-256')]).toEqual([true, false]);
+});
+
+const python = join(cacheFolder, 'python', 'bin', 'python');
+test.skipIf(isMissing('confluent-kafka', { command: python, args: ['-c', 'import confluent_kafka'] }))(
+  'confluent-kafka, on librdkafka',
+  () => round({ command: python, args: [source('python/confluent_round.py')] }),
+);
+test.skipIf(isMissing('kafka-python', { command: python, args: ['-c', 'import kafka'] }))('kafka-python', () =>
+  round({ command: python, args: [source('python/kafka_round.py')] }),
+);
+
+const packages = join(cacheFolder, 'kafka');
+test.skipIf(isMissing('kafkajs', { command: 'ls', args: [join(packages, 'node_modules', 'kafkajs')] }))('kafkajs', () =>
+  round({ command: process.execPath, args: [source('kafka/kafkajs-round.js'), packages] }),
+);
+
+// This client needs Node.js 22.22 or later.
+const laterNode = join(
+  cacheFolder,
+  'node-22',
+  'node_modules',
+  `node-${process.platform}-${process.arch}`,
+  'bin',
+  'node',
+);
+const itsFolder = join(packages, 'node_modules', '@platformatic', 'kafka', 'dist', 'index.js');
+test.skipIf(
+  isMissing('@platformatic/kafka', { command: laterNode, args: ['-e', `import(${JSON.stringify(itsFolder)})`] }),
+)('@platformatic/kafka', () => round({ command: laterNode, args: [source('kafka/platformatic-round.js'), packages] }));
+
+const offline = { GOPROXY: 'off', GOFLAGS: '-mod=readonly' };
+const modules = { command: 'go', args: ['-C', source('go'), 'mod', 'download'], environment: offline };
+test.skipIf(isMissing('Go', modules)).each([
+  ['franz-go', 'kafka'],
+  ['Sarama', 'sarama'],
+])('%s', async (_, folder) => {
+  const program = join(cacheFolder, `go-${folder}`);
+  execFileSync('go', ['-C', source('go'), 'build', '-o', program, `./${folder}`], {
+    env: { ...process.env, ...offline },
+  });
+  await round({ command: program, args: [] });
+});
+
+const classPathOf = (folder: string) => join(cacheFolder, folder, '*');
+const hasClass = (folder: string, name: string) => ({ command: 'javap', args: ['-cp', classPathOf(folder), name] });
+
+test.skipIf(isMissing('Java 3.9', hasClass('java', 'org.apache.kafka.clients.admin.Admin')))('Java 3.9', () =>
+  round({ command: 'java', args: ['-cp', classPathOf('java'), source('java/KafkaRound.java')] }),
+);
+
+describe.skipIf(isMissing("Kafka's programs", hasClass('kafka-jvm', 'org.apache.kafka.tools.TopicCommand')))(
+  "Kafka's own programs",
+  () => {
+    const classPath = classPathOf('kafka-jvm');
+    let folder = '';
+    beforeEach(() => {
+      folder = mkdtempSync(join(tmpdir(), 'warren-kafka-'));
+    });
+    afterEach(() => rmSync(folder, { recursive: true, force: true }));
+    /** Returns the lines that a program prints. `program`: a class, or the source of one. */
+    const run = (path: string, program: string, ...args: string[]) => {
+      const quiet = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn';
+      const flags = ['-Xmx256m', '-XX:TieredStopAtLevel=1', quiet, '-cp', path];
+      return harness()
+        .start({ command: 'java', args: [...flags, program, ...args] })
+        .finished();
+    };
+
+    test('Java 4.4', () => round({ command: 'java', args: ['-cp', classPath, source('java/KafkaRound.java')] }));
+
+    test('its tools print what they print of Kafka', async () => {
+      const expected = readFileSync(source('kafka-jvm/tools.txt'), 'utf8').trimEnd().split('\n');
+      const script = source('kafka-jvm/tools.txt');
+      const printed = await run(classPath, source('kafka-jvm/Tools.java'), script, servers);
+      // A list without topics is an empty line.
+      expect(printed.map(withoutPlaces).join('\n').trimEnd().split('\n')).toEqual(expected);
+    });
+
+    test('Streams continues its counts from the changelog', async () => {
+      const printed = await run(classPath, source('kafka-jvm/Count.java'), servers, uniqueName('count'), folder);
+      expect(printed).toEqual(['counted', 'continued']);
+    });
+
+    test('Connect continues where its connectors stopped', async () => {
+      // Connect loads the connectors by their names, so they are compiled first.
+      execFileSync('javac', ['-proc:none', '-cp', classPath, '-d', folder, source('kafka-jvm/Connect.java')]);
+      const printed = await run(`${classPath}:${folder}`, 'Connect', servers, uniqueName('connect'), folder);
+      expect(printed).toEqual(['copied', 'continued']);
+    });
+  },
+);
+
+/** Which nodes have the replicas of a partition differs from run to run. */
+const withoutPlaces = (line: string) =>
+  line
+    .replace(/(Leader|Replicas|Isr): [\d,]+/g, '$1: *')
+    .replace(/\s+/g, ' ')
+    .trim();

@@ -1,0 +1,73 @@
+// Writes to a topic and reads it in a group, while nodes die. Arguments: the folder with the packages, the nodes' addresses (comma separated), a name.
+
+import { createInterface } from 'node:readline';
+import { pathToFileURL } from 'node:url';
+
+const [folder, servers, name] = process.argv.slice(2);
+const entry = pathToFileURL(`${folder}/node_modules/@platformatic/kafka/dist/index.js`);
+const { Admin, Consumer, Producer, stringDeserializers, stringSerializers } = await import(entry);
+const count = 1500;
+const common = { clientId: 'round', bootstrapBrokers: servers.split(','), retries: 20, retryDelay: 500 };
+
+const answers = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const order = async (line) => {
+  console.log(line);
+  if ((await answers.next()).value !== 'done') throw new Error('no answer');
+};
+
+const admin = new Admin(common);
+await admin.createTopics({ topics: [name], partitions: 3, replicas: -1 });
+console.log('created');
+
+const producer = new Producer({ ...common, serializers: stringSerializers, idempotent: true });
+for (let number = 0; number < count; number += 50) {
+  const messages = Array.from({ length: 50 }, (_, i) => ({ topic: name, key: `${i}`, value: `${number + i}` }));
+  await producer.send({ messages });
+  if (number === 500) await order('kill 1');
+}
+console.log('produced');
+await order('start 1');
+
+/** Reads with a new member of the group until `isDone`. */
+const read = async (isDone, onMessage) => {
+  const group = { groupId: name, sessionTimeout: 10_000, heartbeatInterval: 1_000 };
+  const consumer = new Consumer({ ...common, ...group, deserializers: stringDeserializers });
+  const stream = await consumer.consume({ topics: [name], mode: 'committed', fallbackMode: 'earliest', autocommit: 100 });
+  let closed = null;
+  for await (const { value } of stream) {
+    await onMessage(value);
+    if (isDone()) closed ??= stream.close();
+  }
+  // Until it is closed, what was read is not committed.
+  await closed;
+  await consumer.close(true);
+};
+
+const found = new Set();
+let isKilled = false;
+await read(
+  () => found.size === count,
+  async (value) => {
+    found.add(value);
+    if (found.size !== count / 2 || isKilled) return;
+    isKilled = true;
+    await order('kill 2');
+  },
+);
+console.log('consumed');
+await order('start 2');
+
+await producer.send({ messages: [{ topic: name, key: 'last', value: 'last' }] });
+const rest = [];
+await read(
+  () => rest.includes('last'),
+  (value) => void rest.push(value),
+);
+if (rest.length > count / 2) throw new Error('the group began anew');
+console.log('continued');
+
+await admin.deleteTopics({ topics: [name] });
+console.log('deleted');
+await producer.close();
+await admin.close();
+process.exit(0);

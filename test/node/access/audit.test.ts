@@ -1,0 +1,139 @@
+// The audit log: what is kept, for how long, and how entries are found.
+
+import { mkdtempSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { type FileHandle, open as openFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { Audit, type AuditOptions } from '../../../node/access/audit.ts';
+
+const MiB = 1024 * 1024;
+let folder: string;
+let now: number;
+let open: Audit[];
+beforeEach(() => {
+  folder = join(mkdtempSync(join(tmpdir(), 'warren-audit-')), 'audit');
+  now = Date.now();
+  open = [];
+});
+afterEach(async () => {
+  for (const audit of open) await audit.close();
+  rmSync(join(folder, '..'), { recursive: true });
+});
+
+function create(options: Partial<AuditOptions> = {}): Audit {
+  const all = { folder, bytesMax: 8 * MiB, days: 30, ...options };
+  const audit = new Audit(all, 'n1', () => now++, { error: () => {} });
+  open.push(audit);
+  return audit;
+}
+const entry = (user: string, event = 'login', object = 'orders') => ({
+  event,
+  user,
+  remoteAddress: '10.0.0.1:4000',
+  vhost: 'shop',
+  object,
+  result: 'ok',
+});
+const usersOf = (entries: readonly { readonly user: string }[]) => entries.map(({ user }) => user);
+
+it('entries are found by their fields and time, the latest first, also after a restart', async () => {
+  const first = create();
+  first.note(entry('ann'));
+  first.note(entry('bob', 'deleteQueue'));
+  const middle = now;
+  first.note(entry('ann', 'deleteQueue', 'jobs'));
+  await first.close();
+  const audit = create();
+  audit.note(entry('carol'));
+  expect(usersOf(await audit.read({ limit: 10 }))).toEqual(['carol', 'ann', 'bob', 'ann']);
+  expect(usersOf(await audit.read({ limit: 2 }))).toEqual(['carol', 'ann']);
+  expect(await audit.read({ user: 'ann', event: 'deleteQueue', limit: 10 })).toEqual([
+    { at: middle, node: 'n1', ...entry('ann', 'deleteQueue', 'jobs') },
+  ]);
+  expect(usersOf(await audit.read({ until: middle - 1, limit: 10 }))).toEqual(['bob', 'ann']);
+  expect(usersOf(await audit.read({ since: middle, limit: 10 }))).toEqual(['carol', 'ann']);
+  expect(await audit.read({ object: 'other', limit: 10 })).toEqual([]);
+});
+
+it('the oldest entries go when the space is used up, and when they are too old', async () => {
+  const audit = create();
+  const long = 'x'.repeat(MiB / 2);
+  for (let number = 0; number < 30; number++) {
+    audit.note(entry(`${number}`, 'login', long));
+    await audit.read({ limit: 1 });
+  }
+  const bytes = readdirSync(folder).reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
+  expect(bytes).toBeLessThanOrEqual(8 * MiB);
+  const kept = usersOf(await audit.read({ limit: 100 }));
+  expect(kept.length).toBeGreaterThan(8);
+  expect(kept).toEqual(kept.map((_, at) => `${29 - at}`));
+  const monthAgo = now / 1000 - 31 * 86_400;
+  for (const name of readdirSync(folder)) utimesSync(join(folder, name), monthAgo, monthAgo);
+  now += 86_400_000;
+  audit.note(entry('last'));
+  expect(usersOf(await audit.read({ limit: 100 }))).toEqual(['last']);
+});
+
+it('a damaged line costs no other entry', async () => {
+  const audit = create();
+  audit.note(entry('ann'));
+  await audit.close();
+  const [name = ''] = readdirSync(folder);
+  writeFileSync(join(folder, name), '{"at":1,"node":"n1","ev', { flag: 'a' });
+  expect(usersOf(await create().read({ limit: 10 }))).toEqual(['ann']);
+});
+
+it('entries that the disk refuses are counted in the next one that it takes', async () => {
+  const audit = create();
+  rmSync(folder, { recursive: true });
+  writeFileSync(folder, 'a file in its place');
+  for (const user of ['ann', 'bob']) audit.note(entry(user));
+  await new Promise((resolve) => setTimeout(resolve, 50));
+  rmSync(folder);
+  create();
+  audit.note(entry('carol'));
+  const [lost, carol] = await audit.read({ limit: 10 });
+  expect([lost?.event, lost?.result, carol?.user]).toEqual(['entriesLost', '2 entries were dropped', 'carol']);
+});
+
+it('a disk that fills up within a line costs no later entry, and all lost ones are counted', async () => {
+  const audit = create();
+  audit.note(entry('ann'));
+  await audit.read({ limit: 1 });
+  const handle = await openFile(folder);
+  const append = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'appendFile');
+  await handle.close();
+  try {
+    for (const users of [['bea', 'bob'], ['carol']]) {
+      append.mockImplementationOnce(async function (this: FileHandle, bytes) {
+        await this.write((bytes as Buffer).subarray(0, 40));
+        throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+      });
+      for (const user of users) audit.note(entry(user));
+      await audit.read({ limit: 1 });
+    }
+  } finally {
+    append.mockRestore();
+  }
+  audit.note(entry('dave'));
+  const [lost, ...others] = await audit.read({ limit: 10 });
+  expect([lost?.event, lost?.result]).toEqual(['entriesLost', '3 entries were dropped']);
+  expect(usersOf(others)).toEqual(['dave', 'ann']);
+});
+
+it('entries are found while others come all the time', async () => {
+  const audit = create();
+  let isOver = false;
+  const work = () => {
+    audit.note(entry('busy'));
+    if (!isOver) setImmediate(work);
+  };
+  work();
+  try {
+    audit.note(entry('ann'));
+    expect(usersOf(await audit.read({ user: 'ann', limit: 10 }))).toEqual(['ann']);
+  } finally {
+    isOver = true;
+  }
+});

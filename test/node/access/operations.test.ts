@@ -1,0 +1,338 @@
+// The table of rights: a real node's HTTP port answers each route as the table says, whoever asks from wherever; and no door has an entry that the table
+// lacks, or lacks one that the table has.
+
+import { request } from 'node:http';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { isInForce, type TenantCommand } from '../../../cluster/index.ts';
+import { KeySealer } from '../../../node/access/access-keys.ts';
+import { Changes } from '../../../node/access/changes.ts';
+import {
+  type Access,
+  accessOf,
+  type Operation,
+  operations,
+  type RequestKind,
+} from '../../../node/access/operations.ts';
+import { amqpDoor } from '../../../node/amqp/door.ts';
+import { methodNames } from '../../../node/amqp/methods.ts';
+import type { Logins } from '../../../node/broker/logins.ts';
+import { SharedClients } from '../../../node/broker/shared-clients.ts';
+import { commands } from '../../../node/cli/commands.ts';
+import { BrokerError } from '../../../node/errors.ts';
+import { accessKeyRoutes } from '../../../node/http/management/access-key-routes.ts';
+import { auditRoutes } from '../../../node/http/management/audit-routes.ts';
+import { Authentication } from '../../../node/http/management/authentication.ts';
+import { Management } from '../../../node/http/management/management.ts';
+import { messageRoutes } from '../../../node/http/messages/routes.ts';
+import { plainRoutes } from '../../../node/http/plain-routes.ts';
+import { operations as sqsOperations } from '../../../node/http/sqs/door.ts';
+import { Sessions } from '../../../node/http/ui/sessions.ts';
+import { OpenDoors } from '../../../node/process/open-doors.ts';
+import { defaultSettings } from '../../../node/settings/config.ts';
+import { createStatistics } from '../../../node/statistics/wiring.ts';
+import { createBroker } from '../../support/broker-client.ts';
+import { openHttp } from '../../support/http-door.ts';
+import { MemoryCluster } from '../../support/memory-cluster.ts';
+import { quietLog } from '../amqp/harness.ts';
+import { freeHttpPort } from '../ports.ts';
+
+const tags = ['', 'management', 'policymaker', 'monitoring', 'administrator'] as const;
+/** By tag: the tags of the table that it is enough for. */
+const enough: Readonly<Record<(typeof tags)[number], readonly Operation['who'][]>> = {
+  '': ['user'],
+  management: ['user', 'management'],
+  policymaker: ['user', 'management', 'policymaker'],
+  monitoring: ['user', 'management', 'monitoring'],
+  administrator: ['user', 'management', 'policymaker', 'monitoring', 'administrator'],
+};
+
+interface Route {
+  readonly method: string;
+  readonly path: string;
+  readonly access: Access;
+}
+
+let cluster: MemoryCluster;
+let server: OpenDoors;
+let port: number;
+let management: Management;
+const failures: string[] = [];
+let isOver = false;
+let running: Promise<void>;
+
+/** Everybody's password is `x`. */
+const logins: Logins = {
+  login: (user, password, _remoteAddress, reply) => {
+    const record = cluster.node(1).cluster.metadata.access.user(user);
+    if (record !== undefined && password === 'x')
+      reply({ ok: true, value: { user, uid: record.uid, tags: record.tags } });
+    else reply({ ok: false, error: new BrokerError('login-refused', 'wrong') });
+  },
+};
+
+const change = (command: TenantCommand) =>
+  new Promise((resolve) => cluster.node(1).cluster.changeMetadata(command, resolve));
+
+beforeAll(async () => {
+  cluster = new MemoryCluster(1, 91);
+  await cluster.start();
+  const row = cluster.node(1);
+  const { metadata } = row.cluster;
+  expect(await cluster.until(() => isInForce('tenants', metadata.machineVersion), 10_000)).toBe(true);
+  running = (async () => {
+    for (; !isOver; await new Promise((resolve) => setTimeout(resolve, 1))) await cluster.clock.run(5);
+  })();
+  await change({ kind: 'setVhost', name: 'elsewhere' });
+  await change({ kind: 'setVhost', name: 'gone' });
+  const all = { configure: '.*', write: '.*', read: '.*' };
+  for (const tag of tags)
+    for (const [name, vhost] of [
+      [`own-${tag}`, '/'],
+      [`strange-${tag}`, 'elsewhere'],
+    ] as const) {
+      await change({ kind: 'setUser', name, tags: tag === '' ? [] : [tag] });
+      await change({ kind: 'setPermission', user: name, vhost, ...all });
+    }
+  await serve();
+});
+
+afterAll(async () => {
+  expect(failures).toEqual([]);
+  await server?.close();
+  isOver = true;
+  await running;
+});
+
+async function serve(): Promise<void> {
+  const row = cluster.node(1);
+  const broker = createBroker(row, cluster, 1000, logins);
+  const access = () => row.cluster.metadata.access;
+  const sessions = new Sessions({ clusterId: 'c', secret: 's', idleMilliseconds: 60_000, wall: () => 0, access });
+  const authentication = new Authentication(broker, sessions, ['own-administrator'], quietLog);
+  const changes = new Changes(quietLog, () => 0);
+  const clients = new SharedClients(broker, row.cluster, cluster.clock, { waitMilliseconds: 100 });
+  const limits = { publishBytesMax: 1000, batchMessagesMax: 10, messageBytesMax: 1000 };
+  const options = {
+    ...{
+      bodyBytesMax: 1000,
+      valueBytesMax: 100,
+      columnsMax: 9,
+      snapshotMilliseconds: 0,
+      passwords: { lengthMin: 1, pattern: '' },
+      argumentsBytesMax: 100,
+    },
+    ...{ turnMilliseconds: 5, askMilliseconds: 100, queueMilliseconds: 100, queueMessages: 9 },
+    ...{ product: 'Warren', version: '0' },
+  };
+  const { clock } = cluster;
+  const settings = defaultSettings();
+  const none = new OpenDoors([], settings, quietLog);
+  const statistics = createStatistics(row.cluster, clock, broker, none, settings, '0');
+  management = new Management(row.cluster, broker, options, changes, statistics.cluster, authentication, (context) => [
+    ...messageRoutes(context, clients, limits),
+    ...accessKeyRoutes(context, new KeySealer('s')),
+    ...auditRoutes(context),
+  ]);
+  port = await freeHttpPort();
+  server = await openHttp(
+    {
+      phase: () => 'running',
+      status: () => ({ ready: true, groups: [] }),
+      measures: () => null,
+      findings: () => [],
+      management: () => management,
+      access: () => ({ authentication, changes }),
+      sqs: () => null,
+      view: async () => ({ ready: true, groups: [] }),
+      process: () => null,
+      metricsOfOthers: async () => [],
+      others: () => [],
+      formingWith: () => null,
+      rebuild: async () => null,
+      leave: async () => null,
+      failed: (path, error) => failures.push(`${path}: ${error}`),
+    },
+    { 'http.port': port, 'http.live.streams.login.max': 99 },
+  );
+}
+
+const as = (user: string): Record<string, string> => ({
+  user,
+  authorization: `Basic ${Buffer.from(`${user}:x`).toString('base64')}`,
+});
+
+/** Returns the status, and whether the request was let in. */
+async function ask({ method, path }: Pick<Route, 'method' | 'path'>, headers: Record<string, string>) {
+  const vhost = method === 'DELETE' && path === '/api/vhosts/{vhost}' ? 'gone' : '%2F';
+  // Users may see and close their own connections.
+  const own = path.replace('username/{user}', `username/${headers.user}`);
+  const full = own.replaceAll('{vhost}', vhost).replaceAll(/\{\w+\}|:(?:group|node)/g, '3');
+  return new Promise<{ status: number; isIn: boolean; cookie: string }>((resolve, reject) => {
+    const body = method === 'GET' ? '' : '{}';
+    const asked = { 'content-type': 'application/json', 'content-length': body.length, ...headers };
+    request({ host: '127.0.0.1', port, method, path: full, headers: asked, agent: false }, (response) => {
+      const status = response.statusCode!;
+      resolve({ status, isIn: status !== 401 && status !== 403, cookie: `${response.headers['set-cookie']}` });
+      response.destroy();
+    })
+      .on('error', (error) => reject(new Error(`${method} ${path}: ${error.message}`)))
+      .end(body);
+  });
+}
+
+/** The routes that the node serves, from its own description. */
+async function runningRoutes(): Promise<Route[]> {
+  const response = await fetch(`http://127.0.0.1:${port}/api/openapi`, { headers: as('own-management') });
+  const { paths } = (await response.json()) as { readonly paths: Record<string, Record<string, object>> };
+  const managed = Object.entries(paths).flatMap(([path, methods]) =>
+    Object.keys(methods).map((name) => {
+      const method = name.toUpperCase();
+      const entry = path.slice('/api/'.length).replaceAll(/\{(\w+)\}/g, ':$1');
+      return { method, path, access: accessOf(`${method} ${entry}`, 'api', 'messages') };
+    }),
+  );
+  return [...managed, ...plainRoutes];
+}
+
+/** Asks for every route, and returns those whose outcome is not the expected one. `isExpected`: null: it depends on what is there. */
+async function surprises(
+  headers: (route: Route) => Record<string, string>,
+  isExpected: (route: Route) => boolean | null,
+) {
+  const outcomes = (await runningRoutes()).map(async (route) => {
+    const { isIn, status } = await ask(route, headers(route));
+    return isIn === (isExpected(route) ?? isIn) ? [] : [`${route.method} ${route.path}: ${status}`];
+  });
+  return (await Promise.all(outcomes)).flat();
+}
+
+const isOpen = ({ access }: Route) => access.who === 'anybody';
+
+describe('every route of the HTTP port', () => {
+  it('takes a login, unless anybody may call it', async () => {
+    expect(await surprises(() => ({}), isOpen)).toEqual([]);
+    expect(await surprises(() => as('nobody'), isOpen)).toEqual([]);
+  });
+
+  it.each(tags)('lets a user with the tag "%s" do what the table says', async (tag) => {
+    const headers = { ...as(`own-${tag}`), host: '127.0.0.1' };
+    const isExpected = (route: Route) => isOpen(route) || enough[tag].includes(route.access.who);
+    expect(await surprises(() => headers, isExpected)).toEqual([]);
+  });
+
+  it.each(tags)('hides a virtual host from strangers with the tag "%s", unless they see or change all', async (tag) => {
+    const seesAll = tag === 'monitoring' || tag === 'administrator';
+    const isExpected = (route: Route) => {
+      if (isOpen(route)) return true;
+      const mayEnter = route.method === 'GET' ? seesAll : tag === 'administrator';
+      // A user who is let in may still lack the permission for a single queue or exchange (`rights.test.ts`).
+      if (mayEnter && Object.keys(route.access.on).length > 0) return null;
+      return enough[tag].includes(route.access.who) && (mayEnter || !route.path.includes('{vhost}'));
+    };
+    expect(await surprises(() => as(`strange-${tag}`), isExpected)).toEqual([]);
+  });
+
+  it('is refused to pages of other sites, unless it only shows something', async () => {
+    const headers = { ...as('own-administrator'), host: '127.0.0.1', origin: 'http://elsewhere.example' };
+    expect(
+      await surprises(
+        () => headers,
+        ({ access }) => access.isOpenToPages,
+      ),
+    ).toEqual([]);
+  });
+
+  it('is refused to users of loopback.users under a name that DNS gives', async () => {
+    // Browsers send the origin with requests that change something, but not when a page reads from its own site.
+    const headers = ({ method }: Route): Record<string, string> => ({
+      ...as('own-administrator'),
+      host: 'rebound.example',
+      ...(method === 'GET' ? {} : { origin: 'http://rebound.example' }),
+    });
+    expect(await surprises(headers, isOpen)).toEqual([]);
+  });
+});
+
+async function signIn(user: string): Promise<{ readonly status: number; readonly cookie: string }> {
+  const url = `http://127.0.0.1:${port}/ui/session`;
+  const response = await fetch(url, { method: 'POST', body: JSON.stringify({ user, password: 'x' }) });
+  return { status: response.status, cookie: `${response.headers.get('set-cookie')}`.split(';')[0]! };
+}
+
+it('the web UI removes a node for an administrator, and no other page does with the same cookie', async () => {
+  const leave = { method: 'POST', path: '/cluster/nodes/:node/leave' };
+  const own = `http://127.0.0.1:${port}`;
+  const statusFor = async (user: string, headers: Record<string, string>) =>
+    (await ask(leave, { cookie: (await signIn(user)).cookie, host: `127.0.0.1:${port}`, ...headers })).status;
+  expect(await statusFor('own-administrator', { origin: own })).toBe(202);
+  expect(await statusFor('own-monitoring', { origin: own })).toBe(401);
+  expect(await statusFor('own-administrator', { origin: 'http://elsewhere.example' })).toBe(403);
+  expect(await statusFor('own-administrator', {})).toBe(403);
+});
+
+it('live figures take the tag of the table', async () => {
+  const watch = { method: 'GET', path: '/ui/live?path=/cluster' };
+  expect((await ask(watch, as('own-monitoring'))).isIn).toBe(false);
+  for (const tag of tags) {
+    const { status, cookie } = await signIn(`own-${tag}`);
+    const isEnough = enough[tag].includes(accessOf('GET /ui/live', 'http').who);
+    expect([tag, status === 200, (await ask(watch, { cookie })).isIn]).toEqual([tag, isEnough, isEnough]);
+  }
+});
+
+it('live figures are shared by users who see the same, and messages by nobody', () => {
+  const { metadata } = cluster.node(1).cluster;
+  const audience = (name: string, path: string) => {
+    const { uid, tags: has } = metadata.access.user(name)!;
+    return management.audienceOf({ user: name, uid, tags: has }, path);
+  };
+  const isShared = (path: string, tag: string) => audience(`own-${tag}`, path) === audience(`strange-${tag}`, path);
+  expect(isShared('/api/queues?page=1', 'monitoring')).toBe(true);
+  expect(isShared('/api/queues?page=1', 'management')).toBe(false);
+  for (const path of ['/api/queues/%2F/q/messages?count=9', '/api/queues/%2F/q/mess%61ges', '/api/queues/%/q'])
+    expect([path, isShared(path, 'administrator')]).toEqual([path, false]);
+});
+
+describe('the table', () => {
+  const entriesOf = (kind: RequestKind): string[] =>
+    Object.values<Operation>(operations)
+      .flatMap(({ requests }) => requests[kind] ?? [])
+      .sort();
+
+  it('has no entry twice', () => {
+    for (const kind of ['api', 'messages', 'http', 'sqs', 'cli'] as const) {
+      const entries = entriesOf(kind);
+      expect(entries.filter((entry, at) => entry === entries[at + 1])).toEqual([]);
+    }
+  });
+
+  it('has the routes that the node serves, and no others', async () => {
+    const served = (await runningRoutes()).map(({ method, path }) =>
+      `${method} ${path}`.replace(' /api/', ' ').replaceAll(/\{(\w+)\}/g, ':$1'),
+    );
+    const ofUi = ['GET /', 'GET /ui/live'];
+    expect([...served, ...ofUi].sort()).toEqual(
+      [...entriesOf('api'), ...entriesOf('messages'), ...entriesOf('http')].sort(),
+    );
+  });
+
+  it('has an operation for each method of AMQP that clients send', () => {
+    const ofServers =
+      /^(connection\.(start|secure|tune|blocked|unblocked)|basic\.(return|deliver|get-empty)|(exchange|queue|tx|confirm)\..*-ok|(connection\.(open|update-secret)|channel\.open|access\.request|basic\.(qos|consume|get|recover))-ok)$/;
+    expect(Object.values(amqpDoor.rights).flat().sort()).toEqual(
+      methodNames.filter((name) => !ofServers.test(name)).sort(),
+    );
+  });
+
+  it('has the operations of Amazon SQS', () => {
+    expect(entriesOf('sqs')).toEqual(Object.keys(sqsOperations).sort());
+  });
+
+  it('has the commands that ask a node', () => {
+    const asking = Object.entries(commands).filter(([, { asksNode }]) => asksNode === true);
+    const names = asking.flatMap(([name, { actions }]) =>
+      Object.keys(actions).map((action) => `${name} ${action}`.trim()),
+    );
+    expect(entriesOf('cli')).toEqual(names.sort());
+  });
+});

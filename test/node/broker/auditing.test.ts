@@ -1,0 +1,49 @@
+// What clients change is in the audit log, whatever door they use: all of them call these channels and topics.
+
+import { expect, test } from 'vitest';
+import type { AuditEntry, Reply } from '../../../node/broker/api.ts';
+import type { KafkaClient } from '../../../node/kafka/client.ts';
+import { createTopic } from '../../../node/kafka/requests/creating.ts';
+import { BrokerClient, createBroker } from '../../support/broker-client.ts';
+import { MemoryCluster } from '../../support/memory-cluster.ts';
+
+test('queues, bindings and topics have entries, also those of a client of Kafka, and refusals have their reason', async () => {
+  const memory = new MemoryCluster(1, 93);
+  await memory.start();
+  await memory.until(() => memory.node(1).cluster.metadata.machineVersion >= 11, 5_000);
+  const entries: AuditEntry[] = [];
+  const broker = createBroker(memory.node(1), memory, 1_000, undefined, { note: (entry) => entries.push(entry) });
+  const client = new BrokerClient(broker, memory);
+  const { name: generated } = await client.declare('');
+  const binding = { source: 'amq.topic', destination: { kind: 'queue', name: generated }, routingKey: 'a.#' } as const;
+  await client.ask<void>((reply) => client.channel.bind({ ...binding, arguments: {} }, reply));
+  await client.ask<void>((reply) => client.channel.unbind({ ...binding, arguments: {} }, reply));
+  await expect(
+    client.ask<void>((reply) => client.channel.bind({ ...binding, source: 'missing', arguments: {} }, reply)),
+  ).rejects.toThrow();
+  const shown = ({ event, object, result, details }: AuditEntry) => [event, object, result, details];
+  const details = { queue: generated, routingKey: 'a.#' };
+  expect(entries.splice(0).map(shown)).toEqual([
+    ['login', undefined, 'ok', { protocol: 'test' }],
+    ['declareQueue', generated, 'ok', undefined],
+    ['bind', 'amq.topic', 'ok', details],
+    ['unbind', 'amq.topic', 'ok', details],
+    ['bind', 'missing', "no exchange 'missing' in vhost '/'", details],
+  ]);
+
+  const kafka = {
+    topics: client.connection.topics,
+    ask: <T>(question: (channel: typeof client.channel, reply: Reply<T>) => void) =>
+      client.ask<T>((reply) => question(client.channel, reply)),
+  } as unknown as KafkaClient;
+  await createTopic(kafka, 'events', 2, { 'retention.ms': '60000' });
+  const events = entries.map(({ event, object }) => `${event} ${object}`);
+  expect(events.sort()).toEqual([
+    'bind events',
+    'bind events',
+    'configureTopic events',
+    'declareExchange events',
+    'declareQueue events-0',
+    'declareQueue events-1',
+  ]);
+});

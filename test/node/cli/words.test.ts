@@ -1,0 +1,56 @@
+// Words and flags as shells hand them over: unset variables, lists with commas, spaces around an equals sign.
+
+import { type AddressInfo, createServer } from 'node:net';
+import { expect, it } from 'vitest';
+import { pathOf } from '../../../node/cli/api.ts';
+import { readPairs } from '../../../node/cli/values.ts';
+import { runLine } from '../../support/command-line.ts';
+
+/** No node answers at this address: a command that gets so far was not refused before. */
+const nowhere = { WARREN_CLI_HTTP: '127.0.0.1:1' };
+
+it.each([
+  [['purge', ''], 'purge: QUEUE is empty'],
+  [['queues', 'delete', ''], 'queues delete: QUEUE is empty'],
+  [['queues', 'delete', 'orders', '--vhost', ''], '--vhost is empty'],
+  [['users', 'add', 'anna', ''], 'users add: TAG is empty'],
+  [['bindings', 'add', 'events', ''], 'bindings add: QUEUE is empty'],
+  [['definitions', 'export', ''], 'definitions export: FILE is empty'],
+  [['publish', '', 'order 1'], 'publish: KEY is empty'],
+])('refuses an empty name: %j', async (line, problem) => {
+  const { code, errors } = await runLine(line, nowhere);
+  expect([code, errors]).toEqual([2, expect.stringContaining(problem)]);
+});
+
+it.each([
+  [['publish', '', 'order 1', '--exchange', 'events']],
+  [['publish', 'orders', '']],
+  [['bindings', 'add', 'events', 'orders', '']],
+  [['permissions', 'set', 'anna', '', '', '.*']],
+])('takes empty text that is no name: %j', async (line) => {
+  const { errors } = await runLine(line, nowhere);
+  expect(errors).toContain('no answer from 127.0.0.1:1');
+});
+
+it('says so if the port is that of AMQP', async () => {
+  const door = createServer((socket) => socket.on('error', () => {}).end('AMQP\0\0\x09\x01'));
+  await new Promise<void>((resolve) => door.listen(0, '127.0.0.1', resolve));
+  const http = `127.0.0.1:${(door.address() as AddressInfo).port}`;
+  const { code, errors } = await runLine('queues', { WARREN_CLI_HTTP: http });
+  door.close();
+  expect([code, errors]).toEqual([2, expect.stringContaining(`${http} is the AMQP port`)]);
+});
+
+it('makes no path with an empty name', () => {
+  expect(() => pathOf('queues', '/', '')).toThrow('a name is empty');
+});
+
+it('takes no space around an equals sign for a part of the name or the value', () => {
+  expect(readPairs('argument', ['x-message-ttl = 60000', 'x-max-length= 5', 'note= as it is', 'id = 0123'])).toEqual({
+    'x-message-ttl': 60000,
+    'x-max-length': 5,
+    note: ' as it is',
+    id: '0123',
+  });
+  expect(() => readPairs('argument', [' =5'])).toThrow('must be NAME=VALUE');
+});

@@ -1,0 +1,174 @@
+// Consumer groups by HTTP: who is behind on which node's word, and where a group continues.
+
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { answerGroups } from '../../../node/broker/topics/group-questions.ts';
+import { Coordinator } from '../../../node/kafka/groups/coordinator.ts';
+import { HttpWorld } from '../../support/http-world.ts';
+
+let world: HttpWorld;
+const coordinators: Coordinator[] = [];
+const records = 6;
+
+beforeAll(async () => {
+  world = await HttpWorld.start(3, 7, {}, 5);
+  for (const broker of world.brokers) {
+    answerGroups(broker);
+    const limits = { membersMax: 10, delayMilliseconds: 0 };
+    const unique = () => `${coordinators.length}`;
+    const coordinator = new Coordinator({
+      store: broker.consumerGroups,
+      clock: world.cluster.clock,
+      limits,
+      unique,
+    });
+    broker.consumerGroups.serve(coordinator);
+    coordinators.push(coordinator);
+  }
+  expect((await api('PUT', 'stream/super-streams/%2F/orders', { partitions: 2 })).status).toBe(201);
+  for (let number = 0; number < records; number++)
+    for (const stream of ['orders-0', 'orders-1'])
+      expect((await world.ask('POST', `${stream}/messages`, `${number}`)).status).toBe(200);
+}, 60_000);
+afterAll(() => world.close());
+
+async function api(method: string, path: string, body?: object, node = 1) {
+  const response = await fetch(`${world.urls[node - 1]}/api/${path}`, {
+    method,
+    headers: { authorization: `Basic ${Buffer.from('guest:guest').toString('base64')}` },
+    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+  });
+  const text = await response.text();
+  return { status: response.status, body: text === '' ? null : JSON.parse(text) };
+}
+const move = (group: string, body: object, node = 1) => api('POST', `consumer-groups/%2F/${group}/offsets`, body, node);
+const places = async (group: string, body: object, node = 1) =>
+  ((await move(group, body, node)).body as { readonly before: number | null; readonly offset: number }[]).map(
+    ({ before, offset }) => [before, offset],
+  );
+
+/** The node that coordinates a group finds it; the others say that they do not. */
+async function found(name: string) {
+  for (const coordinator of coordinators) {
+    const one = await coordinator.find('/', name, true);
+    if (typeof one !== 'number') return one;
+  }
+  throw new Error('no coordinator');
+}
+
+/** An assignment as Kafka's consumers write it: version 0, the topic `orders` with partition 1, no further bytes. */
+const assignment = Buffer.concat([
+  Buffer.from([0, 0, 0, 0, 0, 1, 0, 6]),
+  Buffer.from('orders'),
+  Buffer.from([0, 0, 0, 1, 0, 0, 0, 1, 255, 255, 255, 255]),
+]);
+
+describe('a consumer group', () => {
+  test('continues where it is told to, through any node', async () => {
+    expect(await places('billing', { to: 'earliest', topic: 'orders' })).toEqual([
+      [null, 0],
+      [null, 0],
+    ]);
+    expect(await places('billing', { to: 4 }, 2)).toEqual([
+      [0, 4],
+      [0, 4],
+    ]);
+    expect(await places('billing', { to: 'latest', topic: 'orders', partition: 1 }, 3)).toEqual([[4, records]]);
+    expect(await places('billing', { to: 1_000, topic: 'orders', partition: 0 })).toEqual([[4, records]]);
+    expect(await places('billing', { to: '1h' })).toEqual([
+      [records, 0],
+      [records, 0],
+    ]);
+    const row = (
+      (await world.ask('GET', 'orders-0/messages?offset=3&count=1')).body as { readonly time: number }[]
+    )[0]!;
+    const to = new Date(row.time).toISOString();
+    const [[, offset] = []] = await places('billing', { to, topic: 'orders', partition: 0 });
+    // Records of the same millisecond are told apart by their offsets only.
+    expect(offset).toBeGreaterThan(0);
+    expect(offset).toBeLessThanOrEqual(3);
+  });
+
+  test('is listed with its lag by every node, and named readers of AMQP are too', async () => {
+    await places('billing', { to: 4 });
+    const { cluster } = world.brokers[0]!;
+    const queue = cluster.metadata.queue('/', 'orders-1')!;
+    cluster.storeStreamPlace(queue.shard, queue.uid, 'invoices', 5);
+    const listed = async (node: number) => {
+      const { items } = (await api('GET', 'consumer-groups?page=1&sort=name', undefined, node)).body;
+      return items;
+    };
+    for (const node of [1, 2, 3])
+      await expect
+        .poll(() => listed(node), { timeout: 10_000 })
+        .toEqual([
+          {
+            ...{ vhost: '/', name: 'billing', protocol: 'kafka', state: 'Empty', members: 0 },
+            ...{ topics: ['orders'], partitions: 2, lag: 4 },
+          },
+          {
+            ...{ vhost: '/', name: 'invoices', protocol: 'amqp', state: null, members: null },
+            ...{ topics: ['orders'], partitions: 1, lag: 1 },
+          },
+        ]);
+  });
+
+  test('with members stays where it is, and shows who reads what', async () => {
+    await places('busy', { to: 2, topic: 'orders' });
+    const { group } = await found('busy');
+    const wishes = { sessionMilliseconds: 600_000, rebalanceMilliseconds: 1_000, protocolType: 'consumer' };
+    const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
+    const asked = { member: '', instance: null, clientId: 'shop', host: '/10.0.0.9', ...wishes, protocols };
+    const { member, generation } = await new Promise<{ readonly member: string; readonly generation: number }>(
+      (resolve) => group.join({ ...asked, learnsId: false }, resolve),
+    );
+    const sync = { member, instance: null, generation, protocolType: null, protocol: null };
+    await new Promise((resolve) => group.sync({ ...sync, assignments: [{ member, assignment }] }, resolve));
+    const { body } = await api('GET', 'consumer-groups/%2F/busy', undefined, 2);
+    expect(body).toMatchObject({
+      ...{ state: 'Stable', lag: 2 * (records - 2) },
+      members: [{ id: member, client: 'shop', host: '10.0.0.9', partitions: [{ topic: 'orders', partition: 1 }] }],
+      partitions: [
+        { partition: 0, offset: 2, end: records, lag: records - 2, member: null },
+        { partition: 1, member },
+      ],
+    });
+    const refused = { status: 400, body: { reason: expect.stringContaining("'busy' has members: stop them first") } };
+    expect(await move('busy', { to: 'latest' }, 3)).toMatchObject(refused);
+    expect(await api('DELETE', 'consumer-groups/%2F/busy')).toMatchObject(refused);
+    expect((await api('GET', 'consumer-groups/%2F/busy')).body.lag).toBe(2 * (records - 2));
+    group.leave({ member, instance: null });
+    expect(await places('busy', { to: 'latest', topic: 'orders', partition: 0 })).toEqual([[2, records]]);
+  });
+
+  test('is kept in streams that no list of queues shows', async () => {
+    const [queues, bindings] = [await api('GET', 'queues?columns=name'), await api('GET', 'bindings')];
+    expect(queues.body.map(({ name }: { readonly name: string }) => name)).toEqual(['orders-0', 'orders-1']);
+    expect(JSON.stringify(bindings.body)).not.toContain('amq.');
+  });
+
+  test('is deleted with its offsets', async () => {
+    await places('old', { to: 'latest', topic: 'orders' });
+    expect((await api('DELETE', 'consumer-groups/%2F/old', undefined, 2)).status).toBe(204);
+    expect((await api('GET', 'consumer-groups/%2F/old')).status).toBe(404);
+    expect((await api('DELETE', 'consumer-groups/%2F/old')).status).toBe(404);
+  });
+
+  test.each([
+    [{ to: 'soon' }, 'to is "soon", and not earliest, latest, an offset'],
+    [{}, 'to is undefined, and not earliest'],
+    [{ to: 'latest', partition: 1 }, 'partition must be a whole number, beside topic'],
+    [{ to: 'latest', topic: 'orders', partition: 7 }, "topic 'orders' has no partition 7: it has 2"],
+    [{ to: 'latest', offset: 7 }, 'there is no field offset'],
+    [{ to: 'latest', topic: 'nothing' }, "no topic 'nothing' in vhost '/'"],
+  ])('is not moved by %j', async (body, reason) => {
+    const { status, body: answer } = await move('billing', body);
+    expect([status >= 400 && status < 500, answer.reason]).toEqual([true, expect.stringContaining(reason)]);
+  });
+
+  test('that does not exist is only made with a topic', async () => {
+    expect(await move('typo', { to: 'latest' })).toMatchObject({
+      status: 404,
+      body: { reason: "no consumer group 'typo' in vhost '/'" },
+    });
+  });
+});

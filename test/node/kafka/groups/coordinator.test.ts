@@ -1,0 +1,69 @@
+// Two coordinators of one consumer group, where the commands of the earlier one come late.
+
+import { expect, it } from 'vitest';
+import { nextVersion, ResultCode } from '../../../../cluster/index.ts';
+import { ConsumerGroups } from '../../../../cluster/machine/streams/consumer-groups.ts';
+import type { GroupOutcome, GroupSlot, GroupStore } from '../../../../node/broker/topics/groups-api.ts';
+import { Coordinator, type Found } from '../../../../node/kafka/groups/coordinator.ts';
+import { createMemoryClock } from '../../../support/memory-clock.ts';
+
+const slot: GroupSlot = { vhost: '/', stream: 3, group: 2 };
+const stream = 7;
+
+/** A coordinator in a term of its own. `deliver` applies what it has sent, in order. */
+function coordinatorOf(groups: ConsumerGroups, term: number) {
+  const sent: (() => void)[] = [];
+  const store: GroupStore = {
+    node: 1,
+    serve() {},
+    slotOf: (_vhost, _name, done) => done(slot),
+    slots: () => [slot],
+    coordinatorOf: () => 1,
+    termOf: () => term,
+    groupsOf: () => groups,
+    nextVersion,
+    whenUpToDate: (_slot, done) => done(true),
+    now: () => 0,
+    change(_slot, command, done: (outcome: GroupOutcome) => void) {
+      sent.push(() => done(groups.apply(command, 0) === ResultCode.ok ? 'stored' : 'outdated'));
+    },
+  };
+  const limits = { membersMax: 10, delayMilliseconds: 0 };
+  const coordinator = new Coordinator({ store, clock: createMemoryClock(), limits, unique: () => '' });
+  return {
+    coordinator,
+    find: async () => (await coordinator.find('/', 'g')) as Found,
+    deliver() {
+      for (const apply of sent.splice(0)) apply();
+    },
+  };
+}
+
+it('deleted offsets are not brought back by a commit that an earlier coordinator has sent', async () => {
+  const groups = new ConsumerGroups();
+  const [first, second] = [coordinatorOf(groups, 4), coordinatorOf(groups, 5)];
+  void first.coordinator.commit(await first.find(), 'g', [[stream, 5, '']]);
+  first.deliver();
+  expect(groups.get('g')!.offsets.get(stream)).toEqual({ offset: 5, note: '' });
+  const late = first.coordinator.commit(await first.find(), 'g', [[stream, 6, '']]);
+  const dropped = second.coordinator.drop(await second.find(), 'g', [stream]);
+  second.deliver();
+  expect(await dropped).toBe('stored');
+  first.deliver();
+  expect(await late).toBe('outdated');
+  expect(groups.get('g')!.offsets.size).toBe(0);
+});
+
+it('offsets are not deleted by what an earlier coordinator has sent', async () => {
+  const groups = new ConsumerGroups();
+  const [first, second] = [coordinatorOf(groups, 4), coordinatorOf(groups, 5)];
+  void first.coordinator.commit(await first.find(), 'g', [[stream, 5, '']]);
+  first.deliver();
+  const late = [[stream], null].map(async (streams) => first.coordinator.drop(await first.find(), 'g', streams));
+  await first.find();
+  void second.coordinator.commit(await second.find(), 'g', [[stream, 9, '']]);
+  second.deliver();
+  first.deliver();
+  expect(await Promise.all(late)).toEqual(['outdated', 'outdated']);
+  expect(groups.get('g')!.offsets.get(stream)).toEqual({ offset: 9, note: '' });
+});

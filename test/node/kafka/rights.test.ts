@@ -1,0 +1,185 @@
+// Which permission each operation of Kafka's clients takes: users with one permission each ask for all of them.
+
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import type { TenantCommand } from '../../../cluster/index.ts';
+import { isInForce } from '../../../cluster/index.ts';
+import type { Logins } from '../../../node/broker/logins.ts';
+import { BrokerError } from '../../../node/errors.ts';
+import { ErrorCode } from '../../../node/kafka/errors.ts';
+import { metadata, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
+import { heartbeat, joinGroup, offsetCommit, offsetFetch } from '../../../node/kafka/messages/groups.ts';
+import { deleteRecords, fetchRecords, listOffsets, produce } from '../../../node/kafka/messages/records.ts';
+import {
+  createPartitions,
+  createTopics,
+  deleteTopics,
+  describeConfigs,
+  incrementalAlterConfigs,
+} from '../../../node/kafka/messages/topics.ts';
+import { writeBatch } from '../../../node/records/batch.ts';
+import { type KafkaSpeaker, KafkaWorld } from '../../support/kafka-world.ts';
+
+const users = ['nothing', 'configure', 'write', 'read'] as const;
+let world: KafkaWorld;
+
+/** Everybody's password is `x`. */
+const logins: Logins = {
+  login: (user, password, _remoteAddress, reply) => {
+    const record = world.cluster.node(1).cluster.metadata.access.user(user);
+    if (record !== undefined && password === 'x') reply({ ok: true, value: { user, uid: record.uid, tags: [] } });
+    else reply({ ok: false, error: new BrokerError('login-refused', 'wrong') });
+  },
+};
+const change = (command: TenantCommand) =>
+  new Promise((resolve) => world.cluster.node(1).cluster.changeMetadata(command, resolve));
+
+async function logIn(user: string): Promise<KafkaSpeaker> {
+  const client = world.connect();
+  expect((await client.ask(saslHandshake, 1, { mechanism: 'PLAIN' }))!.error).toBe(0);
+  expect((await client.ask(saslAuthenticate, 2, { token: Buffer.from(`\0${user}\0x`) }))!.error).toBe(0);
+  return client;
+}
+
+const make = async (client: KafkaSpeaker, name: string) => {
+  const topic = { name, partitions: 1, replicas: -1, assignments: [], settings: [] };
+  return (await client.ask(createTopics, 7, { topics: [topic], timeout: 0, isTrial: false }))!.topics[0]!.error;
+};
+
+beforeAll(async () => {
+  world = await KafkaWorld.start(1, 3, {}, logins);
+  await vi.waitFor(() =>
+    expect(isInForce('tenants', world.cluster.node(1).cluster.metadata.machineVersion)).toBe(true),
+  );
+  for (const name of [...users, 'all']) {
+    await change({ kind: 'setUser', name, tags: [] });
+    const none = { configure: '', write: '', read: '' };
+    const given = name === 'all' ? { configure: '.*', write: '.*', read: '.*' } : { ...none, [name]: '^t(-0)?$' };
+    await change({ kind: 'setPermission', user: name, vhost: '/', ...none, ...given } as TenantCommand);
+  }
+  expect(await make(await logIn('all'), 't')).toBe(0);
+}, 60_000);
+afterAll(() => world.close());
+
+const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSpeaker) => Promise<number>]>> = {
+  Produce: [
+    'write',
+    async (client) => {
+      const records = writeBatch([{ time: 0, key: null, value: null, headers: [] }], 0);
+      const topics = [{ name: 't', partitions: [{ partition: 0, records }] }];
+      const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
+      return answer!.topics[0]!.partitions[0]!.error;
+    },
+  ],
+  Fetch: [
+    'read',
+    async (client) => {
+      const place = { partition: 0, offset: 0, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 100 };
+      const common = {
+        replica: -1,
+        bytesMax: 100,
+        isolation: 0,
+        session: 0,
+        sessionEpoch: -1,
+        forgotten: [],
+        rack: '',
+      };
+      const topics = [{ name: 't', partitions: [place] }];
+      const answer = await client.ask(fetchRecords, 12, { ...common, waitMilliseconds: 0, bytesMin: 0, topics });
+      return answer!.topics[0]!.partitions[0]!.error;
+    },
+  ],
+  Metadata: [
+    'configure,write,read',
+    async (client) => {
+      const common = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+      const named = await client.ask(metadata, 9, { ...common, topics: [{ name: 't' }] });
+      const all = await client.ask(metadata, 9, { ...common, topics: null });
+      const { error } = named!.topics[0]!;
+      // A list has only what its reader may see.
+      expect(all!.topics.length).toBe(error === 0 ? 1 : 0);
+      return error;
+    },
+  ],
+  ListOffsets: [
+    'configure,write,read',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [{ partition: 0, epoch: -1, time: -1 }] }];
+      const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
+      return answer!.topics[0]!.partitions[0]!.error;
+    },
+  ],
+  DescribeConfigs: [
+    'configure,write,read',
+    async (client) => {
+      const resources = [{ kind: 2, name: 't', keys: null }];
+      const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
+      return answer!.resources[0]!.error;
+    },
+  ],
+  IncrementalAlterConfigs: [
+    'configure',
+    async (client) => {
+      const resources = [{ kind: 2, name: 't', settings: [{ name: 'segment.ms', operation: 0, value: '1' }] }];
+      return (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error;
+    },
+  ],
+  CreatePartitions: [
+    'configure',
+    async (client) => {
+      const topics = [{ name: 't', count: 2, assignments: null }];
+      return (await client.ask(createPartitions, 3, { topics, timeout: 0, isTrial: true }))!.topics[0]!.error;
+    },
+  ],
+  DeleteRecords: [
+    'configure',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [{ partition: 0, offset: 0 }] }];
+      return (await client.ask(deleteRecords, 2, { topics, timeout: 0 }))!.topics[0]!.partitions[0]!.error;
+    },
+  ],
+  DeleteTopics: [
+    '',
+    async (client) =>
+      (await client.ask(deleteTopics, 5, { topics: [], names: ['other'], timeout: 0 }))!.topics[0]!.error,
+  ],
+  CreateTopics: ['', (client) => make(client, 'other')],
+  OffsetCommit: [
+    'read',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [{ partition: 0, offset: 0, epoch: -1, note: null }] }];
+      const member = { generation: -1, member: '', instance: null, retention: -1 };
+      return (await client.ask(offsetCommit, 8, { group: 't', ...member, topics }))!.topics[0]!.partitions[0]!.error;
+    },
+  ],
+  OffsetFetch: [
+    'read',
+    async (client) =>
+      (await client.ask(offsetFetch, 7, { group: 't', topics: null, groups: [], isStable: false }))!.error,
+  ],
+  Heartbeat: [
+    'read',
+    async (client) => {
+      const { error } = (await client.ask(heartbeat, 4, { group: 't', generation: 0, member: 'x', instance: null }))!;
+      return error === ErrorCode.unknownMemberId ? 0 : error;
+    },
+  ],
+  JoinGroup: [
+    'read',
+    async (client) => {
+      const wishes = { session: 6_000, rebalance: 6_000, protocolType: 'x', protocols: [], instance: null };
+      const { error } = (await client.ask(joinGroup, 7, { group: 't', ...wishes, member: 'x' }))!;
+      return error === ErrorCode.inconsistentGroupProtocol ? 0 : error;
+    },
+  ],
+};
+const refusals: readonly number[] = [ErrorCode.topicAuthorizationFailed, ErrorCode.groupAuthorizationFailed];
+
+test.each(Object.entries(asked))('%s', async (_, [allowed, ask]) => {
+  const welcome: string[] = [];
+  for (const user of users) {
+    const error = await ask(await logIn(user));
+    expect([0, ...refusals], `error ${error} for ${user}`).toContain(error);
+    if (error === 0) welcome.push(user);
+  }
+  expect(welcome.join()).toBe(allowed);
+});

@@ -1,0 +1,54 @@
+// Before Kubernetes stops a node: a majority must stay.
+
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { untilOthersServe } from '../../../node/kubernetes/before-stop.ts';
+import { defaultSettings } from '../../../node/settings/config.ts';
+
+/** The status that each node answers, the first being the one to stop. */
+let statuses: number[];
+let servers: Server[];
+let port: number;
+const hostOf = (at: number) => `127.0.0.${at + 1}`;
+
+beforeEach(async () => {
+  statuses = [200, 200, 200];
+  servers = [];
+  port = 0;
+  for (const at of statuses.keys()) {
+    const server = createServer((_, response) => void response.writeHead(statuses[at]!).end());
+    await new Promise<void>((resolve) => void server.listen(port, hostOf(at), resolve));
+    servers.push(server);
+    port = (server.address() as AddressInfo).port;
+  }
+});
+afterEach(() => {
+  for (const server of servers) server.close().closeAllConnections();
+});
+
+function begin(): { isOver: boolean; readonly end: Promise<void> } {
+  const nodes = statuses.map((_, at) => ({ node: at + 1, name: `n${at + 1}`, address: { host: hostOf(at), port: 1 } }));
+  const wait = { isOver: false, end: Promise.resolve() };
+  wait.end = untilOthersServe({ node: 1, nodes, settings: { ...defaultSettings(), 'http.port': port } }, 10).then(
+    () => {
+      wait.isOver = true;
+    },
+  );
+  return wait;
+}
+
+it('a node stops at once while the others serve clients, and else waits for them', async () => {
+  await begin().end;
+  statuses[2] = 503;
+  const wait = begin();
+  await new Promise((resolve) => setTimeout(resolve, 200));
+  expect(wait.isOver).toBe(false);
+  statuses[2] = 200;
+  await wait.end;
+});
+
+it('a node that serves no clients itself waits for nobody', async () => {
+  statuses = [503, 503, 503];
+  await begin().end;
+});

@@ -1,0 +1,119 @@
+// Bugs in streams: records that are lost between the log and segments, between replicas, or on their way to readers. The simulation of the whole cluster
+// hunts them, in runs with streams.
+
+import type { Mutant, NoMutant } from '../museum/mutant.ts';
+
+type Row = Omit<Mutant, 'simulation' | 'seedsMax' | 'streams' | 'nodes'>;
+
+const rows: readonly Row[] = [
+  {
+    name: 'log-forgets-before-the-segment-is-durable',
+    pitfall: 'streams',
+    mistake: 'the log forgets records whose segment is not synced yet',
+    file: 'cluster/streams/segments.ts',
+    find: 'await fill(file); await syncFile(file);',
+    replace: 'await fill(file);',
+    besides: ['power-loss', 'crash'],
+  },
+  {
+    name: 'new-replica-votes-without-its-ranges',
+    pitfall: 'streams',
+    mistake: 'a new replica votes, and an old one goes, before it has the records of closed ranges',
+    file: 'cluster/leading/members.ts',
+    find: 'const isSafe = areLearning && this.#context.mayChange(group, wanted);',
+    replace: 'const isSafe = areLearning;',
+    profile: 'membership',
+    besides: ['join', 'leave', 'replace'],
+  },
+  {
+    name: 'reader-is-not-told-of-new-records',
+    pitfall: 'streams',
+    mistake: 'a reader that waits on its node is not told of new records',
+    file: 'cluster/machine/streams/open-range.ts',
+    find: 'stream.isAwaited = false; this.awaited.push(stream);',
+    replace: 'stream.isAwaited = false;',
+  },
+  {
+    name: 'repeated-batch-is-stored-again',
+    pitfall: 'streams',
+    mistake: 'a stream forgets the last batches of its producers when another one comes, so a retry is stored twice',
+    file: 'cluster/machine/streams/producers.ts',
+    find: 'if (known === undefined) return Verdict.append;',
+    replace: 'if (known === undefined || sequence !== 0) return Verdict.append;',
+  },
+  {
+    name: 'offset-of-a-group-moves-back',
+    pitfall: 'streams',
+    mistake: 'a consumer group takes offsets that an earlier coordinator has sent',
+    file: 'cluster/machine/streams/consumer-groups.ts',
+    find: 'if (command.version !== group.version) return ResultCode.inequivalent;',
+    replace: "if (command.kind === 'save' && command.version !== group.version) return ResultCode.inequivalent;",
+  },
+  {
+    name: 'coordinators-count-the-same-versions',
+    pitfall: 'streams',
+    mistake:
+      'two coordinators of a group give the same versions, so offsets that the earlier one sent ahead move it back',
+    file: 'cluster/machine/streams/consumer-groups.ts',
+    find: 'Math.max(version + 1, term * versionsPerTerm)',
+    replace: 'version + 1',
+  },
+  {
+    name: 'offsets-of-a-group-are-forgotten',
+    pitfall: 'streams',
+    mistake: 'a snapshot has the groups without their offsets',
+    file: 'cluster/machine/streams/consumer-groups.ts',
+    find: 'offsets.set(reader.u32(), { offset: reader.u64(), note: reader.text() });',
+    replace: '[reader.u32(), reader.u64(), reader.text()];',
+  },
+  {
+    name: 'compaction-drops-the-latest-value',
+    pitfall: 'streams',
+    mistake: 'compaction takes the latest record of a key for one that was replaced',
+    file: 'cluster/streams/latest-keys.ts',
+    find: '?? -1) > offset;',
+    replace: '?? -1) >= offset;',
+  },
+  {
+    name: 'deleted-key-comes-back',
+    pitfall: 'streams',
+    mistake: 'a pass of compaction counts keys that had no room in memory, so that tombstones go before earlier values',
+    file: 'cluster/streams/compactor.ts',
+    find: 'if (fullAt >= 0) return fullAt;',
+    replace: 'if (fullAt >= 0) fullAt = -1;',
+  },
+  {
+    name: 'reader-stops-at-a-gap',
+    pitfall: 'streams',
+    mistake:
+      'a reader finds nothing where compaction has removed the last records of a range, though later ones are there',
+    file: 'cluster/machine/streams/stream-machine.ts',
+    find: 'if (closed !== undefined || open === null)',
+    replace: 'if (closed !== undefined || open === null || offset < open.first)',
+  },
+  {
+    name: 'compaction-passes-over-a-missing-range',
+    pitfall: 'streams',
+    mistake: 'a pass of compaction leaves out a range that is missing here, and is complete all the same',
+    file: 'cluster/streams/compactor.ts',
+    find: 'if (parts.length === 0) throw new Interrupted(); break;',
+    replace: 'break;',
+  },
+];
+
+export const streamMutants: readonly Mutant[] = rows.map((row) => ({
+  ...row,
+  simulation: 'cluster',
+  streams: true,
+  // A group of streams that moves needs a node without it.
+  nodes: 5,
+  seedsMax: 60,
+}));
+
+export const streamNoMutants: readonly NoMutant[] = [
+  {
+    pitfall: 'streams',
+    mistake: 'retention deletes a segment that is being read',
+    why: 'readers and other nodes get the rest from the open file. Only the search for damage opens it again, and ends the node if it is gone; test/cluster/streams/segment-format.test.ts has it',
+  },
+];

@@ -1,0 +1,25 @@
+// HTTP at ports of a test's own, without the rest of a node.
+
+import { httpDoor } from '../../node/http/door.ts';
+import type { HttpSources } from '../../node/http/sources.ts';
+import type { ListenerLog } from '../../node/listener/protocol.ts';
+import { OpenDoors } from '../../node/process/open-doors.ts';
+import { defaultSettings, type Settings } from '../../node/settings/config.ts';
+
+const quiet = { debug() {}, info() {}, warn() {} };
+
+/** Listens on 127.0.0.1, if the settings name no other hosts. */
+export async function openHttp(
+  node: HttpSources,
+  settings: Partial<Settings>,
+  log: ListenerLog = quiet,
+): Promise<OpenDoors> {
+  const doors = new OpenDoors([httpDoor], { ...defaultSettings(), 'http.host': ['127.0.0.1'], ...settings }, log);
+  try {
+    await doors.openForRequests(node);
+  } catch (error) {
+    await doors.close();
+    throw error;
+  }
+  return doors;
+}

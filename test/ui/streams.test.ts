@@ -1,0 +1,102 @@
+// The page of a stream in a real browser: how far back it goes, who is behind, and its records from any offset on.
+//
+//   WARREN_SCREENSHOTS=1      also writes the manual's picture to node/docs/images/, after five minutes of traffic
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { type Channel, type ChannelModel, type ConsumeMessage, connect } from 'amqplib';
+import { afterAll, describe, expect, it } from 'vitest';
+import { useCluster } from '../processes/support.ts';
+import { hasNoBrowser, useBrowser } from './browser.ts';
+
+const trafficMilliseconds = 300_000;
+
+describe.skipIf(hasNoBrowser)('the page of a stream', () => {
+  const cluster = useCluster();
+  const visitors = useBrowser();
+  const connections: ChannelModel[] = [];
+  afterAll(async () => {
+    for (const connection of connections) await connection.close();
+  });
+
+  const client = async (node: number, name: string) => {
+    const connection = await connect(cluster().urls[node - 1]!, { clientProperties: { connection_name: name } });
+    connections.push(connection);
+    return connection.createConfirmChannel();
+  };
+
+  it('tells how far back it goes and who is behind, and shows records from any offset on', async () => {
+    const { nodes } = cluster();
+    const channel = await client(2, 'billing');
+    await channel.assertQueue('events', { arguments: { 'x-queue-type': 'stream', 'x-max-age': '7D' } });
+    for (let number = 0; number < 45; number++)
+      channel.sendToQueue('events', Buffer.from(JSON.stringify({ order: number, state: 'paid' })));
+    await channel.waitForConfirms();
+    await channel.prefetch(5);
+    const tracking = { 'x-stream-offset': 'first', 'x-stream-automatic-offset-tracking': true };
+    let read = 0;
+    await channel.consume(
+      'events',
+      (record) => {
+        if (read++ < 20) channel.ack(record!);
+      },
+      { consumerTag: 'invoices', arguments: tracking },
+    );
+    const page = await visitors().enter(`${nodes[0]!.http}/#/queues/%2F/events`);
+    await page.getByRole('heading', { name: /^Records of the last .* can be read$/ }).waitFor();
+    await page.getByText('45 records', { exact: true }).waitFor();
+    await page.getByText('25 records', { exact: true }).waitFor();
+    const readers = page.getByRole('table', { name: 'Readers' });
+    await readers.getByText('billing').waitFor();
+    await expect.poll(() => readers.getByRole('cell', { name: '25', exact: true }).count()).toBe(1);
+    const records = page.getByRole('table', { name: 'Messages' });
+    await records.getByRole('cell', { name: '44', exact: true }).waitFor();
+    await page.getByRole('button', { name: 'Older' }).click();
+    await records.getByRole('cell', { name: '25', exact: true }).waitFor();
+    await page.getByLabel('Read from').fill('3');
+    // Live figures come once a second, and leave what is typed.
+    await pause(2_500);
+    await page.getByLabel('Read from').press('Enter');
+    await records.getByRole('cell', { name: '3', exact: true }).waitFor();
+    expect(page.url()).toContain('from=3');
+    // Today, by the clock of the browser.
+    await page.getByLabel('Read from').fill('00:00');
+    await page.getByLabel('Read from').press('Enter');
+    await records.getByRole('cell', { name: '0', exact: true }).waitFor();
+    await page.getByLabel('Read from').fill('soon');
+    await page.getByLabel('Read from').press('Enter');
+    await page.getByRole('alert').getByText("offset is 'soon', and not first, last, next").waitFor();
+    await page.getByRole('link', { name: 'Streams' }).click();
+    await page.getByRole('table', { name: 'Queues' }).getByText('Stream', { exact: true }).waitFor();
+  });
+
+  it.skipIf(process.env.WARREN_SCREENSHOTS === undefined)(
+    'warns of a reader that is too slow',
+    { timeout: 2 * trafficMilliseconds },
+    async () => {
+      const publisher = await client(1, 'shop');
+      await publisher.assertQueue('orders', { arguments: { 'x-queue-type': 'stream', 'x-max-age': '30D' } });
+      const page = await visitors().enter(`${cluster().nodes[0]!.http}/#/queues/%2F/orders`);
+      const readers: (readonly [channel: Channel, held: ConsumeMessage[]])[] = [];
+      for (const [node, name, prefetch] of [
+        [1, 'billing', 200],
+        [2, 'reports', 6],
+        [3, 'search', 200],
+      ] as const) {
+        const [channel, held] = [await client(node, name), [] as ConsumeMessage[]];
+        await channel.prefetch(prefetch);
+        const options = { consumerTag: `${name}-1`, arguments: { 'x-stream-offset': 'first' } };
+        await channel.consume('orders', (record) => void held.push(record!), options);
+        readers.push([channel, held]);
+      }
+      const begun = performance.now();
+      for (let order = 1_000; performance.now() - begun < trafficMilliseconds; await pause(100)) {
+        for (const last = order + 10; order < last; order++)
+          publisher.sendToQueue('orders', Buffer.from(JSON.stringify({ order, state: 'paid' })));
+        for (const [channel, held] of readers) for (const record of held.splice(0)) channel.ack(record);
+      }
+      await page.getByText(/^Reader reports falls further behind/).waitFor();
+      await page.screenshot({ path: fileURLToPath(new URL('../../node/docs/images/stream.png', import.meta.url)) });
+    },
+  );
+});
