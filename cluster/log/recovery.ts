@@ -240,7 +240,11 @@ async function lastWithRecords(disk: Disk, sequences: readonly number[], identit
   for (let i = sequences.length - 1; i >= 0; i--) {
     const handle = await disk.open(logFilePath(sequences[i]!, FileKind.log), 'read');
     try {
-      const header = decodeFileHeader(await readBytes(handle, 0, headerBytesMax));
+      // A header that the disk cannot read is reported when its file is taken.
+      const header = await readBytes(handle, 0, headerBytesMax).then(decodeFileHeader, (error) => {
+        if (isDamage(error)) return null;
+        throw error;
+      });
       const headerEnd = header === null || header === 'version' ? longestHeader(identity) : header.bytes;
       if (handle.size > headerEnd) return sequences[i]!;
     } finally {

@@ -140,6 +140,12 @@ const cases: readonly Case[] = [
     groups: [3],
     aside: 0,
   },
+  {
+    name: 'the header of the tail cannot be read',
+    damage: (disk, files) => disk.makeUnreadable(files.at(-1)!, 0, 64),
+    groups: [1, 2, 3],
+    aside: 1,
+  },
   { name: 'the tail is gone', damage: (disk, files) => disk.remove(files.at(-1)!), groups: [1, 2, 3], aside: 0 },
   { name: 'the tail is cut', damage: (disk, files) => cut(disk, files.at(-1)!, 400), groups: [1, 2, 3], aside: 1 },
   { name: 'a snapshot is gone', damage: (disk) => disk.remove('snapshots/2-40-1'), groups: [2], aside: 0 },
@@ -202,6 +208,19 @@ describe('a folder in which', () => {
       await whole.log.close();
       expect(aside(disk).length).toBe(asideCount);
     });
+});
+
+it('an unreadable sector, in whichever file, does not keep the log from opening', async () => {
+  const sectorBytes = 512;
+  // The first sectors of a long file stand for its others.
+  for (const { path, bytes } of (await folder()).paths())
+    for (let offset = 0; offset < Math.min(bytes, 16 * sectorBytes); offset += sectorBytes) {
+      const disk = await folder();
+      disk.makeUnreadable(path, offset, sectorBytes);
+      const opened = await reopen(disk.mount(), small).catch((error: Error) => error);
+      expect(opened, `${path} at ${offset}`).not.toBeInstanceOf(Error);
+      disk.kill();
+    }
 });
 
 describe('a damaged bit', () => {
