@@ -36,7 +36,7 @@ export function createParts(context: HostContext, host: PartsHost): Parts {
   const wiring = wiringOf(context, host, parts);
   parts.batches = new LeaderBatches(clock, limits.workPauseMilliseconds, limits.tickMilliseconds);
   parts.replicas = createReplicas(wiring);
-  const peers = new Peers([], limits.tickMilliseconds);
+  const peers = new Peers([], limits.tickMilliseconds, 2 * limits.transport.redialMillisecondsMax);
   parts.peers = peers;
   const nodes = new NodeMap(parts.replicas.metadata);
   parts.nodes = nodes;

@@ -29,8 +29,8 @@ export interface Peer {
   /** Remaining ticks in which messages of cores are dropped after the connection broke: data left in its buffers comes from a dead leader. */
   readonly mutedTicks: number;
   /**
-   * The incarnation that has died, as far as this node can tell: since its process was last heard, its machine has refused two dials in a row. 0 if
-   * there is no such sign.
+   * The incarnation that has died, as far as this node can tell: since its process was last heard, its machine has refused two dials, and it goes on
+   * refusing. 0 if there is no such sign.
    */
   readonly refused: number;
 }
@@ -38,6 +38,8 @@ export interface Peer {
 type Row = { -readonly [Field in keyof Peer]: Peer[Field] } & {
   /** The incarnation that was open when the first dial was refused. The second dial began later. */
   refusedOnce: number;
+  /** Ticks since the last refusal. */
+  refusalTicks: number;
   /** The sequence of the last whole status. */
   whole: number;
 };
@@ -48,9 +50,12 @@ const mutedTicksAfterDown = 2;
 export class Peers {
   readonly #rows = new Map<number, Row>();
   readonly #tickMilliseconds: number;
+  readonly #refusalMilliseconds: number;
 
-  constructor(nodes: readonly number[], tickMilliseconds: number) {
+  /** `refusalMilliseconds`: how long refusals count without a further one. Longer than the pause between two dials. */
+  constructor(nodes: readonly number[], tickMilliseconds: number, refusalMilliseconds = Number.POSITIVE_INFINITY) {
     this.#tickMilliseconds = tickMilliseconds;
+    this.#refusalMilliseconds = refusalMilliseconds;
     for (const node of nodes) this.add(node);
   }
 
@@ -70,6 +75,7 @@ export class Peers {
       mutedTicks: 0,
       refused: 0,
       refusedOnce: 0,
+      refusalTicks: 0,
       whole: 0,
     });
   }
@@ -143,7 +149,9 @@ export class Peers {
    */
   dialRefused(node: number, incarnation: number): boolean {
     const row = this.#rows.get(node);
-    if (row === undefined || incarnation === 0 || row.refused === incarnation) return false;
+    if (row === undefined || incarnation === 0) return false;
+    row.refusalTicks = 0;
+    if (row.refused === incarnation) return false;
     if (row.refusedOnce === incarnation) row.refused = incarnation;
     else row.refusedOnce = incarnation;
     return row.refused === incarnation;
@@ -204,6 +212,8 @@ export class Peers {
       row.directSilentTicks++;
       if (row.upTicks > 0) row.upTicks++;
       if (row.mutedTicks > 0) row.mutedTicks--;
+      // Refusals that have stopped may have come from a firewall.
+      if (++row.refusalTicks * this.#tickMilliseconds > this.#refusalMilliseconds) row.refused = row.refusedOnce = 0;
     }
   }
 }

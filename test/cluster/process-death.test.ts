@@ -73,6 +73,22 @@ describe('a living node is not fenced before its timeout', () => {
     expect(await cluster.until(() => isFenced(cluster.node(1), 2), 3_000)).toBe(true);
   });
 
+  test('when a firewall refuses it to one node, and did so to another one some seconds before', async () => {
+    const cluster = await started(322, { nodeDeadMilliseconds: 60_000 });
+    const { network } = cluster;
+    const leader = cluster.leaderOf(0)!.node;
+    const [living = 0, earlier = 0] = [1, 2, 3].filter((node) => node !== leader);
+    const [livingPlace, earlierPlace] = [`n${living}`, `n${earlier}`];
+    network.partition(earlierPlace, livingPlace, 'refuse');
+    network.cut(livingPlace, `n${leader}`, 'drop');
+    await cluster.clock.run(2_000);
+    network.partition(earlierPlace, livingPlace, 'drop');
+    await cluster.clock.run(7_000);
+    network.cut(`n${leader}`, livingPlace, 'refuse');
+    await cluster.clock.run(7_000);
+    expect(isFenced(cluster.node(leader), living)).toBe(false);
+  });
+
   test('when its machine has no power', async () => {
     const cluster = await started(321);
     cluster.crash(2);

@@ -85,6 +85,18 @@ const cutOff: FaultKind = {
   },
 };
 
+/** By run and process: the node to which firewalls refuse that process. */
+const deceived = new WeakMap<FaultTarget, Map<number, number>>();
+
+/** Cuts the way between two processes. Refusals that two nodes see mean a death, so in a run only one node sees false ones of a process. */
+function refuse(target: FaultTarget, from: number, to: number): void {
+  const nodes = deceived.get(target) ?? new Map<number, number>();
+  deceived.set(target, nodes);
+  if (!nodes.has(to)) nodes.set(to, target.nodeOf(from));
+  const how = nodes.get(to) === target.nodeOf(from) ? 'refuse' : 'reset';
+  target.network.cut(target.place(from), target.place(to), how);
+}
+
 /** A firewall refuses one process in the name of its machine, to all processes of another node. The others do not hear it either. */
 const firewall: FaultKind = {
   kind: 'firewall',
@@ -99,7 +111,10 @@ const firewall: FaultKind = {
     if (outside.length === 0) return null;
     const victim = pick(outside);
     const place = target.place(victim);
-    for (const process of inside) target.network.partition(target.place(process), place, 'refuse');
+    for (const process of inside) {
+      refuse(target, process, victim);
+      refuse(target, victim, process);
+    }
     for (const process of outside)
       if (process !== victim) target.network.partition(target.place(process), place, 'drop');
     return { details: { inside, victim }, milliseconds: between(500, 4_000), end: () => target.network.heal() };
