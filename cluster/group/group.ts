@@ -24,7 +24,7 @@ import {
   OriginKind,
   readBatchHeader,
 } from '../machine/batch.ts';
-import type { Machine } from '../machine/machine.ts';
+import type { Machine, Restoring } from '../machine/machine.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { BatchAnswer } from '../peers/wire.ts';
 import type { Traffic } from '../traffic.ts';
@@ -83,6 +83,8 @@ export interface GroupHost {
   /** Something failed that will be retried. */
   failed(group: Group, error: Error): void;
   snapshotSaved(group: Group): void;
+  /** A snapshot with this state is about to replace a log that the machine keeps data in (`KeptLog`). Resolves once the log may go. */
+  beforeInstall(group: Group, coming: Restoring): Promise<void>;
   /** The machine's state was replaced by a snapshot: sessions reconcile with it. */
   installed(group: Group): void;
   /** A rebuilt replica has again all that the earlier one may have acknowledged. */
@@ -556,6 +558,7 @@ export class Group {
         dirty: () => host.dirty(this),
         saved: () => host.snapshotSaved(this),
         failed: (error) => (isDamage(error) ? this.halt(error) : host.failed(this, error)),
+        beforeInstall: (coming) => host.beforeInstall(this, coming),
         restored: (to) => {
           this.#applied = to;
           this.#hashes.clear();

@@ -10,7 +10,7 @@ import type { Raft, Ready, SnapshotMeta } from '#raft-ts';
 import { LogError } from '../log/index.ts';
 import type { EntryData, Log, PieceSource, SnapshotReader, SnapshotStaging, StateSink } from '../log/types.ts';
 import { isVolatileGroup } from '../machine/groups.ts';
-import type { Machine } from '../machine/machine.ts';
+import type { Machine, Restoring } from '../machine/machine.ts';
 import type { ClusterLimits } from '../options.ts';
 import { isWithoutRoom } from '../ports.ts';
 
@@ -28,6 +28,8 @@ export interface SnapshotsHost {
   saved(): void;
   /** Something failed that will be retried. */
   failed(error: Error): void;
+  /** This state is about to replace the machine's, and the log. Rejects if that must wait. */
+  beforeInstall(coming: Restoring): Promise<void>;
   /** The machine's state was replaced by the snapshot at this index. */
   restored(index: number): void;
   /** A snapshot is installed, and the core knows it. */
@@ -281,7 +283,12 @@ export class Snapshots {
       add: (bytes, isLast) => this.#guarded(() => restoring.add(bytes, isLast)),
       step: () => this.#guarded(() => restoring.step()),
     };
-    this.#installing = staging.install(into).then(
+    const before = async () => {
+      // The saved state and the entries behind it stand still from here on.
+      await this.#taking;
+      await this.#host.beforeInstall(restoring);
+    };
+    this.#installing = staging.install(into, machine.keptLog === undefined ? undefined : before).then(
       () => {
         this.#installing = null;
         if (this.#closed) return;

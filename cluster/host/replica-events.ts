@@ -114,6 +114,7 @@ export function createReplicaEvents(
     },
     failed: (group, error) => events.log('error', 'group', { group: group.id, error: error.message }),
     snapshotSaved: host.collect,
+    beforeInstall: (group, coming) => parts.streams.beforeInstall(group, coming),
     installed: replicaChanged,
     reads: (group, reads) => {
       if (group.id === metadataGroup) parts.lease.reads(reads);

@@ -57,7 +57,7 @@ export class Staging implements SnapshotStaging {
     this.#file.write([bytes], offset, done);
   }
 
-  async install(into: StateSink): Promise<void> {
+  async install(into: StateSink, before?: () => Promise<void>): Promise<void> {
     if (this.#state !== 'receiving') throw new LogError('aborted', 'snapshot is not being received');
     this.#state = 'installing';
     const kept = this.#events.keptWriter();
@@ -69,6 +69,7 @@ export class Staging implements SnapshotStaging {
       const base = streamHeaderBytes + header.recordsBytes;
       await checkSnapshot(this.#file, base, header.snapshotBytes, this.#path, this.#events.feeding(into));
       await kept.finish();
+      await before?.();
       const path = snapshotPath(this.#group, this.#meta.index, this.#meta.term);
       await this.#events.inTurn(async () => {
         this.#events.check(header);

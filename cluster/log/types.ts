@@ -271,8 +271,9 @@ export interface SnapshotStaging {
   /**
    * Checks the whole stream and passes its machine state to `into`, then installs it in one atomic step: live entries become readable, the group's
    * log restarts after the snapshot (later entries stay if they continue it), snapshot and manifest are durable. The machine must take over the state
-   * in the turn in which this resolves: from the next turn on, `collect` may ask about the installed entries.
+   * in the turn in which this resolves: from the next turn on, `collect` may ask about the installed entries. `before` runs once `into` has the whole
+   * state, while the log is unchanged; if it rejects, nothing is installed.
    */
-  install(into: StateSink): Promise<void>;
+  install(into: StateSink, before?: () => Promise<void>): Promise<void>;
   abort(): Promise<void>;
 }

@@ -2,7 +2,7 @@
 //
 // All entries of the range are in memory meanwhile, because its records are sorted by stream.
 
-import type { Log } from '../log/types.ts';
+import type { Log, LogEntry } from '../log/types.ts';
 import { findCommand } from '../machine/batch.ts';
 import { PublishFlag, readPart } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
@@ -32,14 +32,24 @@ export async function readEntries(log: Pick<Log, 'read'>, group: number, closed:
   for (const part of closed.parts.values()) last = Math.max(last, rowAt(part, closed, part.length - 1).entry);
   const payloads = new Map<number, Buffer>();
   for (let first = closed.from; first <= last; ) {
-    const entries = await new Promise<Parameters<Parameters<Log['read']>[4]>[1]>((resolve, reject) => {
-      log.read(group, first, last, readBytesMax, (error, found) => (error === null ? resolve(found) : reject(error)));
-    });
+    const entries = await readSome(log, group, first, last, readBytesMax);
     for (const entry of entries) if (entry.kind === 'data') payloads.set(entry.index, entry.data.payload);
     first += entries.length;
   }
   return payloads;
 }
+
+/** `Log.read` as a promise. */
+export const readSome = (
+  log: Pick<Log, 'read'>,
+  group: number,
+  first: number,
+  last: number,
+  bytesMax: number,
+): Promise<LogEntry[]> =>
+  new Promise((resolve, reject) => {
+    log.read(group, first, last, bytesMax, (error, found) => (error === null ? resolve(found) : reject(error)));
+  });
 
 async function fill(filler: SegmentFiller, closed: ClosedRecords, payloads: Payloads): Promise<void> {
   const { blocks } = filler;

@@ -88,6 +88,8 @@ export class Segments {
   readonly #open = new Set<Segment>();
   /** Damaged segments, by the path that they had. */
   readonly #aside = new Map<string, SegmentId>();
+  /** Running writes, by path. */
+  readonly #writing = new Map<string, Promise<void>>();
   #isThere = false;
   readonly #turns: Turns;
 
@@ -184,7 +186,20 @@ export class Segments {
     });
   }
 
+  /** Writers of one segment take turns, because they use the same temporary file. */
   async #replace(id: SegmentId, fill: (file: DiskFile) => Promise<void>): Promise<void> {
+    const path = pathOf(id);
+    while (this.#writing.has(path)) await this.#writing.get(path);
+    const written = this.#writeFile(id, fill).finally(() => this.#writing.delete(path));
+    // The writer itself hears of its failure.
+    this.#writing.set(
+      path,
+      written.catch(() => {}),
+    );
+    await written;
+  }
+
+  async #writeFile(id: SegmentId, fill: (file: DiskFile) => Promise<void>): Promise<void> {
     const { disk } = this.#context;
     if (!this.#isThere) await this.#makeFolders();
     const old = this.#groups.get(id.group)?.get(id.range);

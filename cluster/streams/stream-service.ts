@@ -4,16 +4,17 @@
 //   asker.ts          asks other nodes           answerer.ts    answers them
 //   waiters.ts        tells of new records       first-group.ts   makes the first group of streams
 //   wholeness.ts      which replicas have all records            loads.ts   how full groups are
-//   compactor.ts      removes records that later ones replace
+//   compactor.ts      removes records that later ones replace      salvage.ts   saves ranges from a log that a snapshot replaces
 //
 // State owned: places of named readers until they are sent.
 
 import type { Group } from '../group/group.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import { metadataGroup } from '../machine/groups.ts';
+import type { Machine, Restoring } from '../machine/machine.ts';
 import { streamsKind } from '../machine/metadata/group-table.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
-import { StreamMachine } from '../machine/streams/stream-machine.ts';
+import { StreamMachine, type StreamsRestoring } from '../machine/streams/stream-machine.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Clock } from '../ports.ts';
@@ -26,6 +27,7 @@ import { Loads } from './loads.ts';
 import { LocalReader, type LocalReaderContext } from './local-reader.ts';
 import type { StreamGap } from './missing-ranges.ts';
 import type { RecordFormat } from './record-format.ts';
+import { Salvage, type SalvageContext } from './salvage.ts';
 import type { Segments } from './segments.ts';
 import { decodePiece, decodeQuestion, encodePiece, type StreamQuestion } from './stream-wire.ts';
 import { Waiters } from './waiters.ts';
@@ -39,12 +41,14 @@ export interface StreamServiceContext {
   readonly metadata: MetadataView & { readonly lastUid: number };
   readonly groups: ReadonlyMap<number, Group>;
   readonly batches: LeaderBatches;
-  readonly reader: Pick<LocalReaderContext, 'log' | 'readMessages' | 'damaged'>;
+  readonly reader: Pick<LocalReaderContext, 'log' | 'readMessages' | 'damaged'> & Pick<SalvageContext, 'log'>;
   readonly asker: Pick<AskerContext, 'sources' | 'send'>;
   readonly answerer: Pick<AnswererContext, 'send' | 'bufferedBytes'>;
   readonly keeper: Pick<KeeperContext, 'report' | 'fatal' | 'isForeign' | 'holders'>;
   /** Null: no stream is compacted. */
   readonly format: RecordFormat | null;
+  /** An empty machine for this group. */
+  createMachine(group: number): Machine;
   pipe(group: number): Pipe;
   leaderOf(group: number): number;
 }
@@ -70,6 +74,7 @@ export class StreamService implements Streams {
   readonly #answerer: Answerer;
   readonly #waiters: Waiters;
   readonly #keeper: Keeper;
+  readonly #salvage: Salvage;
   /** By group, stream and reader: places that changed since the last ones were sent. */
   readonly #places = new Map<string, Place>();
   #placesAt = 0;
@@ -133,6 +138,8 @@ export class StreamService implements Streams {
             report,
             fatal,
           });
+    const createMachine = (group: number) => context.createMachine(group) as StreamMachine;
+    this.#salvage = new Salvage({ log: reader.log, clock, segments, createMachine });
     this.#keeper = new Keeper({
       ...keeper,
       clock,
@@ -237,6 +244,12 @@ export class StreamService implements Streams {
     if (!(group.machine instanceof StreamMachine)) return;
     this.#waiters.applied(group.id);
     if (group.machine.closed.length > 0) this.#keeper.drive();
+  }
+
+  /** A snapshot with this state is about to replace the replica's log. Resolves once no range is lost with that. */
+  async beforeInstall(group: Group, coming: Restoring): Promise<void> {
+    const { machine } = group;
+    if (machine instanceof StreamMachine) await this.#salvage.run({ group, machine }, coming as StreamsRestoring);
   }
 
   /** The replica's state was replaced, or it halted, left this node, or became readable. */

@@ -334,6 +334,47 @@ describe('a replica that lacks records', () => {
     for (const row of cluster.nodes) expect(await readAll(row.node, stream)).toEqual(bodies(0, 120));
   }, 60_000);
 
+  test('keeps the ranges of its log when a snapshot replaces that, so one lost disk loses no record', async () => {
+    const log = { ...defaultLimits.streams.log, keptBytesMax: 1_000 };
+    // Copying a range from another node takes minutes.
+    await started(3, 12, { catchUpBytesPerSecond: 100, streams: { ...defaultLimits.streams, log } });
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 5);
+    const leader = cluster.leaderOf(stream.group)!.node;
+    const [first = 0, second = 0] = others(stream.group);
+    const statusOn = (node: number) =>
+      cluster
+        .node(node)
+        .cluster.status()
+        .groups.find(({ group }) => group === stream.group);
+    const catchUp = (node: number) => {
+      const { lastIndex } = statusOn(leader)!;
+      return within(() => (statusOn(node)?.applied ?? 0) >= lastIndex, `node ${node} catches up`);
+    };
+    const { rangeBytesMax } = withStreams.streams;
+    cluster.kill(first);
+    await publish(leader, stream, 5, 99);
+    // The second follower acknowledges the record that closes a range, and never hears of its commit.
+    await publish(leader, stream, 99, 100, rangeBytesMax);
+    const { applied, lastIndex } = statusOn(second)!;
+    expect(applied).toBeLessThan(lastIndex);
+    cluster.crash(second);
+    await within(() => statusOn(leader)!.snapshotIndex >= lastIndex, 'the leader has copied the range');
+    // In its next term the leader does not know which entries the second follower has.
+    cluster.crash(leader);
+    for (const node of [first, leader]) await cluster.restart(node);
+    await within(() => cluster.node(leader).cluster.isReady, 'the leader is back');
+    await catchUp(first);
+    await publish(leader, stream, 100, 150);
+    await cluster.clock.run(1_000);
+    await cluster.restart(second);
+    await catchUp(second);
+    expect(statusOn(second)!.snapshotIndex).toBeGreaterThan(lastIndex);
+    cluster.crash(leader);
+    const all = [...bodies(0, 99), ...bodies(99, 100, rangeBytesMax), ...bodies(100, 150)];
+    expect(await readAll(second, stream)).toEqual(all);
+  }, 60_000);
+
   test('does not vote before it has them: a group that moves loses no copy', async () => {
     await started(3, 6, { shardsPerNode: 0, snapshotEveryEntries: 20, balanceMilliseconds: 1_500 });
     const stream = await declare(1, 's');

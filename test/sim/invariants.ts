@@ -7,7 +7,8 @@
 //   R7 replicas with the same applied index have the same state  R8 quorums of neighbouring configurations overlap
 //   A3 an incarnation that the metadata ended is ended in every shard that has applied that version
 //   B1 the log has the batches of a pipe in order, without a gap
-//   records: a new voter of a group of streams has all records, in its log or in segments
+//   records: a new voter of a group of streams has all records, in its log or in segments; a replica whose log closed a range
+//   keeps the range when a snapshot replaces the log
 //   deaths: a process that a node reports dead does not run
 //   placement: a node drops no replica that the newest metadata places there, nor one that votes or learns; before a shard's voters become
 //   a target of the metadata, its log has the version of that target; a node that has left does not vote on the metadata
@@ -82,6 +83,8 @@ interface GroupSeen {
   /** By index: term and content of the applied entry. */
   readonly applied: Map<number, number>;
   readonly hashes: Map<number, number>;
+  /** Of a group of streams, by range: the entry that closed it. */
+  readonly closers: Map<number, number>;
   commit: number;
   commitTerm: number;
   /** The term in which `commit` was known first, or a later one. */
@@ -276,6 +279,9 @@ export class Invariants {
   #watch(node: NodeSeen, replica: WatchedReplica, before?: Watched): Watched {
     const { raft } = replica;
     if (before !== undefined) this.#checkRebuilt(node.node, replica, before);
+    const { machine } = replica;
+    if (machine instanceof StreamMachine)
+      machine.onClosed = (range) => void this.#group(replica.id).closers.set(range, machine.appliedIndex);
     const start = Math.max(raft.commit, raft.lastIndex - lookBackMax, 0);
     const watched: Watched = {
       node: node.node,
@@ -325,6 +331,7 @@ export class Invariants {
     if (raft.term < watched.term) fail('R5', `the term of ${name()} fell from ${watched.term} to ${raft.term}`);
     if (raft.commit < watched.commit)
       fail('R5', `the commit of ${name()} fell from ${watched.commit} to ${raft.commit}`);
+    this.#checkRangesKept(watched, group);
     this.#checkLog(node, watched, group);
     if (raft.role === 'leader') this.#checkLeader(watched, group);
     if (raft.commit > group.commit) this.#checkCommit(watched, group);
@@ -333,6 +340,21 @@ export class Invariants {
     watched.role = raft.role;
     watched.commit = raft.commit;
     if (watched.configuration !== null && watched.configuration.index <= raft.commit) watched.configuration = null;
+  }
+
+  /** The replica has the ranges that were closed by entries which it had, and had not applied, at the last check. */
+  #checkRangesKept({ node, replica, applied, seen, seenTerm }: Watched, group: GroupSeen): void {
+    const { machine, raft } = replica;
+    if (!(machine instanceof StreamMachine) || seen <= applied || raft.termAt(seen) !== undefined) return;
+    // Entries that were never committed may be cut off.
+    if ((group.applied.get(seen) ?? -1) % termsMax !== seenTerm) return;
+    for (const { number } of machine.ranges.values()) {
+      const closer = group.closers.get(number) ?? 0;
+      if (closer <= applied || closer > seen) continue;
+      this.#marks.hit('snapshot replaces a log with a range');
+      if (!this.#hasSegment(node, group.id, number))
+        fail('records', `${nameOf(node, group.id)} had range ${number} in its log, and has no segment of it`);
+    }
   }
 
   /** R2, and R8 at the same time. */
@@ -632,7 +654,13 @@ export class Invariants {
   #group(id: number): GroupSeen {
     let group = this.#groups.get(id);
     if (group === undefined) {
-      const fresh = { leaders: new Map(), entries: new Map(), applied: new Map(), hashes: new Map() };
+      const fresh = {
+        leaders: new Map(),
+        entries: new Map(),
+        applied: new Map(),
+        hashes: new Map(),
+        closers: new Map(),
+      };
       group = { id, ...fresh, commit: 0, commitTerm: 0, commitSeenIn: 0, configuration: null, furthest: null };
       this.#groups.set(id, group);
     }

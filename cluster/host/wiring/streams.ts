@@ -62,6 +62,7 @@ export function createStreams(wiring: Wiring): StreamService {
       },
     },
     format: options.recordFormat ?? null,
+    createMachine: (group) => parts.replicas.createMachine(group),
     pipe: (group) => parts.origin.pipe(group),
     leaderOf: (group) => leaders.leaderOf(group),
   });

@@ -77,6 +77,12 @@ export type RecordPlace =
   | { readonly kind: 'log'; readonly range: LogRange; readonly part: OpenPart }
   | { readonly kind: 'segment'; readonly range: number; readonly part: RangePart };
 
+/** A state that is being restored. Ask it only after its last step. */
+export interface StreamsRestoring extends Restoring {
+  /** The parts that the segment of a range must have by this state, by uid. None if the state lacks the range. */
+  neededParts(range: number): Map<number, RangePart>;
+}
+
 export class StreamMachine implements Machine {
   readonly group: number;
   readonly #bounds: StreamBounds;
@@ -97,8 +103,8 @@ export class StreamMachine implements Machine {
   /** The log must keep entries from here on: for the state that was saved last, and for the one that is being saved. */
   #keptFrom = 0;
   #savingFrom = 0;
-  /** Called when a range was closed. */
-  onClosed: () => void = () => {};
+  /** Called with the number of a range while the entry that closes it is applied. For the simulator's invariants. */
+  onClosed: (range: number) => void = () => {};
 
   constructor(group: number, knownVersion: number, bounds: StreamBounds = streamBounds) {
     this.group = group;
@@ -250,13 +256,7 @@ export class StreamMachine implements Machine {
 
   /** The parts of a closed range that its segment must have, by uid. */
   neededParts(range: ClosedRange): Map<number, RangePart> {
-    const needed = new Map<number, RangePart>();
-    for (let slot = 0; slot < range.length; slot++) {
-      const part = range.part(slot);
-      const stream = this.#state.streams.get(part.uid);
-      if (stream !== undefined && Ranges.counts(range, part, stream)) needed.set(part.uid, part);
-    }
-    return needed;
+    return this.#state.neededParts(range);
   }
 
   /** Number of the open range, when its first record came, and the bytes of its records; null: it has none. */
@@ -359,15 +359,17 @@ export class StreamMachine implements Machine {
     return snapshotOf(writer, streams, range, ranges);
   }
 
-  restoring(): Restoring {
+  restoring(): StreamsRestoring {
     const reader = new ByteReader(null, restoreStepBytes);
-    return restoreInSteps(reader, this.#restore(reader));
+    const state = new State(this.#bounds);
+    const neededParts = (range: number) => state.neededParts(state.ranges.get(range));
+    return { ...restoreInSteps(reader, this.#restore(reader, state)), neededParts };
   }
   restore(bytes: Buffer): void {
     restoreAtOnce(this, bytes);
   }
 
-  *#restore(reader: ByteReader): Steps<() => void> {
+  *#restore(reader: ByteReader, state: State): Steps<() => void> {
     if (reader.u32() !== snapshotMagic) throw new Error('not a snapshot of streams');
     const format = reader.u32();
     if (format !== snapshotVersion) throw new Error(`snapshot version ${format} of streams is not known`);
@@ -378,7 +380,6 @@ export class StreamMachine implements Machine {
       );
     if (group !== this.group) throw new Error(`snapshot of group ${group} given to group ${this.group}`);
     const [appliedIndex, metadataVersion, now, malformed] = [reader.u64(), reader.u64(), reader.u64(), reader.u64()];
-    const state = new State(this.#bounds);
     const pipesBytes = reader.u32();
     yield* reader.until(pipesBytes);
     state.pipes.restore(reader.take(pipesBytes));
@@ -392,11 +393,10 @@ export class StreamMachine implements Machine {
       this.#state = state;
       [this.#version, this.#hash, this.#appliedIndex] = [version, hash, appliedIndex];
       [this.#metadataVersion, this.#now, this.#malformed] = [metadataVersion, now, malformed];
-      // The ranges that were to be copied here are closed in this state, or will be closed again.
+      // The ranges that were to be copied here have their segments by now (`../../streams/salvage.ts`).
       this.#closed.length = 0;
       this.#isFull = false;
       this.#keptFrom = this.#savingFrom = this.#neededFrom;
-      this.onClosed();
     };
   }
 
@@ -425,7 +425,7 @@ export class StreamMachine implements Machine {
     this.#fold(number);
     this.#closed.push(closed);
     if (this.#closed.length >= waitingMax) this.#isFull = true;
-    this.onClosed();
+    this.onClosed(number);
   }
 
   #applyBatch(index: number, payload: Buffer): void {
@@ -668,6 +668,16 @@ class State {
   constructor({ bodyBytesMax }: StreamBounds) {
     this.parts = new RecordParts(bodyBytesMax);
     this.pipes = new PipeTable((origin) => this.parts.drop(origin.id));
+  }
+
+  neededParts(range: ClosedRange | undefined): Map<number, RangePart> {
+    const needed = new Map<number, RangePart>();
+    for (let slot = 0; range !== undefined && slot < range.length; slot++) {
+      const part = range.part(slot);
+      const stream = this.streams.get(part.uid);
+      if (stream !== undefined && Ranges.counts(range, part, stream)) needed.set(part.uid, part);
+    }
+    return needed;
   }
 }
 

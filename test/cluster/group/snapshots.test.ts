@@ -54,6 +54,7 @@ test('a stream has every live entry up to its snapshot, whenever it is opened wh
     dirty: () => {},
     saved: () => {},
     failed: unexpected,
+    beforeInstall: async () => {},
     restored: () => {},
     installed: () => {},
   };

@@ -304,6 +304,7 @@ describe('one replica over a volatile group', () => {
         dirty: () => {},
         saved: () => {},
         failed: () => {},
+        beforeInstall: async () => {},
         restored: () => {},
         installed: () => {},
       },

@@ -26,6 +26,15 @@ const rows: readonly Row[] = [
     besides: ['join', 'leave', 'replace'],
   },
   {
+    name: 'snapshot-replaces-a-log-with-ranges',
+    pitfall: 'streams',
+    mistake: 'a replica drops its log for a snapshot, with ranges that it has acknowledged and not copied',
+    file: 'cluster/group/snapshots.ts',
+    find: 'await this.#host.beforeInstall(restoring);',
+    replace: '',
+    besides: ['partition', 'crash'],
+  },
+  {
     name: 'reader-is-not-told-of-new-records',
     pitfall: 'streams',
     mistake: 'a reader that waits on its node is not told of new records',
