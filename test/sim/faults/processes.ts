@@ -73,13 +73,16 @@ const cutOff: FaultKind = {
     const nodes = several(target);
     if (nodes.length === 0) return null;
     const inside = pick(nodes);
+    const present = target.nodes();
     for (const process of inside)
-      for (const other of target.nodes())
+      for (const other of present)
         if (!inside.includes(other)) target.network.partition(target.place(process), target.place(other), 'drop');
     const { network } = target;
     const { heals } = network;
     target.clock.after(slowest * target.contactMilliseconds, () => {
-      if (network.heals === heals) target.expectNoRouting(inside);
+      // A process that has started since is not cut off from anybody, and may hear those inside.
+      const isStillCut = network.heals === heals && target.nodes().every((process) => present.includes(process));
+      if (isStillCut) target.expectNoRouting(inside);
     });
     return { details: { inside }, milliseconds: between(500, 8_000), end: () => network.heal() };
   },
