@@ -118,4 +118,5 @@ export const seeds: Readonly<Record<string, number>> = {
   'two-replicas-on-one-node': 1,
   'processes-of-a-node-keep-their-leases-alive': 3,
   'two-witnesses-of-one-node': 1,
+  'snapshot-replaces-a-log-with-ranges': 13,
 };
