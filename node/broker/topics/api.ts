@@ -96,6 +96,8 @@ export interface BrokerTopics {
   /** This node, and the nodes that clients can reach. */
   readonly node: number;
   nodes(): readonly TopicNode[];
+  /** The number of nodes in the cluster, up or not. */
+  countNodes(): number;
   /** All topics of the virtual host that the user may see, by name. */
   all(): readonly Topic[];
   /** `not-found`, or `access-refused`. A user without any right on the name learns nothing of it. */

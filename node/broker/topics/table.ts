@@ -2,7 +2,7 @@
 //
 // State owned: the streams of topics that were asked for, until the topology changes.
 
-import { type Cluster, isStream, parseMaxAge, type QueueRecord } from '../../../cluster/index.ts';
+import { type Cluster, isStream, nodeOfProcess, parseMaxAge, type QueueRecord } from '../../../cluster/index.ts';
 import { ofKafka, type Topic, type TopicNode, type TopicPartition } from './api.ts';
 
 const partitionOrder = 'x-stream-partition-order';
@@ -66,6 +66,12 @@ export class TopicTable {
       if (described !== undefined && isUp.call(this.#cluster, node))
         nodes.push({ node, zone: described.zone, doors: described.doors });
     return nodes;
+  }
+
+  /** The number of nodes in the cluster, up or not. */
+  countNodes(): number {
+    const members = [...this.#cluster.metadata.members()].filter(({ state }) => state !== 'gone');
+    return new Set(members.map(({ name }) => nodeOfProcess(name))).size;
   }
 
   #follow(): void {

@@ -54,6 +54,10 @@ export class SessionTopics implements BrokerTopics {
     return this.#session.broker.topics.nodes();
   }
 
+  countNodes(): number {
+    return this.#session.broker.topics.countNodes();
+  }
+
   all(): readonly Topic[] {
     const { broker, vhost } = this.#session;
     return broker.topics.names(vhost).flatMap((name) => {

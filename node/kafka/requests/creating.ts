@@ -74,7 +74,7 @@ async function addPartitions(
 
 export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, isTrial }) => {
   const { options } = client;
-  const nodes = client.topics.nodes().length;
+  const nodes = client.topics.countNodes();
   const create = async (wanted: (typeof topics)[number]) => {
     const { name, replicas, assignments, settings } = wanted;
     const partitions = wanted.partitions === -1 ? options.partitions : wanted.partitions;
@@ -93,7 +93,7 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
       throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the cluster places partitions itself: name no nodes');
     if (partitions < 1 || partitions > partitionsMax)
       throw new TopicError(ErrorCode.invalidPartitions, `partitions must be from 1 to ${partitionsMax}`);
-    if (replicas === 0 || replicas < -1 || replicas > Math.max(1, nodes))
+    if (replicas === 0 || replicas < -1 || replicas > nodes)
       throw new TopicError(
         ErrorCode.invalidReplicationFactor,
         `${replicas} replicas need as many nodes; there are ${nodes}`,

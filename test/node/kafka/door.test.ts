@@ -1,6 +1,6 @@
 // The door for Kafka's clients on whole nodes, over real sockets: every operation in every version, records in and out, and whatever no client should send.
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { operationsByKey } from '../../../node/kafka/apis.ts';
 import { kafkaDoor } from '../../../node/kafka/door.ts';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
@@ -282,6 +282,19 @@ describe('a topic', () => {
     const { topics, brokers } = await ask('wide', false);
     expect(topics[0]!.partitions.map(({ partition }) => partition)).toEqual([0, 1, 2, 3, 4, 5]);
     for (const { leader } of topics[0]!.partitions) expect(brokers.map(({ node }) => node)).toContain(leader);
+  });
+
+  test('is made with as many replicas as the cluster has nodes, also while one of them is down', async ({
+    onTestFinished,
+  }) => {
+    const other = await KafkaWorld.start(3, 2);
+    onTestFinished(() => other.close());
+    const client = other.connect();
+    await vi.waitUntil(async () => (await make(client, 'first'))!.topics[0]!.error === ErrorCode.none, 10_000);
+    other.cluster.kill(3);
+    await vi.waitUntil(() => !other.cluster.node(1).cluster.isUp(3), 10_000);
+    const answer = await make(client, 'second', { replicas: 3 });
+    expect(answer!.topics[0]).toMatchObject({ error: ErrorCode.none, message: null });
   });
 
   test.each([
