@@ -33,6 +33,7 @@ export type { NewLease, QueueStatus } from './machine/machine.ts';
 export { Memo } from './machine/memo.ts';
 export type { MessageView } from './machine/message-view.ts';
 export { viewMessage } from './machine/message-view.ts';
+export { changedKeys } from './machine/metadata/access.ts';
 export type { Difference } from './machine/metadata/arguments.ts';
 export { comparedQueueArguments, exchangeDifference, queueDifference } from './machine/metadata/arguments.ts';
 export { effectiveArguments, mergeDefinitions, retryKeys } from './machine/metadata/effective.ts';

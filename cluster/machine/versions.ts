@@ -123,6 +123,8 @@ export const since = {
   processes: 11,
   /** The limits `max-messages-per-second` and `max-bytes-per-second` of users and virtual hosts. */
   rateLimits: 11,
+  /** `keyChange` of `setUser`: one access key changes, so that changes at the same time keep each other's effect. */
+  keyChanges: 11,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -5,7 +5,14 @@
 // protect them. The log says so when an access key is created. Once there is a cluster secret, it protects new access keys, and the old ones still work.
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomInt } from 'node:crypto';
-import type { AccessKey } from '../../cluster/index.ts';
+import {
+  type AccessKey,
+  changedKeys,
+  isInForce,
+  type KeyChange,
+  type TenantCommand,
+  type UserRecord,
+} from '../../cluster/index.ts';
 import type { Log } from '../process/log.ts';
 
 const algorithm = 'aes-256-gcm';
@@ -17,6 +24,16 @@ const idLetters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
 const sealingKey = (clusterSecret: string): Buffer =>
   Buffer.from(hkdfSync('sha256', clusterSecret, '', 'warren access keys', 32));
+
+/** The command for a change of one key. While a node runs an earlier release, the command replaces all keys, and may undo another change of the same moment. */
+export const keyCommand = (
+  { name, accessKeys }: UserRecord,
+  keyChange: KeyChange,
+  machineVersion: number,
+): TenantCommand =>
+  isInForce('keyChanges', machineVersion)
+    ? { kind: 'setUser', name, keyChange }
+    : { kind: 'setUser', name, accessKeys: changedKeys(accessKeys, keyChange) };
 
 export class KeySealer {
   readonly #isProtected: boolean;

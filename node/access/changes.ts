@@ -29,7 +29,7 @@ export interface Change {
 }
 
 /** Fields that are secret, too long, or do not describe the change. Values of parameters are hidden, too: a URL may have a password. */
-const hidden: ReadonlySet<string> = new Set(['kind', 'password', 'accessKeys', 'isFirst']);
+const hidden: ReadonlySet<string> = new Set(['kind', 'password', 'accessKeys', 'keyChange', 'isFirst']);
 
 export class Changes {
   readonly #log: Pick<Log, 'info'>;

@@ -2,9 +2,9 @@
 //
 // State owned: none. Every node does this when it starts, and finds nothing left to do if another was faster.
 
-import { type Cluster, ResultCode } from '../../cluster/index.ts';
+import { type Cluster, type CommandReply, ResultCode } from '../../cluster/index.ts';
 import type { Log } from '../process/log.ts';
-import type { KeySealer } from './access-keys.ts';
+import { type KeySealer, keyCommand } from './access-keys.ts';
 
 /** `isChanging`: the cluster's secret has changed. */
 export async function sealAnew(
@@ -13,26 +13,32 @@ export async function sealAnew(
   isChanging: boolean,
   log: Pick<Log, 'info' | 'warn'>,
 ): Promise<void> {
+  const { metadata } = cluster;
   const lost: string[] = [];
   let sealed = 0;
-  for (const { name } of [...cluster.metadata.access.users()]) {
-    // Read at the last moment: the user may have got or lost a key meanwhile.
-    const accessKeys = cluster.metadata.access.user(name)?.accessKeys ?? [];
-    const states = accessKeys.map((key) => sealer.stateOf(key));
-    if (states.includes('lost')) lost.push(name);
-    if (!isChanging || !states.includes('old')) continue;
-    const renewed = accessKeys.map((key) => sealer.renew(key));
-    const result = await new Promise<Parameters<Parameters<Cluster['changeMetadata']>[1]>[0]>((resolve) =>
-      cluster.changeMetadata({ kind: 'setUser', name, accessKeys: renewed }, resolve),
-    );
-    if (result?.code === ResultCode.ok) sealed += states.filter((state) => state === 'old').length;
-    else
-      log.warn(
-        { user: name },
-        'the access keys of a user are not sealed anew: keep cluster.secret.previous, and restart a node',
+  let isWhole = true;
+  for (const { name, accessKeys } of [...metadata.access.users()]) {
+    if (accessKeys.some((key) => sealer.stateOf(key) === 'lost')) lost.push(name);
+    for (const key of isChanging ? accessKeys : []) {
+      // Read at the last moment: the user may have got or lost a key meanwhile.
+      const user = metadata.access.user(name);
+      if (user === undefined || sealer.stateOf(key) !== 'old') continue;
+      const command = keyCommand(user, { kind: 'renew', ...sealer.renew(key) }, metadata.machineVersion);
+      const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
+        cluster.changeMetadata(command, resolve),
       );
+      if (result?.code === ResultCode.ok) sealed++;
+      else if (result?.code !== ResultCode.notFound) {
+        isWhole = false;
+        log.warn(
+          { user: name },
+          'the access keys of a user are not sealed anew: keep cluster.secret.previous, and restart a node',
+        );
+        break;
+      }
+    }
   }
-  if (isChanging) log.info({ sealed }, 'all access keys are sealed with the present cluster.secret');
+  if (isChanging && isWhole) log.info({ sealed }, 'all access keys are sealed with the present cluster.secret');
   if (lost.length > 0)
     log.warn(
       { users: lost.slice(0, 20) },

@@ -10,6 +10,7 @@ import { Changes } from '../../node/access/changes.ts';
 import { Entrance } from '../../node/access/entrance.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
+import { accessKeyRoutes } from '../../node/http/management/access-key-routes.ts';
 import { Authentication } from '../../node/http/management/authentication.ts';
 import { Management } from '../../node/http/management/management.ts';
 import type { PublishLimits } from '../../node/http/messages/publish-routes.ts';
@@ -159,7 +160,7 @@ export class HttpWorld {
       const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
       const sqsOptions = { bodiesBytesMax: 64 * 1024 * 1024 };
       sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
-      return messageRoutes(context, publishers, publishLimits);
+      return [...messageRoutes(context, publishers, publishLimits), ...accessKeyRoutes(context, sealer)];
     });
     this.managements.push(management);
     const server = createServer((request, response) => {

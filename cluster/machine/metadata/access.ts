@@ -11,7 +11,15 @@ import { ResultCode } from '../commands.ts';
 import { cluster, RecordTable } from './records.ts';
 import { Refusal } from './refusals.ts';
 import { tenantLimits } from './tenant-limits.ts';
-import type { AccessCommand, AccessView, PermissionRecord, TopicPermissionRecord, UserRecord } from './tenant-types.ts';
+import type {
+  AccessCommand,
+  AccessKey,
+  AccessView,
+  KeyChange,
+  PermissionRecord,
+  TopicPermissionRecord,
+  UserRecord,
+} from './tenant-types.ts';
 import type { VhostTable } from './vhosts.ts';
 
 type CommandOf<K extends AccessCommand['kind']> = Extract<AccessCommand, { readonly kind: K }>;
@@ -21,6 +29,14 @@ type Filter = Parameters<AccessView['permissions']>[0];
 export interface UserTopics {
   readonly user: string;
   readonly permissions: readonly TopicPermissionRecord[];
+}
+
+/** A user's access keys after a change. */
+export function changedKeys(keys: readonly AccessKey[], change: KeyChange): readonly AccessKey[] {
+  const others = keys.filter(({ id }) => id !== change.id);
+  if (change.kind === 'remove') return others;
+  const changed = { id: change.id, sealed: change.sealed };
+  return change.kind === 'add' ? [...others, changed] : keys.map((key) => (key.id === change.id ? changed : key));
 }
 
 export class Access implements AccessView {
@@ -76,14 +92,17 @@ export class Access implements AccessView {
   // ---- commands ----
 
   setUser(command: CommandOf<'setUser'>): { readonly refusal: ResultCode | Refusal } | { readonly uid: number } {
-    const { name, permissions = [] } = command;
+    const { name, keyChange, permissions = [] } = command;
     const known = this.user(name);
+    if (keyChange !== undefined && known === undefined) return { refusal: ResultCode.notFound };
+    const accessKeys = keyChange === undefined ? command.accessKeys : changedKeys(known!.accessKeys, keyChange);
+    if ((accessKeys?.length ?? 0) > tenantLimits.accessKeys) return { refusal: Refusal.tooManyAccessKeys };
     if (command.isFirst === true && this.hadUsers) return { refusal: Refusal.notFirst };
     if (known === undefined && this.userTable.count(cluster) >= tenantLimits.users)
       return { refusal: Refusal.tooManyUsers };
     if (permissions.some(({ vhost }) => this.#vhosts.get(vhost) === undefined)) return { refusal: ResultCode.notFound };
     const isTaken = (id: string) => (this.#keys.get(id) ?? name) !== name;
-    if (command.accessKeys?.some(({ id }) => isTaken(id)) === true) return { refusal: Refusal.accessKeyTaken };
+    if (accessKeys?.some(({ id }) => isTaken(id)) === true) return { refusal: Refusal.accessKeyTaken };
     const before = known ?? { uid: ++this.#lastUid, name, password: null, tags: [], limits: {}, accessKeys: [] };
     this.#putUser({
       uid: before.uid,
@@ -91,7 +110,7 @@ export class Access implements AccessView {
       password: command.password === undefined ? before.password : command.password,
       tags: command.tags ?? before.tags,
       limits: before.limits,
-      accessKeys: command.accessKeys ?? before.accessKeys,
+      accessKeys: accessKeys ?? before.accessKeys,
     });
     for (const { vhost, configure, write, read } of permissions)
       this.setPermission({ kind: 'setPermission', user: name, vhost, configure, write, read });

@@ -47,6 +47,7 @@ export const Refusal = {
   accessKeyTaken: 71,
   notFirst: 72,
   noStreamGroup: 73,
+  tooManyAccessKeys: 74,
 } as const;
 export type Refusal = (typeof Refusal)[keyof typeof Refusal];
 
@@ -91,6 +92,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [Refusal.tooManyPolicies]: `the virtual host has ${tenantLimits.policies} policies, as many as it can have: delete some first`,
   [Refusal.tooManyParameters]: `there are ${tenantLimits.parameters} parameters, as many as there can be: delete some first`,
   [Refusal.tooManyTopicPermissions]: `the user has ${tenantLimits.topicPermissions} topic permissions in this virtual host, as many as a user can have: delete some first`,
+  [Refusal.tooManyAccessKeys]: `the user has ${tenantLimits.accessKeys} access keys, as many as a user can have: delete some first`,
   [Refusal.accessKeyTaken]: 'another user has an access key with this id',
   [Refusal.noStreamGroup]:
     'no group of streams has formed yet: try again once most nodes are up and have room on their disks',

@@ -10,6 +10,8 @@ export const tenantLimits = {
   parameters: 4_096,
   /** Topic permissions of one user in one virtual host. */
   topicPermissions: 1_024,
+  /** Access keys of one user. */
+  accessKeys: 16,
 } as const;
 
 export const rateLimits = ['max-messages-per-second', 'max-bytes-per-second'] as const;

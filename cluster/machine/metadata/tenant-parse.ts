@@ -1,12 +1,13 @@
 // Parses commands about virtual hosts, users, policies and parameters, and checks the type and bound of each field. PURE.
 
 import { type Fields, isCount, isFullName, isName, isNode, isObject } from './checks.ts';
-import { userLimits, vhostLimits } from './tenant-limits.ts';
+import { tenantLimits, userLimits, vhostLimits } from './tenant-limits.ts';
 import type {
   AccessCommand,
   AccessKey,
   JsonObject,
   JsonValue,
+  KeyChange,
   ParameterCommand,
   Password,
   PermissionRecord,
@@ -22,7 +23,6 @@ const textBytesMax = 4_096;
 const jsonBytesMax = 65_536;
 const jsonDepthMax = 32;
 const tagsMax = 64;
-const accessKeysMax = 16;
 /** The most queues and exchanges in one `applyPolicies`. */
 export const sweptMax = 256;
 
@@ -122,10 +122,12 @@ function parseSetVhost({ name, description, tags, defaultQueueType, metadata }: 
   };
 }
 
-function parseSetUser({ name, password, tags, accessKeys, permissions, isFirst }: Fields): AccessCommand | null {
-  if (!isFullName(name) || (tags !== undefined && !isTags(tags))) return null;
+function parseSetUser(fields: Fields): AccessCommand | null {
+  const { name, password, tags, accessKeys, permissions, isFirst } = fields;
+  const keyChange = fields.keyChange === undefined ? undefined : parseKeyChange(fields.keyChange);
+  if (!isFullName(name) || (tags !== undefined && !isTags(tags)) || keyChange === null) return null;
   const secret = password === undefined || password === null ? null : parsePassword(password);
-  const keys = accessKeys === undefined ? [] : parseList(accessKeys, accessKeysMax, parseAccessKey);
+  const keys = accessKeys === undefined ? [] : parseList(accessKeys, tenantLimits.accessKeys, parseAccessKey);
   const granted = permissions === undefined ? [] : parseList(permissions, tagsMax, parsePermission);
   if ((secret === null && password !== undefined && password !== null) || keys === null || granted === null)
     return null;
@@ -135,6 +137,7 @@ function parseSetUser({ name, password, tags, accessKeys, permissions, isFirst }
     ...(password === undefined ? {} : { password: secret }),
     ...(tags === undefined ? {} : { tags }),
     ...(accessKeys === undefined ? {} : { accessKeys: keys }),
+    ...(keyChange === undefined ? {} : { keyChange }),
     ...(granted.length === 0 ? {} : { permissions: granted }),
     ...(isFirst === true ? { isFirst } : {}),
   };
@@ -150,6 +153,14 @@ function parseAccessKey(value: unknown): AccessKey | null {
   if (!isObject(value)) return null;
   const { id, sealed } = value;
   return isFullName(id) && isText(sealed) ? { id, sealed } : null;
+}
+
+function parseKeyChange(value: unknown): KeyChange | null {
+  if (!isObject(value)) return null;
+  const { kind, id } = value;
+  if (kind === 'remove') return isFullName(id) ? { kind, id } : null;
+  const key = parseAccessKey(value);
+  return key !== null && (kind === 'add' || kind === 'renew') ? { kind, ...key } : null;
 }
 
 function parsePermission(value: unknown): Omit<PermissionRecord, 'user'> | null {

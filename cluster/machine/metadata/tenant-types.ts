@@ -103,6 +103,11 @@ export interface TopicPermissionRecord {
   readonly read: string;
 }
 
+/** A change of one access key. `renew` seals a key anew; if the key is gone, it stays so. */
+export type KeyChange =
+  | ({ readonly kind: 'add' | 'renew' } & AccessKey)
+  | { readonly kind: 'remove'; readonly id: string };
+
 export type AccessCommand =
   /** Creates a user, or changes one. Value of the result: its uid. */
   | {
@@ -111,6 +116,8 @@ export type AccessCommand =
       readonly password?: Password | null;
       readonly tags?: readonly string[];
       readonly accessKeys?: readonly AccessKey[];
+      /** Changes one key of a user that exists, and leaves the others as they are by then (`since.keyChanges`). */
+      readonly keyChange?: KeyChange;
       /** Permissions granted in the same step, so that the user never exists without them. If a virtual host does not exist, nothing changes. */
       readonly permissions?: readonly Omit<PermissionRecord, 'user'>[];
       /** True: if the cluster has, or ever had, a user, the command is refused with `Refusal.notFirst`. */

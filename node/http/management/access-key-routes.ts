@@ -1,13 +1,14 @@
 // Routes for the access keys of users, for clients of Amazon SQS. The answer that creates a key is the only one with its secret.
 
-import type { KeySealer } from '../../access/access-keys.ts';
+import { type KeySealer, keyCommand } from '../../access/access-keys.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Context } from './context.ts';
 import { done, ok, type Route, route } from './routes.ts';
 
 export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
+  const { metadata } = context.cluster;
   const userOf = (name: string) => {
-    const user = context.cluster.metadata.access.user(name);
+    const user = metadata.access.user(name);
     if (user === undefined) throw new BrokerError('not-found', `no user '${name}'`);
     return user;
   };
@@ -20,9 +21,9 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
       'users/:user/access-keys',
       'makes an access key for Amazon SQS. The answer has its `secret`, which is not shown again',
       async (request, { user }) => {
-        const { name, accessKeys } = userOf(user);
+        const record = userOf(user);
         const { key, secret } = sealer.create();
-        await context.change(request, { kind: 'setUser', name, accessKeys: [...accessKeys, key] });
+        await context.change(request, keyCommand(record, { kind: 'add', ...key }, metadata.machineVersion));
         return { status: 201, body: { id: key.id, secret } };
       },
     ),
@@ -31,11 +32,10 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
       'users/:user/access-keys/:id',
       'deletes an access key: its signatures are refused from now on',
       async (request, { user, id }) => {
-        const { name, accessKeys } = userOf(user);
-        const left = accessKeys.filter((key) => key.id !== id);
-        if (left.length === accessKeys.length)
+        const record = userOf(user);
+        if (!record.accessKeys.some((key) => key.id === id))
           throw new BrokerError('not-found', `user '${user}' has no access key '${id}'`);
-        await context.change(request, { kind: 'setUser', name, accessKeys: left });
+        await context.change(request, keyCommand(record, { kind: 'remove', id }, metadata.machineVersion));
         return done;
       },
     ),

@@ -351,6 +351,7 @@ describe('invalid commands of tenants', () => {
     ['a password without its algorithm', { ...setUser('u'), password: { hash: 'h' } }],
     ['a password as a text', { ...setUser('u'), password: 'secret' }],
     ['an access key without an id', { ...setUser('u'), accessKeys: [{ id: '', sealed: 's' }] }],
+    ['a change of a key that is none', { ...setUser('u'), keyChange: { kind: 'copy', id: 'i', sealed: 's' } }],
     ['too many access keys', { ...setUser('u'), accessKeys: Array(17).fill({ id: 'i', sealed: 's' }) }],
     ['a permission without a pattern', { kind: 'setPermission', user: 'u', vhost: '/', configure: '', write: '' }],
     ['a pattern that is too long', { ...setPermission('u', '/'), read: long }],
