@@ -118,7 +118,7 @@ class Fetching {
       };
     });
     // Read the state afterwards: the end must not lie before the records.
-    const state = await new Promise<PartitionState | null>((resolve) => this.#client.topics.state(place, resolve));
+    const state = await this.#stateFor(wanted);
     const problem = this.#problemOf(wanted, found, state);
     this.#hasError ||= problem !== ErrorCode.none;
     const sent = problem === ErrorCode.none ? (found as readonly TopicRecord[]) : [];
@@ -130,16 +130,28 @@ class Fetching {
     wanted.answer = { ...this.#empty(request.partition, problem, state ?? unknown), records };
   }
 
+  /** Null: the partition is gone, or this node cannot tell where it ends. */
+  async #stateFor(wanted: Wanted): Promise<PartitionState | null> {
+    const { topics } = this.#client;
+    const ask = () => new Promise<PartitionState | null>((resolve) => topics.state(wanted.place, resolve));
+    const state = await ask();
+    if (state === null || !this.#isBeyond(wanted, state)) return state;
+    // A node that is named as the leader may be behind, as during an election. A client that hears `offsetOutOfRange` gives up its place.
+    const isUpToDate = await new Promise<boolean>((resolve) => topics.whenUpToDate(wanted.place.group, resolve));
+    return isUpToDate ? ask() : null;
+  }
+
   #problemOf(wanted: Wanted, found: ReadAnswer, state: PartitionState | null): ErrorCode {
     if (found === null || state === null) return ErrorCode.notLeader;
     // Clients stop at this error. With `offsetOutOfRange` they would jump to the first or the next record.
-    return isLost(found) ? ErrorCode.corruptMessage : this.#rangeProblem(wanted, state);
+    if (isLost(found)) return ErrorCode.corruptMessage;
+    const isOutside = wanted.request.offset < state.first || this.#isBeyond(wanted, state);
+    return isOutside ? ErrorCode.offsetOutOfRange : ErrorCode.none;
   }
 
-  #rangeProblem({ request: { offset }, place }: Wanted, { first, next }: PartitionState): ErrorCode {
-    // A node that does not lead the partition may not have the end yet.
-    const isBeyond = offset > next && place.leader === this.#client.topics.node;
-    return offset < first || isBeyond ? ErrorCode.offsetOutOfRange : ErrorCode.none;
+  /** A node that does not lead the partition may not have the end yet, and lets the client wait for it. */
+  #isBeyond({ request, place }: Wanted, { next }: PartitionState): boolean {
+    return request.offset > next && place.leader === this.#client.topics.node;
   }
 
   #wait(): Promise<void> {
