@@ -59,17 +59,22 @@ async function addPartitions(
   to: number,
   declared: Arguments,
 ): Promise<void> {
-  const add = async (number: number) => {
-    const stream = `${name}-${number}`;
-    const declaration = { name: stream, durable: true, exclusive: false, autoDelete: false, isPartition: true };
-    await client.ask((channel, reply) => channel.declareQueue({ ...declaration, arguments: declared }, reply));
-    const destination = { kind: 'queue', name: stream } as const;
+  const declare = (number: number) => {
+    const stream = { name: `${name}-${number}`, durable: true, exclusive: false, autoDelete: false, isPartition: true };
+    return client.ask((channel, reply) => channel.declareQueue({ ...stream, arguments: declared }, reply));
+  };
+  const bind = (number: number) => {
+    const destination = { kind: 'queue', name: `${name}-${number}` } as const;
     const args = { 'x-stream-partition-order': number };
-    await client.ask<void>((channel, reply) =>
+    return client.ask<void>((channel, reply) =>
       channel.bind({ source: name, destination, routingKey: `${number}`, arguments: args }, reply),
     );
   };
-  await Promise.all(Array.from({ length: to - from }, (_, number) => add(from + number)));
+  const later = Array.from({ length: to - from - 1 }, (_, number) => from + 1 + number);
+  await Promise.all([from, ...later].map(declare));
+  await Promise.all(later.map(bind));
+  // A topic ends at its first missing partition. So all appear with this binding, and no producer spreads keys over a part of them.
+  await bind(from);
 }
 
 export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, isTrial }) => {

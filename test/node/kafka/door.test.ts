@@ -238,6 +238,26 @@ describe('records', () => {
     expect(await read(client, 'short', 3)).toEqual({ error: 0, next: 3, values: [] });
   });
 
+  test('that a former leader lacks are not out of range there: a consumer would skip them', async ({
+    onTestFinished,
+  }) => {
+    const other = await KafkaWorld.start(3, 3);
+    onTestFinished(() => other.close());
+    const { cluster } = other;
+    const clients = [1, 2, 3].map((node) => other.connect(node));
+    await vi.waitUntil(async () => (await make(clients[0]!, 'moved'))!.topics[0]!.error === ErrorCode.none, 10_000);
+    for (const client of clients) await send(client, 'moved', writeBatch([record('before')], 0));
+    const former = cluster.leaderOf(cluster.node(1).cluster.metadata.queue('/', 'moved-0')!.shard)!.node;
+    const rest = [1, 2, 3].filter((node) => node !== former);
+    for (const node of rest) cluster.network.partition(`n${former}`, `n${node}`, 'reset');
+    expect(await send(clients[rest[0]! - 1]!, 'moved', writeBatch([record('a'), record('b')], 0))).toEqual([0, 3]);
+    const reading = read(clients[former - 1]!, 'moved', 4);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    cluster.network.heal();
+    expect((await reading).error).toBe(ErrorCode.none);
+    expect((await read(clients[former - 1]!, 'moved', 4, 5_000)).values).toEqual(['a', 'b']);
+  });
+
   test('of an idempotent producer are stored once', async () => {
     const client = world.connect();
     await make(client, 'once');
@@ -282,6 +302,24 @@ describe('a topic', () => {
     const { topics, brokers } = await ask('wide', false);
     expect(topics[0]!.partitions.map(({ partition }) => partition)).toEqual([0, 1, 2, 3, 4, 5]);
     for (const { leader } of topics[0]!.partitions) expect(brokers.map(({ node }) => node)).toContain(leader);
+  });
+
+  test('appears with all its partitions at once: a producer chooses them by their number', async () => {
+    const { cluster } = world.cluster.node(1);
+    const counts = new Set<number | undefined>();
+    const { changeMetadata } = cluster;
+    const look = () => counts.add(world.brokers[0]!.topics.find('/', 'whole')?.partitions.length);
+    // Later partitions take longer, as if their batches had come late.
+    const slow = vi.spyOn(cluster, 'changeMetadata').mockImplementation((command, reply) => {
+      const order = command.kind === 'bind' ? Number(command.routingKey) : 0;
+      world.cluster.clock.after(50 * order, () => {
+        look();
+        changeMetadata.call(cluster, command, reply);
+      });
+    });
+    await make(world.connect(), 'whole', { partitions: 4 }).finally(() => slow.mockRestore());
+    look();
+    expect([...counts]).toEqual([undefined, 4]);
   });
 
   test('is made with as many replicas as the cluster has nodes, also while one of them is down', async ({
