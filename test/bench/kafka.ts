@@ -88,6 +88,7 @@ export async function measureKafka(
     } finally {
       await brokers.stop();
     }
+    progress.done(`kafka: run ${run} of ${options.runs} has ended`);
   }
   const sides = [
     { name: 'Warren', runs: warren },

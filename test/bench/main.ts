@@ -12,6 +12,7 @@ import { measureMoves, movesText } from './moves.ts';
 import { type Options, parseOptions, usage } from './options.ts';
 import { measureProcesses, processesText } from './processes.ts';
 import { measureQueues, queuesText } from './queues.ts';
+import { measureReplays, replaysText } from './replay.ts';
 import { measureReplies, repliesText } from './replies.ts';
 import { count, environment, environmentText, milliseconds, ProgressLine, tableText } from './report.ts';
 import { measureRequests, requestsText } from './requests.ts';
@@ -124,6 +125,10 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'streams': {
       const costs = await measureStreams(options, progress);
       return { suite, result: costs, text: streamsText(costs) };
+    }
+    case 'replay': {
+      const replays = await measureReplays(targets(options), options, progress);
+      return { suite, result: replays, text: replaysText(replays) };
     }
     case 'kafka': {
       const costs = await measureKafka(options, progress);

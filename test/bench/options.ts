@@ -64,8 +64,10 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
               event loops stood still
   streams     no broker: what a node does for streams of 1 KiB records: publish and replay --n of them (default 2 million), start with them, keep
               --queues idle streams (default 10,000)
+  replay      streams by AMQP: publish --n records (default 150,000) beside a queue, replay them, and a queue's confirm times beside a replay of
+              50 MB/s
   kafka       starts clusters of its own: Warren beside three brokers of Kafka (the first run says how to install them), with Kafka's tools: produce and
-              fetch --n records (default 500,000), an idle cluster, and the death of a leader
+              fetch --n records (default 500,000), an idle cluster, and the death of a leader; some six minutes a run
   security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
   snapshot    no broker: what taking, sending and installing a snapshot of --n ready messages (default 10 million) costs the event loop
   disk        no broker: what a log keeps of --n messages (default 4 million) of which one in 10,000 is never settled, with compaction and

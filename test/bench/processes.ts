@@ -68,6 +68,8 @@ async function costOf(cluster: LocalCluster, urls: readonly string[], pairs: num
 /** The longest declaration at the first node after all processes of the last one were killed. */
 async function declareAfterDeath(cluster: LocalCluster): Promise<number> {
   const [first, last] = [cluster.nodes[0]!, cluster.nodes.at(-1)!];
+  // Nodes dial a peer that dies right after its start less often, and so notice its death later.
+  await sleep(watchedMilliseconds);
   const client = await Client.connect(first.url);
   const victims = (await statusOf(first)).nodes.find(({ name }) => name === last.name)!.processes!;
   for (const { pid } of victims) process.kill(pid, 'SIGKILL');
