@@ -249,6 +249,12 @@ for node in 1 2 3; do
     "http://127.0.0.1:${!port}/metrics"
 done
 must 'warren cluster status in a container' run exec -T node1 warren cluster status
+records=dist/test/compose/records.js
+must 'a client of Kafka on this machine' node $records guest:guest "127.0.0.1:$NODE2_KAFKA_PORT" outside \
+  "localhost:$NODE1_KAFKA_PORT" "localhost:$NODE2_KAFKA_PORT" "localhost:$NODE3_KAFKA_PORT"
+must 'a client of Kafka in a container' docker run --rm --network "${COMPOSE_PROJECT_NAME}_default" --user 0 --volume "$PWD:/checkout:ro" \
+  --entrypoint node "$NODE_IMAGE" /checkout/$records guest:guest node1:9092 inside node{1,2,3}:9092
+say "Kafka's clients reach every node, from this machine and from a container"
 publish 1 killed:800 5 >"$work/killed.log" 2>&1 &
 publisher=$!
 sleep 1

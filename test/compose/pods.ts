@@ -1,6 +1,7 @@
 // The pods of node/kubernetes as containers of their own, for test/compose.sh, which starts this program:
 //
-//   pods.js IMAGE      starts them with the environment, arguments and probes of the manifest, and moves one to another address
+//   pods.js IMAGE      starts them with the environment, arguments and probes of the manifest, lets Kafka's clients in from
+//                      inside and outside, and moves one pod to another address
 //
 // Names, user, read-only files and missing rights are the manifest's too. Removes all that it made. Exit code 0 only if everything was as it should
 // be.
@@ -11,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { request } from 'undici';
-import { type Pod, type Probe, podsOf, readManifest } from '../kubernetes/manifest.ts';
+import { type Pod, type Probe, podsOf, readManifestForOutside } from '../kubernetes/manifest.ts';
 
 const run = promisify(execFile);
 const docker = async (...args: string[]): Promise<string> => (await run('docker', args)).stdout.trim();
@@ -24,21 +25,21 @@ const secret = {
   user: 'admin',
   password: randomBytes(12).toString('hex'),
 };
-const { pods, liveness, readiness, graceSeconds } = podsOf(readManifest(), secret);
+const documents = readManifestForOutside();
+const { pods, liveness, readiness, graceSeconds } = podsOf(documents, secret);
+const [outside] = documents.at(-1)!.spec.ports as [{ readonly port: number; readonly nodePort: number }];
+const checkout = fileURLToPath(new URL('../../..', import.meta.url));
+const wholeNameOf = (pod: Pod): string => `${pod.host}.default.svc`;
 const containerOf = (pod: Pod): string => `${network}-${pod.name}`;
 
 async function start(pod: Pod): Promise<void> {
   const ports = [5672, readiness.port].flatMap((port) => ['--publish', `127.0.0.1::${port}`]);
+  ports.push('--publish', `${pod.machine}:${outside.nodePort}:${outside.port}`);
   const variables = Object.entries(pod.environment).flatMap(([name, value]) => ['--env', `${name}=${value}`]);
   const rights = ['--read-only', '--cap-drop', 'ALL', '--security-opt', 'no-new-privileges:true', '--user', pod.user];
-  const place = [
-    '--network',
-    network,
-    '--network-alias',
-    pod.host,
-    '--volume',
-    `${containerOf(pod)}:${pod.volumePath}`,
-  ];
+  // The last name is that of the service for clients.
+  const names = [pod.host, wholeNameOf(pod), 'warren'].flatMap((alias) => ['--network-alias', alias]);
+  const place = ['--network', network, ...names, '--volume', `${containerOf(pod)}:${pod.volumePath}`];
   const name = ['--name', containerOf(pod), '--hostname', pod.name];
   await docker('run', '--detach', ...name, ...place, ...rights, ...ports, ...variables, image, ...pod.args);
 }
@@ -76,6 +77,18 @@ async function messages(pod: Pod, command: 'publish' | 'drain', ...batches: stri
   ]);
 }
 
+/** A client of Kafka in another pod, and one outside that comes by the port of a machine. */
+async function records(): Promise<void> {
+  const program = 'dist/test/compose/records.js';
+  const login = `${secret.user}:${secret.password}`;
+  const asPod = ['--network', network, '--user', '0', '--volume', `${checkout}:/checkout:ro`, '--entrypoint', 'node'];
+  const names = pods.map((pod) => `${wholeNameOf(pod)}:9092`);
+  await docker('run', '--rm', ...asPod, image, `/checkout/${program}`, login, 'warren:9092', 'inside', ...names);
+  const machines = pods.map(({ machine }) => `${machine}:${outside.nodePort}`);
+  await run(process.execPath, [`${checkout}/${program}`, login, machines[1]!, 'outside', ...machines]);
+  console.log("pods: Kafka's clients reach every node, from a pod and from outside");
+}
+
 const addressOf = (pod: Pod): Promise<string> =>
   docker('inspect', '--format', '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}', containerOf(pod));
 
@@ -87,6 +100,7 @@ async function test(): Promise<void> {
   await untilReady(pods);
   console.log(`pods: ready after ${Math.round(performance.now() - begun)} ms`);
   await messages(first, 'publish', 'first:300');
+  await records();
 
   const before = await addressOf(third);
   await docker('stop', '--time', `${graceSeconds}`, containerOf(third));

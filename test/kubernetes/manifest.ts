@@ -4,9 +4,10 @@ import { readFileSync } from 'node:fs';
 import { parseAllDocuments } from 'yaml';
 
 const isCompiled = import.meta.url.includes('/dist/');
-const path = new URL(`${isCompiled ? '../' : ''}../../node/kubernetes/warren.yaml`, import.meta.url);
+const textOf = (path: string): string =>
+  readFileSync(new URL(`${isCompiled ? '../' : ''}../../${path}`, import.meta.url), 'utf8');
 
-export const manifestText = (): string => readFileSync(path, 'utf8');
+export const manifestText = (): string => textOf('node/kubernetes/warren.yaml');
 
 export interface Document {
   readonly apiVersion: string;
@@ -23,8 +24,19 @@ export function readManifest(text = manifestText()): readonly Document[] {
   });
 }
 
+/** The manifest with what the manual adds for Kafka's clients outside of Kubernetes: a service, last, and variables. */
+export function readManifestForOutside(): readonly Document[] {
+  const [, added = ''] = /```yaml\n(.*?)```/s.exec(textOf('node/docs/kafka.md')) ?? [];
+  const [service, variables] = readManifest(added) as unknown as [Document, Variable[]];
+  const documents = readManifest();
+  documents.find(({ kind }) => kind === 'StatefulSet')!.spec.template.spec.containers[0].env.push(...variables);
+  return [...documents, service];
+}
+
 export interface Pod {
   readonly name: string;
+  /** The address of the pod's machine: one of loopback for each. */
+  readonly machine: string;
   /** The name by which the other nodes find the pod, whatever its address. */
   readonly host: string;
   readonly environment: Readonly<Record<string, string>>;
@@ -68,9 +80,10 @@ export function podsOf(documents: readonly Document[], secret: Readonly<Record<s
     if (port === undefined) throw new Error(`the container has no port ${httpGet.port}`);
     return { path: httpGet.path, port };
   };
-  const readVariable = (pod: string, { name, value, valueFrom }: Variable): string => {
+  const readVariable = (pod: Pick<Pod, 'name' | 'machine'>, { name, value, valueFrom }: Variable): string => {
     const { fieldPath } = valueFrom?.fieldRef ?? {};
-    if (fieldPath === 'metadata.name') return pod;
+    if (fieldPath === 'metadata.name') return pod.name;
+    if (fieldPath === 'status.hostIP') return pod.machine;
     if (fieldPath === 'metadata.namespace') return 'default';
     const label = /^metadata\.labels\['(.+)'\]$/.exec(fieldPath ?? '')?.[1];
     // A label that the pod does not have is empty.
@@ -80,7 +93,7 @@ export function podsOf(documents: readonly Document[], secret: Readonly<Record<s
     return found;
   };
   /** A value may name variables above it, as $(NAME). */
-  const readVariables = (pod: string, variables: readonly Variable[]) => {
+  const readVariables = (pod: Pick<Pod, 'name' | 'machine'>, variables: readonly Variable[]) => {
     const values: Record<string, string> = {};
     for (const one of variables)
       values[one.name] = readVariable(pod, one).replace(/\$\((\w+)\)/g, (text, name) => values[name] ?? text);
@@ -88,10 +101,12 @@ export function podsOf(documents: readonly Document[], secret: Readonly<Record<s
   };
   const pods = Array.from({ length: replicas }, (_, at): Pod => {
     const name = `${set.metadata.name}-${at}`;
+    const machine = `127.0.0.${11 + at}`;
     return {
       name,
+      machine,
       host: `${name}.${serviceName}`,
-      environment: readVariables(name, container.env),
+      environment: readVariables({ name, machine }, container.env),
       args: container.args ?? [],
       user: `${securityContext.runAsUser}:${securityContext.runAsGroup}`,
       volumePath: container.volumeMounts[0].mountPath,
