@@ -130,7 +130,7 @@ const wallJump: FaultKind = {
     if (target.timeIsSteady) {
       // Nodes that join have higher numbers, so the wrong clock changes only once its node is gone.
       // One node alone trusts its clock, also while a second one is joining, and once that has left.
-      if (target.nodes().length < 3) return null;
+      if (new Set(target.nodes().map((process) => target.nodeOf(process))).size < 3) return null;
       node = Math.min(...target.nodes());
       milliseconds = Math.abs(milliseconds);
     }
