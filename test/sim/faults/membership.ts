@@ -4,7 +4,7 @@
 import { metadataGroup } from '../../../cluster/machine/groups.ts';
 import type { FaultKind, FaultTarget } from './target.ts';
 
-const countNodes = (target: FaultTarget, members: readonly number[]): number =>
+export const countNodes = (target: FaultTarget, members: readonly number[]): number =>
   new Set(members.map((member) => target.nodeOf(member))).size;
 
 /** Without one of these no fault of this file happens. */

@@ -1,5 +1,6 @@
 // Faults of processes, machines and their clocks: killed, without power, paused, with a wrong clock.
 
+import { countNodes } from './membership.ts';
 import type { FaultKind, Profile } from './target.ts';
 
 const everywhere: readonly Profile[] = ['network', 'disk', 'membership'];
@@ -130,7 +131,7 @@ const wallJump: FaultKind = {
     if (target.timeIsSteady) {
       // Nodes that join have higher numbers, so the wrong clock changes only once its node is gone.
       // One node alone trusts its clock, also while a second one is joining, and once that has left.
-      if (new Set(target.nodes().map((process) => target.nodeOf(process))).size < 3) return null;
+      if (countNodes(target, target.nodes()) < 3) return null;
       node = Math.min(...target.nodes());
       milliseconds = Math.abs(milliseconds);
     }

@@ -79,10 +79,12 @@ const cutOff: FaultKind = {
         if (!inside.includes(other)) target.network.partition(target.place(process), target.place(other), 'drop');
     const { network } = target;
     const { heals } = network;
+    // A single node needs no contact, also while a second one joins or leaves.
+    const needsContact = processesOf(target).size >= 3;
     target.clock.after(slowest * target.contactMilliseconds, () => {
       // A process that has started since is not cut off from anybody, and may hear those inside.
       const isStillCut = network.heals === heals && target.nodes().every((process) => present.includes(process));
-      if (isStillCut) target.expectNoRouting(inside);
+      if (needsContact && isStillCut) target.expectNoRouting(inside);
     });
     return { details: { inside }, milliseconds: between(500, 8_000), end: () => network.heal() };
   },
