@@ -149,6 +149,25 @@ it('does not bring back a deleted key when records before it go in the middle of
   expect(await world.readAll()).toEqual(['4 a=2', '9 b=4']);
 });
 
+it('does not bring back a deleted key when a range is missing for a while in the middle of a pass', async () => {
+  const world = new World();
+  await world.publish('a=1', 'a=2', 'k=old', 'b=1', 'k=', 'c=1');
+  const has = world.segments.has.bind(world.segments);
+  let isMissing = false;
+  world.segments.has = (id) => has(id) && !(isMissing && id.range === 3);
+  world.meanwhile = () => {
+    isMissing = true;
+  };
+  await world.run(1_000);
+  expect(isMissing).toBe(true);
+  world.meanwhile = () => {};
+  isMissing = false;
+  await world.run(2 * tombstoneMilliseconds);
+  await world.publish('c=2', 'c=3');
+  await world.run(4 * tombstoneMilliseconds);
+  expect(await world.readAll()).toEqual(['1 a=2', '3 b=1', '7 c=3']);
+});
+
 it('compacts a stream whose oldest record is billions of offsets behind', async () => {
   const world = new World();
   await world.publish('a=1');

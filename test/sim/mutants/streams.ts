@@ -3,7 +3,7 @@
 
 import type { Mutant, NoMutant } from '../museum/mutant.ts';
 
-type Row = Omit<Mutant, 'simulation' | 'seedsMax' | 'streams' | 'nodes'>;
+type Row = Omit<Mutant, 'simulation' | 'seedsMax' | 'streams'>;
 
 const rows: readonly Row[] = [
   {
@@ -24,6 +24,8 @@ const rows: readonly Row[] = [
     replace: 'const isSafe = areLearning;',
     profile: 'membership',
     besides: ['join', 'leave', 'replace'],
+    // A group of streams that moves needs a node without it.
+    nodes: 5,
   },
   {
     name: 'snapshot-replaces-a-log-with-ranges',
@@ -57,6 +59,8 @@ const rows: readonly Row[] = [
     file: 'cluster/machine/streams/consumer-groups.ts',
     find: 'if (command.version !== group.version) return ResultCode.inequivalent;',
     replace: "if (command.kind === 'save' && command.version !== group.version) return ResultCode.inequivalent;",
+    profile: 'network',
+    besides: ['partition'],
   },
   {
     name: 'coordinators-count-the-same-versions',
@@ -66,6 +70,8 @@ const rows: readonly Row[] = [
     file: 'cluster/machine/streams/consumer-groups.ts',
     find: 'Math.max(version + 1, term * versionsPerTerm)',
     replace: 'version + 1',
+    profile: 'network',
+    besides: ['partition'],
   },
   {
     name: 'offsets-of-a-group-are-forgotten',
@@ -74,6 +80,7 @@ const rows: readonly Row[] = [
     file: 'cluster/machine/streams/consumer-groups.ts',
     find: 'offsets.set(reader.u32(), { offset: reader.u64(), note: reader.text() });',
     replace: '[reader.u32(), reader.u64(), reader.text()];',
+    besides: ['kill'],
   },
   {
     name: 'compaction-drops-the-latest-value',
@@ -100,22 +107,13 @@ const rows: readonly Row[] = [
     find: 'if (closed !== undefined || open === null)',
     replace: 'if (closed !== undefined || open === null || offset < open.first)',
   },
-  {
-    name: 'compaction-passes-over-a-missing-range',
-    pitfall: 'streams',
-    mistake: 'a pass of compaction leaves out a range that is missing here, and is complete all the same',
-    file: 'cluster/streams/compactor.ts',
-    find: 'if (parts.length === 0) throw new Interrupted(); break;',
-    replace: 'break;',
-  },
 ];
 
 export const streamMutants: readonly Mutant[] = rows.map((row) => ({
+  nodes: 3,
   ...row,
   simulation: 'cluster',
   streams: true,
-  // A group of streams that moves needs a node without it.
-  nodes: 5,
   seedsMax: 60,
 }));
 
@@ -124,5 +122,10 @@ export const streamNoMutants: readonly NoMutant[] = [
     pitfall: 'streams',
     mistake: 'retention deletes a segment that is being read',
     why: 'readers and other nodes get the rest from the open file. Only the search for damage opens it again, and ends the node if it is gone; test/cluster/streams/segment-format.test.ts has it',
+  },
+  {
+    pitfall: 'streams',
+    mistake: 'a pass of compaction leaves out a range that is missing here, and is complete all the same',
+    why: 'no pass begins while a range is missing, so the leader must lose one during the milliseconds of a pass; test/cluster/streams/compactor.test.ts has it',
   },
 ];

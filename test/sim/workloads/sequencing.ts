@@ -233,11 +233,12 @@ class Committer {
     const { place } = this.#stream;
     if (place === null || (isPaused && this.isIdle)) return;
     const now = world.clock.now();
-    if (this.#isWaiting && now - this.#sentAt < patienceMilliseconds) return;
+    const isPatient = this.#isWaiting && now - this.#sentAt < patienceMilliseconds;
     for (const node of world.nodesToTry())
       world.inProcess(node, (cluster) => {
         const term = cluster.ledTerm(place.group);
-        if (term < this.#term || term === 0) return;
+        // A new coordinator is asked at once, while the earlier one may still have a commit to send.
+        if (term < this.#term || term === 0 || (isPatient && term === this.#term)) return;
         const pipe = cluster.pipe(place.group);
         // Another node may hear of a commit before the leader's own state has it, so the door asks like this before it tells offsets.
         const stored = this.#confirmed;
@@ -248,9 +249,13 @@ class Committer {
         });
         const change = (command: GroupCommand, done: (isStored: boolean) => void) =>
           pipe.consumerGroup(this, place.uid, command, (result) => done(result?.code === ResultCode.ok));
-        if (term !== this.#term || cluster !== this.#cluster) {
+        const isNew = term !== this.#term || cluster !== this.#cluster;
+        if (isNew) {
           [this.#cluster, this.#term] = [cluster, term];
           this.#version = cluster.consumerGroups(place.group, place.uid)?.get(group)?.version ?? 0;
+        }
+        // Each rebalance saves the group again.
+        if (isNew || this.#context.oneIn(2)) {
           const version = this.#version;
           this.#version = nextVersion(version, term);
           const saved = {
@@ -265,6 +270,8 @@ class Committer {
             if (!isStored && this.#cluster === cluster) this.#term = 0;
           });
         }
+        // A commit in the same batch would hide from the question above that the offset had moved back.
+        if (this.isIdle && this.#context.oneIn(2)) return;
         if (!isPaused || this.isIdle) this.#offset++;
         const offset = this.#offset;
         this.#isWaiting = true;
