@@ -38,7 +38,8 @@ const session = {
   heartbeatInterval: 500,
   rebalanceTimeout: 10_000,
   maxWaitTimeInMs: 500,
-  retry,
+  // kafkajs repeats a commit at the same node, also after that has said that it no longer coordinates. Only its restart looks for the coordinator again.
+  retry: { ...retry, retries: 3 },
 };
 
 export class KafkaLoad implements Load {
@@ -144,14 +145,21 @@ export class KafkaLoad implements Load {
           place: this.#history.publish({ id, channel, targets, mandatory: true, confirms: true }),
         };
       });
-      const messages = records.map(({ id, partition }) => ({ partition, key: id, value: bodyOf(id) }));
-      // The client repeats a request until it is answered: only then nothing can be stored twice.
-      const isStored = await producer.send({ topic: run, acks: -1, messages }).then(
-        () => true,
-        () => false,
-      );
-      for (const { place } of records) this.#history.outcome(place, isStored ? 'confirmed' : 'unknown');
-      if (!isStored) unanswered += records.length;
+      // One partition for each call. When one node of a call to several fails, kafkajs repeats the records of the others under new sequence
+      // numbers, and may report success for those that it never sent again.
+      const sending = this.#partitions.map(async (partition) => {
+        const own = records.filter((record) => record.partition === partition);
+        if (own.length === 0) return;
+        const messages = own.map(({ id }) => ({ partition, key: id, value: bodyOf(id) }));
+        // The client repeats a request until it is answered: only then nothing can be stored twice.
+        const isStored = await producer.send({ topic: run, acks: -1, messages }).then(
+          () => true,
+          () => false,
+        );
+        for (const { place } of own) this.#history.outcome(place, isStored ? 'confirmed' : 'unknown');
+        if (!isStored) unanswered += own.length;
+      });
+      await Promise.all(sending);
       sent += due;
       // Skip records that could not be sent in time, or a flood would follow each stall.
       sent = Math.max(sent, ((performance.now() - started) / 1000) * rate - sentMax);

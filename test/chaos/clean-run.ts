@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect } from 'vitest';
+import type { Protocol } from '../../chaos/options.ts';
 import { machinesPartOf } from '../../chaos/report/words.ts';
 import { exitCodeOf, runChaos } from '../../chaos/run.ts';
 import { scenarios } from '../../chaos/scenarios/index.ts';
@@ -26,13 +27,20 @@ const real = join(cacheFolder, 'toxiproxy-server');
 /** The original Toxiproxy, for the option `toxiproxy`. */
 export const realToxiproxy = existsSync(real) ? real : 'path';
 
+interface RunChoices {
+  readonly toxiproxy?: string;
+  readonly features?: Feature[];
+  readonly protocol?: Protocol;
+}
+
 export async function expectCleanRun(
   name: string,
-  { toxiproxy = 'embedded', features = [] }: { readonly toxiproxy?: string; readonly features?: Feature[] } = {},
+  { toxiproxy = 'embedded', features = [], protocol = 'amqp' }: RunChoices = {},
 ): Promise<void> {
   const about = { warren: 'test', replay: 'test', target: 'local' };
   const context = {
-    open: (nodesMin: number) => openTarget('local', { toxiproxy, nodes: Math.max(3, nodesMin) }),
+    open: (nodesMin: number) =>
+      openTarget('local', { toxiproxy, nodes: Math.max(3, nodesMin), hasKafka: protocol === 'kafka' }),
     observer: quietObserver,
     signal: new AbortController().signal,
   };
@@ -44,6 +52,7 @@ export async function expectCleanRun(
     seed,
     rate,
     features,
+    protocol,
     strict: false,
     ledgers: folder,
     run: `test-${name}`,

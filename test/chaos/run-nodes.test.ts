@@ -22,6 +22,12 @@ describe.skipIf(!process.env.CI)('at length', () => {
   );
 
   test(
+    "Kafka's producers and a consumer group, while leaders die",
+    () => expectCleanRun('kill-leader', { protocol: 'kafka' }),
+    scenarioMilliseconds,
+  );
+
+  test(
     'delayed messages with priorities, while leaders die',
     () => expectCleanRun('kill-leader', { features: ['delay', 'priorities'] }),
     scenarioMilliseconds,
