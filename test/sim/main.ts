@@ -8,7 +8,7 @@ import process from 'node:process';
 import type { Profile } from './faults.ts';
 import { membershipMarks, wantedMarks } from './marks.ts';
 import { runMuseum } from './museum.ts';
-import { type Options, parseOptions, seedMax, usage } from './options.ts';
+import { type Options, parseOptions, replayOf, seedMax, usage } from './options.ts';
 import { describePlan, type Plan, planOf } from './plan.ts';
 import { runSeed, type Violation } from './run.ts';
 import { coreMilliseconds, type Failure, findDifference, runSeries, type Totals } from './series.ts';
@@ -97,9 +97,7 @@ function write(plan: Plan, trace: Trace): string {
 }
 
 function violationText(plan: Plan, { invariant, text, step, milliseconds }: Violation): string {
-  const without = plan.without.map((kind) => ` --without ${kind}`).join('');
-  const besides = plan.besides.map((kind) => ` --with ${kind}`).join('');
-  const repeat = `npm run sim -- --seed ${plan.seed}${plan.streams ? ' --streams' : ''}${plan.encrypted ? ' --encrypted' : ''} --profile ${plan.profile}${plan.fixedNodes ? ` --nodes ${plan.nodes}` : ''}${besides}${without}`;
+  const repeat = replayOf(plan, invariant === 'repeatable');
   return (
     `VIOLATION of ${invariant} at step ${step} (${(milliseconds / 1000).toFixed(3)} s), seed ${plan.seed}: ${text}\n` +
     `${describePlan(plan)}\nto repeat it: ${repeat}`

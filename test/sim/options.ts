@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util';
 import { type Profile, profiles } from './faults.ts';
-import { manyNodes } from './plan.ts';
+import { manyNodes, type Plan } from './plan.ts';
 
 export interface Options {
   /** Null: until `minutes` have passed. */
@@ -106,6 +106,17 @@ export function parseOptions(args: readonly string[]): Options | null {
     museum: values.museum ? positionals : null,
     jobs: whole('jobs', values.jobs, 1, 64)!,
   };
+}
+
+/** Returns the command that runs a plan again. */
+export function replayOf(plan: Plan, twice: boolean): string {
+  const flags = [`--seed ${plan.seed}`, `--profile ${plan.profile}`];
+  if (plan.fixedNodes) flags.push(`--nodes ${plan.nodes}`);
+  if (plan.streams) flags.push('--streams');
+  if (plan.encrypted) flags.push('--encrypted');
+  flags.push(...plan.besides.map((kind) => `--with ${kind}`), ...plan.without.map((kind) => `--without ${kind}`));
+  if (twice) flags.push('--twice');
+  return `npm run sim -- ${flags.join(' ')}`;
 }
 
 function whole(name: string, text: string | undefined, least: number, most: number): number | null {

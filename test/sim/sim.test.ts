@@ -1,67 +1,50 @@
-// Runs the simulator over a few dozen seeds, others with every commit, each twice: no invariant is broken, and both runs of a seed are equal.
-//
-// A failure names its seed: `npm run sim -- --seed N` repeats it.
+// Runs the simulator over a few dozen seeds, the same ones for every commit and on every machine: no invariant is broken, and two runs of a seed are
+// equal. A failure prints the command that repeats it. `npm run soak` tries fresh seeds.
 
-import { execFile, execFileSync } from 'node:child_process';
-import { randomInt } from 'node:crypto';
+import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { profiles } from './faults.ts';
-import { parseOptions } from './options.ts';
-import { describePlan, planOf } from './plan.ts';
+import { createFaults, type FaultTarget, profiles } from './faults.ts';
+import { parseOptions, replayOf } from './options.ts';
+import { describePlan, planOf, type SeedOptions } from './plan.ts';
 import { runSeed } from './run.ts';
-import { type Failure, runSeries } from './series.ts';
+import { runTask, type SeedTask } from './series.ts';
 import { Trace } from './trace.ts';
 
-const seedsOfAll = 15;
-const encryptedSeeds = 4;
-/** Processor time for each profile: a slow machine runs fewer seeds instead of none to the end. */
-const milliseconds = 55_000;
+const series = (first: number, count: number, options: Omit<SeedOptions, 'seed' | 'nodes'>): SeedTask[] =>
+  Array.from({ length: count }, (_, place) => ({ seed: first + place, nodes: null, twice: true, ...options }));
 
-/** Derived from the commit, so that each commit tries other seeds and can be repeated. */
-function firstSeed(): number {
-  try {
-    const commit = execFileSync('git', ['rev-parse', 'HEAD'], {
-      encoding: 'utf8',
-      stdio: ['ignore', 'pipe', 'ignore'],
-    });
-    return Number.parseInt(commit.slice(0, 7), 16);
-  } catch {
-    return randomInt(2 ** 28);
-  }
-}
+const tasks: readonly SeedTask[] = [
+  ...profiles.flatMap((profile, place) => series(100 * place + 1, 15, { profile })),
+  ...series(1001, 4, { profile: 'all', streams: true, encrypted: true }),
+  // Thirty nodes take as long as ten other seeds.
+  { seed: 146, profile: 'all', nodes: null, twice: false },
+];
 
-function textOf({ plan, violation, lines }: Failure): string {
-  const { invariant, text, step } = violation;
-  return [`seed ${plan.seed}, step ${step}: ${invariant}: ${text}`, describePlan(plan), ...lines.slice(-20)].join('\n');
-}
-
-const first = firstSeed();
-
-describe(`the whole cluster, simulated from seed ${first} on`, () => {
-  it.each(profiles)(
-    'keeps every promise under faults of profile %s, and repeats',
-    { timeout: 240_000 },
-    async (profile) => {
-      const end = performance.now() + milliseconds;
-      const isOver = (begun: number) => begun >= seedsOfAll || performance.now() > end;
-      const { totals, failure } = await runSeries({ first, jobs: 1, profile, nodes: null, twice: true, isOver });
-      expect(failure === null ? null : textOf(failure)).toBeNull();
-      const speed = totals.simulatedMilliseconds / totals.milliseconds;
-      console.log(
-        `${profile}: ${totals.seeds} seeds from ${first}, ${totals.faults} faults, ${speed.toFixed(0)} × real time per core second`,
-      );
+describe('the whole cluster', () => {
+  it.each(tasks.map((task) => [replayOf(planOf(task), task.twice), task] as const))(
+    'keeps every promise: %s',
+    { timeout: 600_000 },
+    async (_, task) => {
+      const { violation, lines } = await runTask(task);
+      if (violation === null) return;
+      const { step, invariant, text } = violation;
+      expect.fail([`step ${step}: ${invariant}: ${text}`, describePlan(planOf(task)), ...lines.slice(-20)].join('\n'));
     },
   );
-});
 
-it('keeps every promise while nodes begin to encrypt their disks, and repeats', { timeout: 240_000 }, async () => {
-  const end = performance.now() + milliseconds;
-  const isOver = (begun: number) => begun >= encryptedSeeds || performance.now() > end;
-  const options = { first, jobs: 1, profile: 'all', nodes: null, twice: true, streams: true, encrypted: true } as const;
-  const { failure } = await runSeries({ ...options, isOver });
-  expect(failure === null ? null : textOf(failure)).toBeNull();
+  it('meets every workload, kind of fault and shape of a cluster in these seeds; else add a seed', () => {
+    const choicesOf = (task: SeedOptions) => {
+      const { workloads, nodes, zones } = planOf(task);
+      // The kinds are chosen before the world changes.
+      const { kinds } = createFaults({ ...task, target: {} as FaultTarget, report: () => {} });
+      return [...workloads.map(({ name }) => name), ...kinds, `${nodes} nodes`, `${zones} zones`];
+    };
+    const met = new Set(tasks.flatMap(choicesOf));
+    const possible = new Set(series(1, 2_000, { profile: 'all' }).flatMap(choicesOf));
+    expect([...possible].filter((choice) => !met.has(choice))).toEqual([]);
+  });
 });
 
 describe('a run', () => {
@@ -110,6 +93,12 @@ describe('the command line', () => {
     [['--sed', '1'], '--sed'],
   ])('refuses %j', (args, text) => {
     expect(() => parseOptions(args)).toThrow(text);
+  });
+
+  it('reads the command that repeats a run as the same plan', () => {
+    const flags = '--seed 7 --profile disk --nodes 5 --streams --encrypted --with pause --without damage --twice';
+    const options = parseOptions(flags.split(' '))!;
+    expect(replayOf(planOf({ ...options, seed: 7 }), options.twice)).toBe(`npm run sim -- ${flags}`);
   });
 
   it('runs a hundred seeds, or as many as fit into the minutes', () => {
