@@ -1,4 +1,5 @@
-// The style test: allowed imports, no circles of imports, globals that pure code must not use, and a few rules of form that a linter does not know.
+// The style test: allowed imports, no circles of imports, globals that pure code must not use, tests that draw without a seed, and
+// a few rules of form that a linter does not know.
 //
 // Each file belongs to one zone, the first whose pattern matches. A zone lists the zones that it may import, and those of which it may import only
 // types. Files are parsed, not searched: a word in a comment or a string breaks no rule.
@@ -317,6 +318,7 @@ function checkSource(path: string, source: string, imported: string[] = []): str
       checkImport(path, zone, node, imported, report);
       checkGlobals(zone, node, parent, field, report);
       checkForm(path, node, report);
+      if (zone.name === 'test' && !unseeded.test(path)) checkSeeded(node, report);
     });
   checkWhole(path, source, program, report);
   found.sort((left, right) => left.line - right.line);
@@ -426,14 +428,34 @@ function checkGlobals(zone: Zone, node: AstNode, parent: AstNode | null, field: 
     if (!isName && (bannedGlobals[zone.globals].has(name) || (zone.name === 'raft-ts' && name === 'Buffer')))
       report(node.start, `uses ${name}. ${toDo}`);
   }
-  if (node.type === 'MemberExpression') {
-    const object = node.object as AstNode;
-    const property = node.property as AstNode;
-    if (object.name === 'Math' && (property.name === 'random' || property.value === 'random'))
-      report(node.start, `uses Math.random. ${toDo}`);
-  }
+  if (memberOf(node) === 'Math.random') report(node.start, `uses Math.random. ${toDo}`);
   if (zone.globals === 'pure' && (node.async === true || node.type === 'AwaitExpression'))
     report(node.start, `is asynchronous here. ${toDo}`);
+}
+
+/** Code below test/ that may draw without a seed: it chooses fresh seeds, free ports and secrets, or is no test. */
+const unseeded =
+  /^test\/(bench\/|interop\/tutorials\/|(sim\/main|soak\/main|node\/ports|compose\/pods|support\/fast-check)\.ts$)/;
+
+/** Refuses input that differs from run to run, since the result of a test could differ with it. */
+function checkSeeded(node: AstNode, report: Report): void {
+  const toDo = 'Draw from `testSeed` of test/support/seed.ts, so that every run is the same';
+  const imported = importOf(node);
+  if (imported?.specifier === 'fast-check' && !imported.typesOnly)
+    report(node.start, 'imports fast-check without a seed. Import `fc` from test/support/fast-check.ts');
+  if (node.type === 'Identifier' && /^(random(Int|Bytes|Fill|FillSync|UUID)|getRandomValues)$/.test(String(node.name)))
+    report(node.start, `uses ${node.name}. ${toDo}`);
+  if (memberOf(node) === 'Math.random') report(node.start, `uses Math.random. ${toDo}`);
+  if (node.type !== 'BinaryExpression' || !['%', '&', '^', '|', '>>>'].includes(String(node.operator))) return;
+  const clock = memberOf((node.left as AstNode).callee as AstNode | undefined);
+  if (clock === 'Date.now' || clock === 'performance.now') report(node.start, `draws from ${clock}. ${toDo}`);
+}
+
+/** Returns `object.property` for a member of a named object, else null. */
+function memberOf(node: AstNode | undefined): string | null {
+  if (node?.type !== 'MemberExpression') return null;
+  const property = node.property as AstNode;
+  return `${(node.object as AstNode).name}.${property.name ?? property.value}`;
 }
 
 function checkForm(path: string, node: AstNode, report: Report): void {
@@ -670,6 +692,17 @@ describe('the checker', () => {
       expect(check(path, 'async function later(): Promise<void> {}')).toEqual([]);
     }
     expect(check('cluster/os.ts', 'const now = Date.now();')).toEqual([]);
+  });
+
+  it.each([
+    'const seed = Date.now() & 0xffff;',
+    'const seed = performance.now() % 1000;',
+    'const seed = Math.floor(Math.random() * 1000);',
+    'const body = crypto.randomBytes(10);',
+    "import fc from 'fast-check';",
+  ])('a test may not draw without a seed: %s', (source) => {
+    expect(check('test/node/a.test.ts', source)).toEqual([expect.stringMatching(/:2: .*test\/support\//)]);
+    expect(check('test/bench/a.ts', source)).toEqual([]);
   });
 
   it('ignores names, texts and comments', () => {

@@ -12,6 +12,7 @@ import { scenarios } from '../../chaos/scenarios/index.ts';
 import { openTarget } from '../../chaos/targets/index.ts';
 import type { Feature } from '../../chaos/workload.ts';
 import { cacheFolder } from '../interop/programs.ts';
+import { testSeed } from '../support/seed.ts';
 import { quietObserver } from './scene.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'warren-chaos-run-'));
@@ -45,11 +46,10 @@ export async function expectCleanRun(
     signal: new AbortController().signal,
   };
   const chosen = scenarios.filter((candidate) => candidate.name === name);
-  const seed = Math.floor(Math.random() * 2 ** 32);
   const options = {
     scenarios: chosen,
     seconds: 6,
-    seed,
+    seed: testSeed,
     rate,
     features,
     protocol,
@@ -63,7 +63,7 @@ export async function expectCleanRun(
     report = await runChaos(options, about, context);
   const scenario = report.scenarios[0]!;
   console.log(
-    `${name}, seed ${seed}: ${scenario.outcome} ${scenario.reason}; ${scenario.counts?.confirmed} confirmed, ` +
+    `${name}, seed ${testSeed}: ${scenario.outcome} ${scenario.reason}; ${scenario.counts?.confirmed} confirmed, ` +
       `longest stall ${scenario.longestStallMilliseconds.toFixed(0)} ms ${machinesPartOf(scenario)}`,
   );
   expect({ outcome: scenario.outcome, reason: scenario.reason }).toEqual({ outcome: 'pass', reason: '' });

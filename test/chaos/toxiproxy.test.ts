@@ -1,13 +1,16 @@
 // One table of expectations of a Toxiproxy server, for the embedded and the real one, so that a fault means the same with both. Upper bounds are
 // generous because machines are busy; lower bounds are tight, because early bytes were not delayed.
 
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { createServer, type Server, type Socket } from 'node:net';
 import { Toxiproxy } from 'toxiproxy-node-client';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { openToxiproxy } from '../../chaos/toxiproxy/open.ts';
 import { ToxiproxyServer } from '../../chaos/toxiproxy/server.ts';
+import { createMemoryRandom } from '../support/memory-random.ts';
 import { Client, freePort, isRealMissing, listening, realPath, until } from './toxiproxy-support.ts';
+
+const random = createMemoryRandom(1);
 
 const servers = [
   {
@@ -87,7 +90,7 @@ describe.each(servers.filter((server) => !server.isMissing))('$name', ({ open })
       const [sent, received] = [createHash('sha256'), createHash('sha256')];
       client.socket.on('data', (chunk) => received.update(chunk));
       for (let i = 0; i < 64; i++) {
-        const chunk = randomBytes(1024 * 1024);
+        const chunk = random.bytes(1024 * 1024);
         sent.update(chunk);
         if (!client.socket.write(chunk)) await new Promise((resolve) => client.socket.once('drain', resolve));
       }
@@ -290,7 +293,7 @@ describe.each(servers.filter((server) => !server.isMissing))('$name', ({ open })
       const pieces: Buffer[] = [];
       serve = (socket) => void socket.on('data', (chunk) => pieces.push(chunk));
       const client = await dial();
-      const sent = randomBytes(1500);
+      const sent = random.bytes(1500);
       const begin = performance.now();
       client.socket.write(sent);
       await until(() => Buffer.concat(pieces).length === sent.length);
@@ -315,7 +318,7 @@ describe.each(servers.filter((server) => !server.isMissing))('$name', ({ open })
       client.socket.on('data', (chunk) => received.update(chunk));
       let bytes = 0;
       const send = setInterval(() => {
-        const chunk = randomBytes(1 + ((bytes * 7919) % 1500));
+        const chunk = random.bytes(1 + ((bytes * 7919) % 1500));
         sent.update(chunk);
         bytes += chunk.length;
         client.socket.write(chunk);

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { defaultLimits, ResultCode } from '../../cluster/index.ts';
 import { MemoryCluster, type MemoryNode } from '../support/memory-cluster.ts';
 import { rounds } from '../support/rounds.ts';
-import { newSeed } from '../support/seed.ts';
+import { testSeeds } from '../support/seed.ts';
 
 const leaseMilliseconds = defaultLimits.lease.milliseconds;
 
@@ -146,19 +146,16 @@ describe('a declaration', () => {
 
 describe('with random faults', () => {
   test('no node that may route misses a queue, or finds a deleted one', async () => {
-    const base = newSeed(1_000_000);
-    const end = performance.now() + rounds(1_500, 4_000);
-    let [runs, answers, looks] = [0, 0, 0];
-    for (; runs === 0 || performance.now() < end; runs++) {
-      const seed = base + runs;
+    let [answers, looks] = [0, 0];
+    for (const seed of testSeeds(rounds(4, 12))) {
       const ledger = await randomRun(seed).catch((error: Error) => {
         throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
       });
       answers += ledger.answers;
       looks += ledger.looks;
     }
-    console.log(`seeds from ${base}: ${runs} runs, ${answers} answers, ${looks} looks`);
     expect(answers).toBeGreaterThan(0);
+    expect(looks).toBeGreaterThan(0);
   });
 });
 

@@ -7,6 +7,7 @@ import type { Transport } from '../../cluster/transport-types.ts';
 import { createMemoryClock } from '../support/memory-clock.ts';
 import { createMemoryNetwork } from '../support/memory-net.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
+import { testSeeds } from '../support/seed.ts';
 
 const addressOf = (node: number) => ({ node, name: `n${node}`, address: { host: `n${node}`, port: 7000 } });
 
@@ -154,7 +155,7 @@ describe('a new cluster', () => {
   });
 
   it('starts without answers from nodes that finish their formation a moment later', async () => {
-    for (let seed = 1; seed <= 20; seed++) {
+    for (const seed of testSeeds(20)) {
       const founders = new Founders(3, seed);
       for (const from of ['n1', 'n2', 'n3'])
         for (const to of ['n1', 'n2', 'n3']) if (from !== to) founders.network.setDelay(from, to, 1, 60);

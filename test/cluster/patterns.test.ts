@@ -1,8 +1,8 @@
 // Patterns of names, compared with JavaScript's own engine, which supports lookahead and can take exponential time.
 
-import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createPattern, matches } from '../../cluster/patterns.ts';
+import { fc } from '../support/fast-check.ts';
 
 const names = [
   '',

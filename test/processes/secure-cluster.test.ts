@@ -1,7 +1,7 @@
 // A cluster that becomes secure node by node while clients use all nodes: TLS between nodes, and encryption on the disk. Then its certificates and
 // their authority, `cluster.secret` and the key of the disk change. No message is lost, and none can be read on the wire or on the disk.
 
-import { randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -58,7 +58,7 @@ describe('a cluster', { timeout: 300_000 }, () => {
       createAuthority(folder, authority);
       for (const node of [1, 2, 3])
         createCertificate(folder, `${authority}-${node}`, { authority, commonName: `n${node}` });
-      writeFileSync(path(`${authority}.disk`), randomBytes(32).toString('hex'), { mode: 0o600 });
+      writeFileSync(path(`${authority}.disk`), createHash('sha256').update(authority).digest('hex'), { mode: 0o600 });
     }
     writeFileSync(path('both.pem'), readFileSync(path('first.pem'), 'utf8') + readFileSync(path('second.pem'), 'utf8'));
     createCertificate(folder, 'expired', { authority: 'first', commonName: 'n3', isValid: false });

@@ -11,6 +11,7 @@ import { defaultLimits } from '../../../cluster/options.ts';
 import type { Pipe } from '../../../cluster/origin/pipe.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 import { newLease } from '../../support/new-message.ts';
+import { testSeeds } from '../../support/seed.ts';
 
 const group = 3;
 const origin = 9;
@@ -356,7 +357,7 @@ describe('a feed', () => {
 
 describe('feeds with random faults', () => {
   test('every lease arrives once, in order, whatever servers and links do', () => {
-    for (let seed = 1; seed <= 12; seed++) {
+    for (const seed of testSeeds(12)) {
       const random = createMemoryRandom(seed);
       const world = new World();
       world.remote.want(group, 0);

@@ -15,7 +15,7 @@ import {
 import { defaultLimits } from '../../../cluster/options.ts';
 import { FrameKind } from '../../../cluster/peers/wire.ts';
 import { rounds } from '../../support/rounds.ts';
-import { newSeed } from '../../support/seed.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { type Declaration, LeaseWorld } from './lease-world.ts';
 
 const { milliseconds: leaseMilliseconds, contactMilliseconds } = defaultLimits.lease;
@@ -573,12 +573,8 @@ function randomRun(seed: number): LeaseWorld {
 
 describe('with random faults', () => {
   test('no node routes without an answered declaration, and in the end every node routes and declares', () => {
-    const base = newSeed();
-    const end = performance.now() + rounds(1_000, 3_000);
-    let runs = 0;
     let declared = 0;
-    for (; runs < 200 && performance.now() < end; runs++) {
-      const seed = base + runs;
+    for (const seed of testSeeds(rounds(60, 200))) {
       try {
         const world = randomRun(seed);
         declared += world.declared;
@@ -592,7 +588,6 @@ describe('with random faults', () => {
         throw new Error(`seed ${seed}: ${(error as Error).message}`, { cause: error });
       }
     }
-    console.log(`seeds from ${base}: ${runs} runs, ${declared} entries declared`);
     expect(declared).toBeGreaterThan(0);
   });
 });

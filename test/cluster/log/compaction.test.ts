@@ -10,6 +10,7 @@ import type { Disk } from '../../../cluster/ports.ts';
 import { createMemoryDisk, type MemoryDisk } from '../../support/memory-disk.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 import { rounds } from '../../support/rounds.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { receive, streamOf } from './install.ts';
 import { batchEntry, bodyOf, LiveMessages, readBody, verifyLive, verifySettled } from './live.ts';
 import {
@@ -595,14 +596,13 @@ async function randomLife(seed: number): Promise<number> {
 }
 
 describe('logs with random operations', () => {
-  const seed = Date.now() & 0xfff_ffff;
-  it(`lose no live message, from seed ${seed} on`, async () => {
+  it('lose no live message', async () => {
     let rewritten = 0;
-    for (let i = 0; i < rounds(6, 12); i++)
+    for (const seed of testSeeds(rounds(6, 12)))
       try {
-        rewritten += (await randomLife(seed + i)) > 0 ? 1 : 0;
+        rewritten += (await randomLife(seed)) > 0 ? 1 : 0;
       } catch (error) {
-        throw new Error(`seed ${seed + i}`, { cause: error });
+        throw new Error(`seed ${seed}`, { cause: error });
       }
     expect(rewritten).toBeGreaterThan(rounds(0, 2));
   });

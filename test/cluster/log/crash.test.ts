@@ -9,6 +9,7 @@ import { piecesOf } from '../../../cluster/machine/snapshot-pieces.ts';
 import { createMemoryDisk, diskError, type MemoryDisk } from '../../support/memory-disk.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 import { rounds } from '../../support/rounds.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { Run } from './run.ts';
 import { runLogSeed } from './seed.ts';
 import {
@@ -307,7 +308,7 @@ describe('one write at a time', () => {
 });
 
 describe('crashes', () => {
-  const seeds = Array.from({ length: rounds(20, 60) }, (_, i) => i + 1);
+  const seeds = testSeeds(rounds(20, 60));
 
   it.each([0, 1, 2, 3])('lose nothing that was confirmed and bring nothing back, part %i', async (part) => {
     for (const seed of seeds.filter((candidate) => candidate % 4 === part)) {
@@ -334,6 +335,8 @@ describe('crashes', () => {
       }
     }
   });
+
+  it.each(testSeeds(rounds(4, 100)))('lose nothing while the disk fails too (log seed %i)', (seed) => runLogSeed(seed));
 
   // The end mark named a file without records (840, 1027); a deleted file came back torn (107); the manifest still listed a group that had been
   // emptied twice since (979, 2055).

@@ -6,6 +6,7 @@ import { openLog } from '../../../cluster/log/index.ts';
 import type { Store } from '../../../cluster/log/store.ts';
 import { damageFile, liveDamages, restDamages } from '../../support/disk/damage.ts';
 import type { DiskOperation } from '../../support/memory-disk.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { Run } from './run.ts';
 import { clock, options, someEncrypted, turns } from './support.ts';
 
@@ -77,7 +78,7 @@ describe('an end at the k-th operation', () => {
 describe('a full disk', () => {
   it('loses no confirmed entry, and the log continues once there is room', async () => {
     let refused = 0;
-    for (let seed = 1; seed <= 40; seed++)
+    for (const seed of testSeeds(40))
       await threeLives(seed, async (run) => {
         run.disk.capacity = run.disk.usedBytes() + run.random.integer(4000);
         await work(run, 40);
@@ -96,7 +97,7 @@ describe('a full disk', () => {
 describe('a failing operation', () => {
   it('loses no confirmed entry, and entries that did not reach the disk do not count as durable', async () => {
     const ended = new Set<string>();
-    for (let seed = 1; seed <= 80; seed++)
+    for (const seed of testSeeds(80))
       await threeLives(seed, async (run) => {
         const operations = ['write', 'sync', 'rename', 'remove', 'syncFolder', 'open', 'truncate'] as const;
         const operation = operations[run.random.integer(operations.length)]!;
@@ -110,7 +111,7 @@ describe('a failing operation', () => {
 
   it('gives an error for unreadable entries, never other bytes', async () => {
     let failed = 0;
-    for (let seed = 1; seed <= 30; seed++)
+    for (const seed of testSeeds(30))
       await withSeed(seed, async () => {
         const run = new Run(seed, openLog, someEncrypted(seed));
         await run.open();
@@ -134,7 +135,7 @@ describe('damage at rest', () => {
 
   it('is reported, or does no harm', async () => {
     const outcomes = { refused: 0, reported: 0, unread: 0, harmless: 0 };
-    for (let seed = 1; seed <= 200; seed++)
+    for (const seed of testSeeds(200))
       await withSeed(seed, async () => {
         const run = new Run(seed, openLog, someEncrypted(seed));
         await run.open();

@@ -6,6 +6,7 @@ import { volatileGroupOf } from '../../../cluster/machine/groups.ts';
 import { type Destination, rowsAheadMax } from '../../../cluster/machine/messages/outbox.ts';
 import type { Arguments } from '../../../cluster/machine/metadata-types.ts';
 import { fifthStoreBounds, fourthStoreBounds } from '../../../cluster/machine/queue/bounds.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 import { consume, create, type FurtherCommand, nodeOrigin, Script, settle } from './shard-support.ts';
 
@@ -279,8 +280,7 @@ class World {
 }
 
 it('every kept dead letter reaches all its targets, once each, whichever node leads and however full these are', () => {
-  const base = Date.now() & 0xff_ffff;
-  for (let seed = base; seed < base + 12; seed++) {
+  for (const seed of testSeeds(12)) {
     const random = randomFrom(seed);
     const world = new World(random);
     const count = 40;

@@ -7,7 +7,7 @@ import { MemberRefusal } from '../../../cluster/machine/metadata/refusals.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
 import { since as features, metadataVersions } from '../../../cluster/machine/versions.ts';
-import { newSeed } from '../../support/seed.ts';
+import { testSeed } from '../../support/seed.ts';
 import { Bench, declareQueue, formedOf, openNode } from './metadata-support.ts';
 import { everybody, placed, recordsOf, refusal, settle, vote } from './plan-support.ts';
 import { randomFrom } from './shard-random.ts';
@@ -208,8 +208,7 @@ describe('the plan', () => {
   });
 
   it('ends after any change of nodes, with even replicas and leaders', () => {
-    const seed = newSeed();
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     for (let round = 0; round < 10; round++) {
       const bench = formed(1 + random(5), 1 + random(12));
       // The original placement counts as even, though a node may have two replicas more than another.
@@ -223,7 +222,7 @@ describe('the plan', () => {
           const { node } = members[random(members.length)]!;
           if (node !== 1 && refusal(bench, { kind: 'leaveNode', node }) === null) {
             settle(bench);
-            expect(refusal(bench, { kind: 'memberGone', node }), `seed ${seed} round ${round}`).toBeNull();
+            expect(refusal(bench, { kind: 'memberGone', node }), `seed ${testSeed} round ${round}`).toBeNull();
             isAsFormed = false;
           }
         }
@@ -372,8 +371,7 @@ describe('zones', () => {
   });
 
   it('are respected after any change of nodes', () => {
-    const seed = newSeed();
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     for (let round = 0; round < 10; round++) {
       const bench = formed(3 + random(3), 1 + random(12));
       const zones = 2 + random(3);
@@ -386,7 +384,7 @@ describe('zones', () => {
           const { node } = members[random(members.length)]!;
           if (node !== 1 && refusal(bench, { kind: 'leaveNode', node }) === null) {
             settle(bench);
-            expect(refusal(bench, { kind: 'memberGone', node }), `seed ${seed} round ${round}`).toBeNull();
+            expect(refusal(bench, { kind: 'memberGone', node }), `seed ${testSeed} round ${round}`).toBeNull();
           }
         }
         settle(bench);

@@ -8,7 +8,7 @@ import { MemberRefusal, refusalText } from '../../../cluster/machine/metadata/re
 import { MetadataMachine } from '../../../cluster/machine/metadata.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
-import { newSeed } from '../../support/seed.ts';
+import { testSeed } from '../../support/seed.ts';
 import { Bench, type CommandOf, declareQueue, formedOf, openNode } from './metadata-support.ts';
 import { randomFrom } from './shard-random.ts';
 
@@ -266,8 +266,7 @@ describe('Members', () => {
   });
 
   it('follow the rules after any commands, and are the same on a replica that starts from a snapshot', () => {
-    const seed = newSeed();
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     for (let round = 0; round < 12; round++) {
       const bench = formed(1 + random(5), 1 + random(6), [1, 3, 5][random(3)]!);
       const { machine } = bench;
@@ -300,14 +299,14 @@ describe('Members', () => {
         ];
         const made = kinds[random(kinds.length)]!();
         bench.run('kind' in made ? made : place(made.group, ...made.target));
-        check(bench, numbers, `seed ${seed} round ${round} step ${step}`);
+        check(bench, numbers, `seed ${testSeed} round ${round} step ${step}`);
       }
       const copy = new MetadataMachine({ shards: machine.status().queuesPerShard.length, initial: machine.original });
       const before = copy.membersVersion;
       const bytes = Buffer.concat(drain(machine.snapshot()));
       copy.restore(bytes);
       expect(copy.membersVersion).toBeGreaterThan(before);
-      expect(copy.stateHash(), `seed ${seed} round ${round}`).toBe(machine.stateHash());
+      expect(copy.stateHash(), `seed ${testSeed} round ${round}`).toBe(machine.stateHash());
       expect(Buffer.concat(drain(copy.snapshot())).equals(bytes)).toBe(true);
       for (const [group] of machine.placements()) expect(copy.replicas(group)).toEqual(machine.replicas(group));
     }

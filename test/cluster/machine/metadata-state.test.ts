@@ -12,7 +12,7 @@ import type {
   MetadataCommand,
 } from '../../../cluster/machine/metadata-types.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
-import { newSeed } from '../../support/seed.ts';
+import { testSeed } from '../../support/seed.ts';
 import {
   addAll,
   Bench,
@@ -25,6 +25,7 @@ import {
   owner,
   unbind,
 } from './metadata-support.ts';
+import { randomFrom } from './shard-random.ts';
 
 const { ok, inequivalent, notFound } = ResultCode;
 const groupOf = (node: number, incarnation: number): number => volatileGroupOf({ node, incarnation });
@@ -229,12 +230,7 @@ describe('the state hash', () => {
   });
 
   it('is the same after random commands on a replica that starts from snapshots', () => {
-    const seed = newSeed(1_000_000);
-    let state = seed;
-    const random = (bound: number): number => {
-      state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-      return (state >>> 8) % bound;
-    };
+    const random = randomFrom(testSeed);
     const name = (): string => 'abcdef'[random(6)]!;
     const exchange = (): string => (random(3) === 0 ? 'amq.topic' : name());
     const table = (): Arguments => (random(3) === 0 ? { 'x-expires': random(2), 'x-match': 'any' } : {});
@@ -276,16 +272,20 @@ describe('the state hash', () => {
         const payload = one.payload((b) => addAll(b, commands), step + 1, 99, 1);
         one.entry(payload);
         other.entry(payload);
-        expect(other.machine.stateHash(), `seed ${seed}, round ${round}, step ${step}`).toBe(one.machine.stateHash());
+        expect(other.machine.stateHash(), `seed ${testSeed}, round ${round}, step ${step}`).toBe(
+          one.machine.stateHash(),
+        );
         expectConsistent(one.machine);
         if (random(10) > 0) continue;
         const bytes = Buffer.concat(drain(one.machine.snapshot()));
-        expect(Buffer.concat(drain(other.machine.snapshot())).equals(bytes), `seed ${seed}, round ${round}`).toBe(true);
+        expect(Buffer.concat(drain(other.machine.snapshot())).equals(bytes), `seed ${testSeed}, round ${round}`).toBe(
+          true,
+        );
         other.machine.restore(bytes);
       }
       for (const source of 'abcdef') {
         const routed = one.route(source, 'k', { 'x-expires': 1 });
-        expect(routed, `seed ${seed}`).toEqual(slowRoute(one.machine, source, 'k', { 'x-expires': 1 }));
+        expect(routed, `seed ${testSeed}`).toEqual(slowRoute(one.machine, source, 'k', { 'x-expires': 1 }));
         expect(other.route(source, 'k', { 'x-expires': 1 })).toEqual(routed);
       }
     }

@@ -5,7 +5,7 @@ import { replicasOf } from '../../../cluster/machine/groups.ts';
 import { MemberTable, replicasPossible } from '../../../cluster/machine/metadata/members.ts';
 import { type Move, type PlanView, planPlacement } from '../../../cluster/machine/metadata/plan.ts';
 import { preferredLeaders } from '../../../cluster/machine/metadata/preferences.ts';
-import { newSeed } from '../../support/seed.ts';
+import { testSeed } from '../../support/seed.ts';
 import { formedOf } from './metadata-support.ts';
 import { randomFrom } from './shard-random.ts';
 
@@ -264,8 +264,7 @@ describe('The plan', () => {
   });
 
   it('ends, balanced within one, from any state', () => {
-    const seed = newSeed();
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     for (let round = 0; round < 150; round++) {
       const world = new World(1 + random(6), 1 + random(24), [1, 3, 5, 7][random(4)]!, random(2) === 0);
       world.add('first');
@@ -289,7 +288,7 @@ describe('The plan', () => {
       world.down.clear();
       for (const [group, { target }] of world.table.groups.entries()) if (target !== null) world.end(group);
       world.settle();
-      expectSettled(world, `seed ${seed} round ${round}`);
+      expectSettled(world, `seed ${testSeed} round ${round}`);
     }
   });
 });

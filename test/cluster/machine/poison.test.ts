@@ -7,6 +7,7 @@ import { MetadataMachine } from '../../../cluster/machine/metadata.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { since } from '../../../cluster/machine/versions.ts';
+import { testSeed } from '../../support/seed.ts';
 import { binding, declareExchange, declareQueue, formedOf, openNode } from './metadata-support.ts';
 import { randomFrom } from './shard-random.ts';
 import {
@@ -21,7 +22,6 @@ import {
 } from './shard-support.ts';
 import { setPermission, setPolicy, setUser, setVhost } from './tenants-support.ts';
 
-const seed = Date.now() & 0xfff_ffff;
 const rounds = 2_000;
 /** First keep headers whole: an incarnation that is too high ends its pipe for good. */
 const firstSpoiled = (round: number) => (round < 0.8 * rounds ? batchHeaderBytes : 0);
@@ -67,7 +67,7 @@ function spoil(payload: Buffer, first: number, random: (bound: number) => number
 
 describe('damaged entries', () => {
   it('have the same effect on all replicas of a shard', () => {
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     const replicas = [new ShardMachine(3), new ShardMachine(3)];
     const origins = [nodeOrigin(1), nodeOrigin(2), metadataOrigin];
     let index = 0;
@@ -97,12 +97,12 @@ describe('damaged entries', () => {
       if (round % 500 === 0) for (const machine of replicas) machine.validate();
     }
     for (const machine of replicas) machine.validate();
-    expect(replicas[0]!.refusals.malformed, `seed ${seed}`).toBeGreaterThan(rounds / 20);
-    expect(replicas[0]!.stateHash(), `seed ${seed}`).toBe(replicas[1]!.stateHash());
+    expect(replicas[0]!.refusals.malformed, `seed ${testSeed}`).toBeGreaterThan(rounds / 20);
+    expect(replicas[0]!.stateHash(), `seed ${testSeed}`).toBe(replicas[1]!.stateHash());
   });
 
   it('have the same effect on all replicas of the metadata', () => {
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     const options = { shards: 4, initial: formedOf(3) };
     const replicas = [new MetadataMachine(options), new MetadataMachine(options)];
     const builder = new BatchBuilder(1024);
@@ -144,7 +144,7 @@ describe('damaged entries', () => {
       // The damaged batch may have fenced its own incarnation, by one changed digit.
       if (replicas[0]!.isFenced(pipe)) incarnation++;
     }
-    expect(admitted, `seed ${seed}`).toBeGreaterThan(rounds / 4);
-    expect(replicas[0]!.stateHash(), `seed ${seed}`).toBe(replicas[1]!.stateHash());
+    expect(admitted, `seed ${testSeed}`).toBeGreaterThan(rounds / 4);
+    expect(replicas[0]!.stateHash(), `seed ${testSeed}`).toBe(replicas[1]!.stateHash());
   });
 });

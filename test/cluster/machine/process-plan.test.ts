@@ -10,7 +10,7 @@ import { areApart, countNodes, nodesOf, processName } from '../../../cluster/mac
 import { zonesOf } from '../../../cluster/machine/metadata/zones.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { since } from '../../../cluster/machine/versions.ts';
-import { newSeed } from '../../support/seed.ts';
+import { testSeed } from '../../support/seed.ts';
 import { Bench, declareQueue, formedOf, openNode } from './metadata-support.ts';
 import { everybody, recordsOf, refusal, settle, vote } from './plan-support.ts';
 import { randomFrom } from './shard-random.ts';
@@ -139,12 +139,11 @@ describe('Nodes with several processes', () => {
   });
 
   it('keep replicas and votes apart after any change of nodes and processes', () => {
-    const seed = newSeed();
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     for (let round = 0; round < 12; round++) {
       const bench = formed(1 + random(4), 1 + random(8));
       for (let step = 0; step < 10; step++) {
-        const context = `seed ${seed} round ${round} step ${step}`;
+        const context = `seed ${testSeed} round ${round} step ${step}`;
         const nodes = nodesOf(bench.machine);
         const firsts = membersOf(bench).filter(({ node }) => nodes.get(node) === node);
         const choice = random(4);

@@ -6,6 +6,7 @@ import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
 import { CommandKind, PublishFlag } from '../../../cluster/machine/commands.ts';
 import { viewMessage } from '../../../cluster/machine/message-view.ts';
 import { newMessage } from '../../support/new-message.ts';
+import { testSeed } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 
 const origin = { kind: OriginKind.node, id: 1, incarnation: 7 };
@@ -61,8 +62,7 @@ describe('a reduced batch', () => {
   });
 
   it('can be reduced again and again', () => {
-    const seed = Date.now() & 0xffff;
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     for (let round = 0; round < 50; round++) {
       const count = 1 + random(60);
       const whole = batch(Array.from({ length: count }, () => random(200)));
@@ -72,7 +72,8 @@ describe('a reduced batch', () => {
         left = left.filter(() => random(3) > 0);
         remains = remainsOf(remains, left);
         for (const ordinal of left)
-          if (!message(remains, ordinal).equals(message(whole, ordinal))) throw new Error(`seed ${seed}: ${ordinal}`);
+          if (!message(remains, ordinal).equals(message(whole, ordinal)))
+            throw new Error(`seed ${testSeed}: ${ordinal}`);
       }
     }
   });

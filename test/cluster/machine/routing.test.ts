@@ -3,7 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Arguments } from '../../../cluster/machine/metadata-types.ts';
 import { createMatcher, isHeadersBinding, type RoutingEntry } from '../../../cluster/machine/routing.ts';
-import { newSeed } from '../../support/seed.ts';
+import { testSeed } from '../../support/seed.ts';
+import { randomFrom } from './shard-random.ts';
 
 interface Entry extends RoutingEntry {
   readonly name: string;
@@ -105,12 +106,7 @@ describe('topic', () => {
   });
 
   it('matches the same as the slow one on random patterns, while these are added and removed', () => {
-    const seed = newSeed(1_000_000);
-    let state = seed;
-    const random = (bound: number): number => {
-      state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-      return (state >>> 8) % bound;
-    };
+    const random = randomFrom(testSeed);
     const words = (alphabet: string[]): string =>
       Array.from({ length: random(6) }, () => alphabet[random(alphabet.length)]!).join('.');
     for (let round = 0; round < 40; round++) {
@@ -124,7 +120,7 @@ describe('topic', () => {
         } else matcher.remove(inside.splice(random(inside.length), 1)[0]!);
         const key = words(['a', 'b', 'c', '']);
         const expected = inside.filter((one) => slowTopic(one.routingKey, key)).map((one) => one.name);
-        expect(match(key), `seed ${seed}, key "${key}"`).toEqual(expected.sort());
+        expect(match(key), `seed ${testSeed}, key "${key}"`).toEqual(expected.sort());
       }
     }
   });

@@ -14,6 +14,7 @@ import { type StoreBounds, seventhStoreBounds, storeBounds } from '../../../clus
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
 import { rounds } from '../../support/rounds.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 import {
   type Command,
@@ -328,11 +329,6 @@ function run(seed: number, entries: number): void {
 
 describe('replicas of a shard', () => {
   it('stay equal, and respect times, with random batches', () => {
-    for (let seed = 1; seed <= rounds(2, 6); seed++) run(seed, 400);
-  });
-
-  it('stay equal, and respect times, with a new seed in each run', () => {
-    const base = Date.now() & 0xfff_ffff;
-    for (let i = 0; i < rounds(2, 4); i++) run(base + i, 400);
+    for (const seed of testSeeds(rounds(4, 10))) run(seed, 400);
   });
 });

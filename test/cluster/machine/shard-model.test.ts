@@ -11,6 +11,7 @@ import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
 import { shardVersions } from '../../../cluster/machine/versions.ts';
 import { rounds } from '../../support/rounds.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 import {
   type Batch,
@@ -309,11 +310,6 @@ function run(seed: number, entries: number, versions = versionsOf(seed)): void {
 
 describe('shard machine and its slow twin', () => {
   it('behave the same with random batches', () => {
-    for (let seed = 1; seed <= rounds(histories.length, 26); seed++) run(seed, 200);
-  });
-
-  it('behave the same with a new seed in each run', () => {
-    const base = Date.now() & 0xfff_ffff;
-    for (let i = 0; i < rounds(2, 6); i++) run(base + i, 200);
+    for (const seed of testSeeds(rounds(histories.length + 2, 32))) run(seed, 200);
   });
 });

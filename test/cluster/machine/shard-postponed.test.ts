@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { ResultCode } from '../../../cluster/machine/commands.ts';
 import { seventhStoreBounds } from '../../../cluster/machine/queue/bounds.ts';
 import { shardVersions } from '../../../cluster/machine/versions.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 import { type Command, create, nodeOrigin, Script } from './shard-support.ts';
 
@@ -69,7 +70,7 @@ it('before version 8 such a publish is refused, and leaves nothing', () => {
   expect([script.machine.due, script.machine.hasLiveEntries(1, 99)]).toEqual([Number.POSITIVE_INFINITY, false]);
 });
 
-it.each([1, 2, 3, 4, 5, 6])('agrees with a sorted list, over snapshots: seed %i', (seed) => {
+it.each(testSeeds(6))('agrees with a sorted list, over snapshots: seed %i', (seed) => {
   const random = randomFrom(seed);
   const between = (low: number, high: number) => low + random(high - low + 1);
   const script = begun();

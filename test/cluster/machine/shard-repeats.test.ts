@@ -1,6 +1,5 @@
 // Deduplication ids of a queue: which publishes are repeats, for how long, and what a repeat does.
 
-import { randomFillSync } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
@@ -8,6 +7,7 @@ import { ResultCode } from '../../../cluster/machine/commands.ts';
 import { Repeats } from '../../../cluster/machine/queue/repeats.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
 import { shardVersions } from '../../../cluster/machine/versions.ts';
+import { randomFrom } from './shard-random.ts';
 import { type Command, consume, create, nodeOrigin, Script, settle } from './shard-support.ts';
 
 const me = nodeOrigin(1);
@@ -104,10 +104,11 @@ it('a deduplication id takes at most 60 bytes of memory', () => {
   };
   const ids = 100_000;
   const key = Buffer.alloc(16);
+  const random = randomFrom(1);
   const addAll = () => {
     const repeats = new Repeats();
     for (let i = 0; i < ids; i++) {
-      randomFillSync(key);
+      for (let at = 0; at < key.length; at += 4) key.writeUInt32LE(random(2 ** 32), at);
       repeats.add(key, i, 0, i);
     }
     return repeats;

@@ -6,6 +6,7 @@ import type { SnapshotPieces } from '../../../cluster/machine/machine.ts';
 import { type StoreBounds, storeBounds } from '../../../cluster/machine/queue/bounds.ts';
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
+import { testSeed } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 import { type Command, consume, create, nodeOrigin, Script, type Settle, settle } from './shard-support.ts';
 
@@ -130,8 +131,8 @@ describe('a snapshot piece by piece', () => {
     expect(run(2, small, 80)).toBeGreaterThan(2);
   });
 
-  it('has the state of its start, with a new seed in each run', () => {
-    expect(run(Date.now() & 0xfff_ffff, storeBounds, 120)).toBeGreaterThan(0);
+  it('has the state of its start, also in a longer run', () => {
+    expect(run(testSeed, storeBounds, 120)).toBeGreaterThan(0);
   });
 
   it('has the queues that existed at its start, also deleted ones, and no later ones', () => {

@@ -7,6 +7,7 @@ import { streamsKind } from '../../../cluster/machine/metadata/group-table.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { machineVersions, since } from '../../../cluster/machine/versions.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { Bench, formedOf, openNode } from './metadata-support.ts';
 
 const knows = { machineVersion: since.streams };
@@ -92,7 +93,7 @@ describe('groups of streams', () => {
   });
 
   it('are spread by their number while they are nearly empty', () => {
-    for (let seed = 1; seed <= 40; seed++) {
+    for (const seed of testSeeds(40)) {
       const random = createMemoryRandom(seed);
       const bench = new StreamBench(3 + random.integer(3));
       for (let group = 1; group < 60; group++) bench.fullness.set(group, 1e-6 * random.integer(100));

@@ -14,6 +14,7 @@ import { ordinalsOf, rowAt } from '../../../cluster/machine/streams/rows.ts';
 import { StreamMachine } from '../../../cluster/machine/streams/stream-machine.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 import { newMessage } from '../../support/new-message.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { create, Recorder } from './shard-support.ts';
 
 const small: StreamBounds = {
@@ -313,7 +314,7 @@ function randomly(seed: number, steps: number, hook: (script: Script, step: numb
   return { script, streams };
 }
 
-describe.each(Array.from({ length: 12 }, (_, seed) => seed + 1))('random batches %i', (seed) => {
+describe.each(testSeeds(12))('random batches %i', (seed) => {
   it('give the records of the twin, with the checksums of each range, also after restarts from any state', () => {
     const steady = randomly(seed, 400, () => {});
     const restarted = randomly(seed, 400, (script, step) => {

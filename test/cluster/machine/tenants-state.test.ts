@@ -4,8 +4,9 @@ import { describe, expect, it } from 'vitest';
 import type { MetadataMachine } from '../../../cluster/machine/metadata.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
-import { newSeed } from '../../support/seed.ts';
+import { testSeed } from '../../support/seed.ts';
 import { addAll, type Bench, bind, declareExchange, declareQueue, openNode, owner } from './metadata-support.ts';
+import { randomFrom } from './shard-random.ts';
 import {
   applyPolicies,
   deleteVhost,
@@ -102,12 +103,7 @@ function randomCommand(bench: Bench, random: (bound: number) => number): Metadat
 
 describe('the state of tenants', () => {
   it('is the same after random commands on a replica that starts from snapshots', () => {
-    const seed = newSeed(1_000_000);
-    let state = seed;
-    const random = (bound: number): number => {
-      state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-      return (state >>> 8) % bound;
-    };
+    const random = randomFrom(testSeed);
     const kinds = new Set<string>();
     for (let round = 0; round < 12; round++) {
       // The limits are so low that deleted virtual hosts are removed over many entries.
@@ -120,7 +116,7 @@ describe('the state of tenants', () => {
         for (const { kind } of commands) kinds.add(kind);
         one.entry(payload);
         other.entry(payload);
-        const where = `seed ${seed}, round ${round}, step ${step}`;
+        const where = `seed ${testSeed}, round ${round}, step ${step}`;
         expect(other.machine.stateHash(), where).toBe(one.machine.stateHash());
         expectWhole(one, where);
         if (random(8) > 0) continue;
@@ -137,7 +133,7 @@ describe('the state of tenants', () => {
         other.run();
       }
       expect(one.machine.status().queues).toBe([...one.machine.queues()].length);
-      expect(bytesOf(other).equals(bytesOf(one)), `seed ${seed}, round ${round}`).toBe(true);
+      expect(bytesOf(other).equals(bytesOf(one)), `seed ${testSeed}, round ${round}`).toBe(true);
     }
     expect(kinds.size).toBeGreaterThan(20);
   });

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { ChunkPool, Fifo } from '../../../cluster/machine/queue/fifo.ts';
 import { Queue } from '../../../cluster/machine/queue/queue.ts';
 import { standingOf } from '../../../cluster/machine/queue/standing.ts';
+import { testSeeds } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 
 type Place = readonly [index: number, ordinal: number];
@@ -20,7 +21,7 @@ function drained(queue: Queue): Place[] {
 }
 
 it.each(['{}', '{"x-max-priority":5}', '{"x-queue-type":"quorum"}'])('tells the order of a queue with %s', (terms) => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (const seed of testSeeds(30)) {
     const random = randomFrom(seed);
     const queue = new Queue({ uid: 1, vhost: '/', name: 'q', autoDelete: false }, terms, new ChunkPool(), 0);
     const out: [index: number, ordinal: number, priority: number][] = [];

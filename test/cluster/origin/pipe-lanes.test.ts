@@ -17,6 +17,7 @@ import { createMemoryRandom } from '../../support/memory-random.ts';
 import { newMessage } from '../../support/new-message.ts';
 import { createQuietPipe } from '../../support/quiet-pipe.ts';
 import { rounds } from '../../support/rounds.ts';
+import { testSeeds } from '../../support/seed.ts';
 
 /** The sender and its number of the message are the key. */
 const keyOf = (name: string, tag: number) => {
@@ -318,7 +319,7 @@ describe('beside a message of many parts', () => {
   });
 
   test("with random batches every sender's order stays, and every message has its parts", () => {
-    for (let seed = 1; seed <= rounds(15, 60); seed++) {
+    for (const seed of testSeeds(rounds(15, 60))) {
       const random = createMemoryRandom(seed);
       const limits = {
         batchesInFlightMax: 1 + random.integer(4),

@@ -1,7 +1,7 @@
 // The log's shape compared with a slow twin: a plain list of terms and sizes.
 
 import { expect, test } from 'vitest';
-import { newSeed } from '../../support/seed.ts';
+import { testSeed } from '../../support/seed.ts';
 import { logShapePart } from './inner.ts';
 import { seededDraw } from './random.ts';
 
@@ -39,7 +39,7 @@ class Twin {
 }
 
 test('behaves like a list of terms and sizes', () => {
-  const seed = Number(process.env.RAFT_SEED ?? newSeed());
+  const seed = Number(process.env.RAFT_SEED ?? testSeed);
   const draw = seededDraw(seed);
   const shape = new LogShape(0, 0);
   const twin = new Twin();

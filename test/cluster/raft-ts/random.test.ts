@@ -1,22 +1,22 @@
 // Random lives of a group. A failure names its seed; `RAFT_SEED=n` runs that one alone, `RAFT_SECONDS=n` searches longer.
 
 import { expect, test } from 'vitest';
-import { newSeed } from '../../support/seed.ts';
+import { rounds } from '../../support/rounds.ts';
+import { testSeed } from '../../support/seed.ts';
 import { runSwarm } from './swarm.ts';
 
-const seconds = Number(process.env.RAFT_SECONDS ?? 3);
+const seconds = Number(process.env.RAFT_SECONDS ?? 0);
 const steps = Number(process.env.RAFT_STEPS ?? 3000);
 const only = process.env.RAFT_SEED;
+const runsMin = rounds(80, 300);
 const wanted = ['snapshot installed', 'log truncated', 'joint phase', 'read answered', 'transfer', 'learner'];
 
-test('random faults never break safety, and the group recovers', { timeout: seconds * 1000 + 60_000 }, () => {
+test('random faults never break safety, and the group recovers', { timeout: seconds * 1000 + 180_000 }, () => {
   const marks = new Map<string, number>();
-  const first = only === undefined ? newSeed() : Number(only);
+  const first = only === undefined ? testSeed : Number(only);
   const until = performance.now() + seconds * 1000;
   let runs = 0;
   let committed = 0;
-  // Some marks may be missing, because few runs fit into the time on a busy machine.
-  const isMissing = () => wanted.some((mark) => !marks.has(mark));
   do {
     const seed = first + runs;
     try {
@@ -27,7 +27,7 @@ test('random faults never break safety, and the group recovers', { timeout: seco
       throw new Error(`seed ${seed}: run again with RAFT_SEED=${seed} RAFT_STEPS=${steps}`, { cause: error });
     }
     runs++;
-  } while (only === undefined && (performance.now() < until || (isMissing() && performance.now() < until + 30_000)));
+  } while (only === undefined && (runs < runsMin || performance.now() < until));
   if (only !== undefined) return;
   console.info(`seeds ${first} to ${first + runs - 1}, ${committed} entries committed`, Object.fromEntries(marks));
   expect(committed).toBeGreaterThan(runs);

@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { FrameReader, FrameWriter, frameHeaderBytes } from '../../../cluster/transport/frames.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
+import { testSeeds } from '../../support/seed.ts';
 
 const sum = (pieces: readonly Uint8Array[]) => pieces.reduce((bytes, piece) => bytes + piece.length, 0);
 
@@ -29,7 +30,7 @@ describe('frames', () => {
   });
 
   it('are read unchanged, however the stream is cut', () => {
-    for (let seed = 1; seed <= 30; seed++) {
+    for (const seed of testSeeds(30)) {
       const random = createMemoryRandom(seed);
       const frames = Array.from({ length: 60 }, () => {
         const sizes = [0, 3, 200, 511, 2_048, 2_049, 70_000];

@@ -1,9 +1,9 @@
 // Delivery tags and confirms compared with simple, slow models.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Confirms } from '../../../node/amqp/confirms.ts';
 import { DeliveryTags } from '../../../node/amqp/delivery-tags.ts';
+import { fc } from '../../support/fast-check.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 
 describe('delivery tags', () => {

@@ -1,6 +1,5 @@
 // The same bytes in any chunks give the same events and answers, and no more memory is held than was received.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   encodeFrame,
@@ -10,6 +9,7 @@ import {
   protocolHeader,
 } from '../../../node/amqp/frames.ts';
 import type { Method } from '../../../node/amqp/methods.ts';
+import { fc } from '../../support/fast-check.ts';
 import { consume, declare, fullCapabilities, harness, methodFrame, publishFrames, startOk } from './harness.ts';
 
 class Recorder implements FrameSink {

@@ -1,7 +1,6 @@
 // Codecs compared with bytes written by hand from the specification, and with another implementation's tables.
 
 import { createRequire } from 'node:module';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readCredentials } from '../../../node/amqp/credentials.ts';
 import {
@@ -32,6 +31,7 @@ import {
   skipTable,
   tableDepthMax,
 } from '../../../node/message/table.ts';
+import { fc } from '../../support/fast-check.ts';
 import { storedMessage } from './fake-backend.ts';
 
 const hex = (text: string) => Buffer.from(text.replace(/[\s|]/g, ''), 'hex');

@@ -3,7 +3,6 @@
 //
 // 20,000 inputs here, and 100,000 in garbage.test.ts. A failure prints the seed that reproduces it.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Content } from '../../../node/amqp/content.ts';
 import { encodeFrame, FrameReader, type FrameSink, FrameType, protocolHeader } from '../../../node/amqp/frames.ts';
@@ -19,6 +18,7 @@ import {
   withoutExpiration,
 } from '../../../node/message/properties.ts';
 import { encodeShortString, encodeTable } from '../../../node/message/table.ts';
+import { fc } from '../../support/fast-check.ts';
 import { storedMessage } from './fake-backend.ts';
 import { methodFrame } from './harness.ts';
 

@@ -2,7 +2,6 @@
 //
 // The inputs are frames with some changed bytes, so that most pass the first check. A failure prints the seed that reproduces it.
 
-import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   encodeFrame,
@@ -15,6 +14,7 @@ import { encodeMethod, type Method, readMethod } from '../../../node/amqp/method
 import { BrokerError } from '../../../node/errors.ts';
 import { ByteReader } from '../../../node/message/bytes.ts';
 import { encodeTable, readTable, skipTable } from '../../../node/message/table.ts';
+import { fc } from '../../support/fast-check.ts';
 import { rounds } from '../../support/rounds.ts';
 import { consume, declare, fullCapabilities, publishFrames, startOk } from './harness.ts';
 

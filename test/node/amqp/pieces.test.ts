@@ -3,7 +3,8 @@
 import { expect, test } from 'vitest';
 import { FrameWriter } from '../../../node/amqp/writer.ts';
 import type { StoredMessage } from '../../../node/broker/api.ts';
-import { newSeed } from '../../support/seed.ts';
+import { randomFrom } from '../../cluster/machine/shard-random.ts';
+import { testSeed } from '../../support/seed.ts';
 
 test.each([
   [[], 'whole'],
@@ -40,12 +41,7 @@ test.each([
 });
 
 test('large pieces lie between the writer’s own buffers, which end anywhere, and every frame is whole', () => {
-  const seed = newSeed(1_000_000);
-  let state = seed;
-  const random = (bound: number) => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-    return (state >>> 8) % bound;
-  };
+  const random = randomFrom(testSeed);
   const writer = new FrameWriter(() => {});
   for (let round = 0; round < 400; round++) {
     writer.frameBytesMax = 4096 + random(60_000);
@@ -61,15 +57,15 @@ test('large pieces lie between the writer’s own buffers, which end anywhere, a
     for (const message of messages) writer.deliver(1, Buffer.from([1, 0x63]), 1, false, message, null);
     const written = writer.bytes;
     const bytes = Buffer.concat(writer.take());
-    expect(bytes.length, `seed ${seed}, round ${round}`).toBe(written);
+    expect(bytes.length, `seed ${testSeed}, round ${round}`).toBe(written);
     const bodies: Buffer[] = [];
     for (let at = 0; at < bytes.length; ) {
       const length = bytes.readUInt32BE(at + 3);
-      expect(bytes[at + 7 + length], `seed ${seed}, round ${round}`).toBe(0xce);
+      expect(bytes[at + 7 + length], `seed ${testSeed}, round ${round}`).toBe(0xce);
       if (bytes[at] === 3) bodies.push(bytes.subarray(at + 7, at + 7 + length));
       at += length + 8;
     }
     const wanted = messages.flatMap(({ before, payload }) => [...before, payload.subarray(5)]);
-    expect(Buffer.concat(bodies).equals(Buffer.concat(wanted)), `seed ${seed}, round ${round}`).toBe(true);
+    expect(Buffer.concat(bodies).equals(Buffer.concat(wanted)), `seed ${testSeed}, round ${round}`).toBe(true);
   }
 });

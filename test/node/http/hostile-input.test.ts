@@ -9,6 +9,7 @@ import { BrokerError } from '../../../node/errors.ts';
 import { describeUser } from '../../../node/http/management/access-routes.ts';
 import { TenantPlan } from '../../../node/http/management/import-tenants.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
+import { testSeeds } from '../../support/seed.ts';
 
 type Random = ReturnType<typeof createMemoryRandom>;
 
@@ -81,7 +82,7 @@ const metadata = {
 
 describe('definitions', () => {
   it.each(Object.keys(TenantPlan.readers))('of %s are accepted or refused, whatever they contain', async (kind) => {
-    for (let seed = 1; seed <= 1_500; seed++) {
+    for (const seed of testSeeds(1_500)) {
       const item = anything(createMemoryRandom(seed), 0);
       if (typeof item !== 'object' || item === null || Array.isArray(item)) continue;
       // Passwords are left out, because each takes tens of milliseconds, by design.
@@ -128,7 +129,7 @@ describe('a pattern', () => {
     const name = `${'a'.repeat(254)}!`;
     let usable = 0;
     let longest = 0;
-    for (let seed = 1; seed <= 3_000; seed++) {
+    for (const seed of testSeeds(3_000)) {
       const random = createMemoryRandom(seed);
       const text = Array.from({ length: 1 + random.integer(9) }, () => pieces[random.integer(pieces.length)]).join('');
       const pattern = createPattern(text);

@@ -2,11 +2,11 @@
 
 import type { IncomingMessage } from 'node:http';
 import { PassThrough } from 'node:stream';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Document, readDocument, readObject } from '../../../node/http/management/body.ts';
 import { findJsonProblem } from '../../../node/http/management/json-problem.ts';
 import { Turns } from '../../../node/http/management/turns.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const turns = new Turns(1);
 const limits = { bodyBytesMax: 1 << 20, valueBytesMax: 1 << 16 };

@@ -1,6 +1,5 @@
 // Batches of records: bytes that Kafka's own clients have sent, in every codec, and whatever does not belong into one.
 
-import { randomBytes } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { batchProblem, type KafkaRecord, packed, readBatch, writeBatch } from '../../../node/records/batch.ts';
@@ -8,13 +7,14 @@ import { crc32c } from '../../../node/records/crc32c.ts';
 import { messageOf, recordOf } from '../../../node/records/mapping.ts';
 import { type Codec, codecs, unpack } from '../../../node/records/unpack.ts';
 import { randomFrom } from '../../cluster/machine/shard-random.ts';
-import { newSeed } from '../../support/seed.ts';
+import { createMemoryRandom } from '../../support/memory-random.ts';
+import { testSeed } from '../../support/seed.ts';
 import { batches } from './client-batches.ts';
 
 const records: KafkaRecord[] = [
   { time: 1_700_000_000_000, key: Buffer.from('k'), value: Buffer.from('v'), headers: [['h', Buffer.from('1')]] },
   { time: 1_699_999_999_990, key: null, value: null, headers: [['', null]] },
-  { time: 1_700_000_100_000, key: Buffer.alloc(0), value: randomBytes(300), headers: [] },
+  { time: 1_700_000_100_000, key: Buffer.alloc(0), value: createMemoryRandom(testSeed).bytes(300), headers: [] },
 ];
 const read = (batch: Buffer, bytesMax = 1_000_000) => readBatch(batch, bytesMax);
 /** Changes a batch, and its checksum with it. */
@@ -92,8 +92,7 @@ describe('unpacking', () => {
   });
 
   test('never fails on damaged bytes', () => {
-    const seed = newSeed();
-    const random = randomFrom(seed);
+    const random = randomFrom(testSeed);
     for (const [name, text] of Object.entries(batches)) {
       const body = Buffer.from(text, 'base64').subarray(61);
       for (let round = 0; round < 300; round++) {
@@ -101,7 +100,7 @@ describe('unpacking', () => {
         for (let flips = 1 + (round % 3); flips > 0; flips--) damaged[random(damaged.length)]! ^= 1 << (round % 8);
         const cut = damaged.subarray(0, round % 4 === 0 ? random(damaged.length) : undefined);
         const found = unpack(name as Codec, cut, 100_000);
-        expect(found === null || found.length <= 100_000, `seed ${seed}`).toBe(true);
+        expect(found === null || found.length <= 100_000, `seed ${testSeed}`).toBe(true);
       }
     }
     expect(Object.keys(batches).sort()).toEqual([...codecs].sort());
