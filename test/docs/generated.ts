@@ -31,9 +31,7 @@ import { plainRoutes } from '../../node/http/plain-routes.ts';
 import { allowedText, formerNames, type KeySpec, owners } from '../../node/settings/index.ts';
 import { textBy } from '../../node/settings/spec.ts';
 import { environmentName } from '../../node/settings/variables.ts';
-
-const isCompiled = import.meta.url.includes('/dist/');
-export const root = fileURLToPath(new URL(isCompiled ? '../../../' : '../../', import.meta.url));
+import { root } from '../support/root.ts';
 
 /** The generated files, by their path below the root. */
 export const generated: Readonly<Record<string, () => string>> = {

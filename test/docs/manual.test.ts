@@ -7,7 +7,8 @@ import { commands } from '../../node/cli/commands.ts';
 import { parseCall } from '../../node/cli/parse.ts';
 import { readConfig } from '../../node/settings/config-sources.ts';
 import { keys } from '../../node/settings/index.ts';
-import { generated, root } from './generated.ts';
+import { root } from '../support/root.ts';
+import { generated } from './generated.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 /** Every file of the source folders, below the root. */

@@ -4,16 +4,13 @@
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { NodeConfig } from '../../node/settings/config.ts';
 import { readConfig } from '../../node/settings/config-sources.ts';
+import { root as repository } from '../support/root.ts';
 import { clusterName, format } from './scene.ts';
 
-/** The folder beside this file's source, also when this runs compiled. */
-const root = fileURLToPath(
-  new URL(import.meta.url.includes('/dist/') ? '../../../test/golden/' : './', import.meta.url),
-);
+const root = join(repository, 'test/golden/');
 
 /** File contents by path below a node's data folder. */
 export type Files = ReadonlyMap<string, Buffer>;

@@ -2,10 +2,9 @@
 
 import { readFileSync } from 'node:fs';
 import { parseAllDocuments } from 'yaml';
+import { root } from '../support/root.ts';
 
-const isCompiled = import.meta.url.includes('/dist/');
-const textOf = (path: string): string =>
-  readFileSync(new URL(`${isCompiled ? '../' : ''}../../${path}`, import.meta.url), 'utf8');
+const textOf = (path: string): string => readFileSync(`${root}${path}`, 'utf8');
 
 export const manifestText = (): string => textOf('node/kubernetes/warren.yaml');
 

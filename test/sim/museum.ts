@@ -7,7 +7,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { root } from '../support/root.ts';
 import { applyEdit, compiledPath, editsOf, type Mutant, type NoMutant, type Simulation } from './museum/mutant.ts';
 import type { Search, SeedResult } from './museum/search.ts';
 import { mutants as all, noMutants } from './mutants/all.ts';
@@ -44,8 +44,6 @@ const silentChecksMax = 24;
 const checkMilliseconds = 5_000;
 const usualNodes = 5;
 const controlSeeds: Record<Simulation, number> = { raft: 40, log: 40, cluster: 4 };
-
-const root = fileURLToPath(new URL(import.meta.url.includes('/dist/') ? '../../../' : '../../', import.meta.url));
 
 /** True if every mutant was caught, and the original code had no failure. */
 export async function runMuseum(options: MuseumOptions): Promise<boolean> {
