@@ -83,4 +83,17 @@ describe('the museum', () => {
     expect(await runMuseum({ ...options, mutants: [harmless] })).toBe(false);
     expect(lines.join('\n')).toMatch(/NOT CAUGHT: harmless/);
   }, 60_000);
+
+  test.each([
+    ['a function', 'core.missing() ? core.persisted :'],
+    ['a variable', 'missing ? core.persisted :'],
+    ['a bracket', '(id === core.id ? core.persisted :'],
+  ])('does not count a mutant as caught whose edit lacks %s', async (_, replace) => {
+    const lines: string[] = [];
+    const caught = mutants.find(({ name }) => name === 'leader-counts-itself-at-once')!;
+    const broken: Mutant = { ...caught, name: 'broken', find: 'id === core.id ? core.persisted :', replace };
+    const options = { only: ['broken'], firstSeed: 1, jobs: 1, print: (line: string) => lines.push(line) };
+    expect(await runMuseum({ ...options, mutants: [broken] })).toBe(false);
+    expect(lines.join('\n')).toMatch(/BROKEN.*NOT CAUGHT: broken/s);
+  });
 });

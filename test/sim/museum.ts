@@ -59,7 +59,8 @@ export async function runMuseum(options: MuseumOptions): Promise<boolean> {
   const misfits = chosen.map(misfitOf).filter((problem) => problem !== null);
   for (const problem of misfits) print(problem);
   if (misfits.length > 0) return false;
-  for (const simulation of new Set(chosen.map((mutant) => mutant.simulation))) {
+  // A broken original would show only after minutes of a whole run. A part of the museum relies on `Control` alone.
+  for (const simulation of new Set(only.length === 0 ? chosen.map((mutant) => mutant.simulation) : [])) {
     const seeds = options.controlSeeds ?? controlSeeds[simulation];
     const control = await runSearch({ ...searchOf(null, options.firstSeed ?? 1), simulation, seeds });
     if (control.invariant !== null) {
@@ -88,8 +89,15 @@ export async function runMuseum(options: MuseumOptions): Promise<boolean> {
   for (const line of tableOf(results, only.length === 0 ? noMutants : [])) print(line);
   for (const line of newSeeds(results)) print(line);
   print(`${((performance.now() - museumBegan) / 60_000).toFixed(1)} minutes, ${jobs} at a time`);
-  return control.isClean && results.every(({ invariant }) => invariant !== null);
+  return control.isClean && results.every(isCaught);
 }
+
+/** The line of an error that shows that the edit itself does not run, as after a rename. Every seed fails then, which says nothing of the bug. */
+const brokenEdit = /.*(SyntaxError|is not a function|is not defined).*/;
+
+const isBroken = ({ text }: MutantResult): boolean => brokenEdit.test(text);
+
+const isCaught = (result: MutantResult): boolean => result.invariant !== null && !isBroken(result);
 
 /** Runs the original code with every seed that caught a mutant: a failure there is not caused by the mutant. */
 class Control {
@@ -215,15 +223,17 @@ function runSearch(search: Search): Promise<SeedResult> {
   });
 }
 
-function rowOf({ mutant, invariant, seeds, seed, milliseconds }: MutantResult): string {
-  const found =
-    invariant === null ? `SURVIVED ${seeds} seeds` : `${String(seeds).padStart(4)} seeds  ${invariant} (seed ${seed})`;
+function rowOf(result: MutantResult): string {
+  const { mutant, invariant, text, seeds, seed, milliseconds } = result;
+  let found = `${String(seeds).padStart(4)} seeds  ${invariant} (seed ${seed})`;
+  if (invariant === null) found = `SURVIVED ${seeds} seeds`;
+  else if (isBroken(result)) found = `BROKEN, its edit does not run: ${brokenEdit.exec(text)![0].trim()}`;
   return `${mutant.pitfall.padStart(11)}  ${mutant.name.padEnd(44)} ${found} (${(milliseconds / 1000).toFixed(1)} s)`;
 }
 
 /** Lines for `mutants/seeds.ts`. */
 function newSeeds(results: readonly MutantResult[]): string[] {
-  const found = results.filter(({ mutant, invariant, seed }) => invariant !== null && seed !== mutant.seed);
+  const found = results.filter((result) => isCaught(result) && result.seed !== result.mutant.seed);
   if (found.length === 0) return [];
   return [
     '',
@@ -233,15 +243,18 @@ function newSeeds(results: readonly MutantResult[]): string[] {
 }
 
 function tableOf(results: readonly MutantResult[], none: readonly NoMutant[]): string[] {
-  const survivors = results.filter(({ invariant }) => invariant === null);
+  const survivors = results.filter((result) => !isCaught(result));
   return [
     '',
     '| pitfall | mutant | seeds needed | of at most | caught by |',
     '|---|---|---|---|---|',
-    ...results.map(
-      ({ mutant: { pitfall, mistake, seedsMax }, invariant, seeds, seed }) =>
-        `| ${pitfall} | ${mistake} | ${invariant === null ? `**none of ${seeds}**` : `${seeds} (seed ${seed})`} | ${seedsMax} | ${invariant ?? '**survived**'} |`,
-    ),
+    ...results.map((result) => {
+      const { mutant, invariant, seeds, seed } = result;
+      const [needed, by] = isCaught(result)
+        ? [`${seeds} (seed ${seed})`, invariant]
+        : [`**none of ${seeds}**`, '**not caught**'];
+      return `| ${mutant.pitfall} | ${mutant.mistake} | ${needed} | ${mutant.seedsMax} | ${by} |`;
+    }),
     ...none.map(({ pitfall, mistake, why }) => `| ${pitfall} | ${mistake} | – | – | no mutant: ${why} |`),
     '',
     `${results.length} mutants, ${results.length - survivors.length} caught${survivors.length === 0 ? '' : `; NOT CAUGHT: ${survivors.map(({ mutant }) => mutant.name).join(', ')}`}`,

@@ -74,7 +74,7 @@ const consensus: readonly Row[] = [
     mistake: 'each replica applies an entry with its own time',
     file: 'cluster/group/group.ts',
     find: 'machine.apply({ index: entry.index, term: entry.term, stamp,',
-    replace: 'machine.apply({ index: entry.index, term: entry.term, stamp: this.#host.stamp(0),',
+    replace: 'machine.apply({ index: entry.index, term: entry.term, stamp: this.stamp(),',
   },
   {
     name: 'order-of-a-map-decides',
