@@ -1,13 +1,13 @@
 // Which tests run when. `npm test` runs the projects whose names begin with "quick", and the style test: about five minutes on two cores, including
 // real nodes and a `kill -9`. `npm run test:all` adds the "full" ones: all rounds of tests with seeds, clients in ten languages, chaos, containers, the
-// installed package. CI runs everything but "long". A new test file is quick unless it, or its folder, is listed below "full".
+// installed package. CI runs these two kinds; "long" and "random" are for longer searches.
+// A new test file is quick unless it, or its folder, is listed below "full".
 
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { root } from './support/root.ts';
+import { filesWith, seededFiles } from './support/test-files.ts';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
 const client = fileURLToPath(new URL('../node/client/src/index.ts', import.meta.url));
 const raft = fileURLToPath(new URL('../cluster/raft-ts/src/index.ts', import.meta.url));
 
@@ -15,6 +15,7 @@ const raft = fileURLToPath(new URL('../cluster/raft-ts/src/index.ts', import.met
 const thorough = [
   // The whole cluster with a few dozen seeds: minutes of one core.
   'test/sim/sim.test.ts',
+  'test/soak/failed-seeds.test.ts',
   // Known bugs that are put into the code, and the seeds that find them.
   'test/sim/museum.test.ts',
   // Structures of millions of messages, compared with a naive twin.
@@ -27,12 +28,6 @@ const thorough = [
   'test/cluster/hardships.test.ts',
   'test/cluster/follower-faults.test.ts',
 ];
-
-const sources = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-  .filter((name) => name.endsWith('.test.ts'))
-  .map((name) => `test/${name.replaceAll('\\', '/')}`)
-  .map((path) => ({ path, text: readFileSync(join(root, path), 'utf8') }));
-const filesWith = (pattern: RegExp) => sources.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
 
 /** Files that do fewer rounds in "quick", and run again in "full" with all of them. */
 const shortened = filesWith(/\/support\/rounds\.ts'/);
@@ -80,6 +75,7 @@ export default defineConfig({
         [
           'test/{history,history-features}.test.ts',
           'test/{golden,cluster,node,support}/**/*.test.ts',
+          'test/soak/{command,soak,suites}.test.ts',
           'test/sim/{faults,invariants,membership}.test.ts',
         ],
         // The files of a worker share its modules, which saves a third of the time: what a test replaces in them, it restores.
@@ -98,6 +94,8 @@ export default defineConfig({
       project('full ui', ['test/ui/**/*.test.ts'], alone),
       // Packs, and installs from the npm registry.
       project('full package', ['test/package/**/*.test.ts'], { ...alone, testTimeout: 300_000, hookTimeout: 300_000 }),
+      // The files with random input once more, for other seeds: `SEED=N npm run test:random`.
+      project('random', [...seededFiles], { testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
       project('long', ['test/long/**/*.test.ts'], { ...alone, testTimeout: 1_800_000 }),
     ],
   },

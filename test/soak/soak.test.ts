@@ -1,0 +1,115 @@
+// A soak with made-up commands and a made-up clock: how it shares its time, and what it reports.
+
+import { expect, it } from 'vitest';
+import type { CommandResult } from './command.ts';
+import { runSoak } from './soak.ts';
+import type { Suite } from './suites.ts';
+
+/** A suite whose commands are "NAME 1", "NAME 2", …, of two units each. */
+function suite(name: string, share = 1, commands = Number.POSITIVE_INFINITY): Suite {
+  function* trials() {
+    for (let number = 1; number <= commands; number++) yield { command: `${name} ${number}`, count: 2 };
+  }
+  return { name, unit: 'seeds', share, total: Number.isFinite(commands) ? 2 * commands : null, trials: trials() };
+}
+
+const passed: CommandResult = { kind: 'passed', output: '' };
+const failed = (output: string): CommandResult => ({
+  kind: 'failed',
+  output,
+  reason: 'exit status 1',
+  folder: '/kept',
+});
+
+/** Each command takes one second. The command that runs at the end of the time is stopped. */
+async function soak(suites: Suite[], seconds: number, resultOf = (_command: string): CommandResult => passed) {
+  const end = new AbortController();
+  const [commands, lines]: [string[], string[]] = [[], []];
+  const outcome = await runSoak({
+    suites,
+    jobs: 1,
+    signal: end.signal,
+    async run(command) {
+      commands.push(command);
+      if (commands.length <= seconds) return resultOf(command);
+      end.abort();
+      return { kind: 'stopped' };
+    },
+    now: () => commands.length * 1000,
+    print: (line) => lines.push(line),
+  });
+  return { outcome, commands, lines };
+}
+
+it('shares the time among the suites, and does not count the command that it stopped', async () => {
+  const { outcome, lines } = await soak([suite('a', 3), suite('b')], 40);
+  expect(outcome).toBe('clean');
+  expect(lines.slice(-6)).toEqual([
+    'stopped    1 s  a 31',
+    '',
+    'a       seeds passed: 60',
+    'b       seeds passed: 20',
+    '',
+    'clean: nothing failed',
+  ]);
+});
+
+it('gives the time of a suite that has ended to the others, and ends with the last', async () => {
+  expect((await soak([suite('a', 9, 2), suite('b')], 10)).lines).toContain('b       seeds passed: 16');
+  expect((await soak([suite('a', 1, 2)], 10)).commands).toEqual(['a 1', 'a 2']);
+});
+
+it('says how much of a suite it has not tried', async () => {
+  expect((await soak([suite('a', 1, 5)], 3)).lines).toContain('a       seeds passed: 6; not tried: 4 of 10');
+});
+
+it('is inconclusive when no command has come to its end', async () => {
+  expect((await soak([suite('a')], 0)).outcome).toBe('inconclusive');
+});
+
+it('continues after a failure, and lists the commands that repeat the failures', async () => {
+  const results: Record<string, CommandResult> = { 'a 1': failed('it broke'), 'a 3': failed('to repeat it: a seed\n') };
+  const { outcome, lines } = await soak([suite('a')], 4, (command) => results[command] ?? passed);
+  expect(outcome).toBe('failed');
+  expect(lines.slice(0, 3)).toEqual([
+    'FAILED     1 s  a 1',
+    '    it broke',
+    '    exit status 1; the whole output and all files are in /kept',
+  ]);
+  expect(lines).toContain('a       seeds passed: 4; commands failed: 2');
+  expect(lines.slice(-4)).toEqual(['  a 1', '  a seed', '', 'failed: 2 of the commands']);
+});
+
+it('ends a suite that fails again and again, and no other', async () => {
+  const { lines } = await soak([suite('a'), suite('b')], 50, (command) => (command[0] === 'a' ? failed('') : passed));
+  expect(lines).toContain(
+    'a       seeds passed: 0; commands failed: 10; the suite ended early because of these failures',
+  );
+  expect(lines).toContain('b       seeds passed: 80');
+});
+
+it('collects the new seeds of planted bugs', async () => {
+  const output = "seeds that mutants/seeds.ts does not have:\n  'a-bug': 12,\n0.1 minutes";
+  const { outcome, lines } = await soak([suite('a', 1, 1)], 5, () => ({ kind: 'passed', output }));
+  expect(outcome).toBe('clean');
+  expect(lines).toContain("  'a-bug': 12,");
+});
+
+it('runs as many commands at a time as it has jobs, of different suites', async () => {
+  const end = new AbortController();
+  const commands: string[] = [];
+  const done = runSoak({
+    suites: [suite('a'), suite('b')],
+    jobs: 3,
+    signal: end.signal,
+    run(command, signal) {
+      commands.push(command);
+      return new Promise((resolve) => signal.addEventListener('abort', () => resolve({ kind: 'stopped' })));
+    },
+    now: () => 0,
+    print: () => {},
+  });
+  end.abort();
+  await done;
+  expect(commands).toEqual(['a 1', 'b 1', 'a 2']);
+});
