@@ -71,10 +71,11 @@ it('continues after a failure, and lists the commands that repeat the failures',
   const results: Record<string, CommandResult> = { 'a 1': failed('it broke'), 'a 3': failed('to repeat it: a seed\n') };
   const { outcome, lines } = await soak([suite('a')], 4, (command) => results[command] ?? passed);
   expect(outcome).toBe('failed');
-  expect(lines.slice(0, 3)).toEqual([
+  expect(lines.slice(0, 4)).toEqual([
     'FAILED     1 s  a 1',
     '    it broke',
     '    exit status 1; the whole output and all files are in /kept',
+    '    to repeat it: a 1',
   ]);
   expect(lines).toContain('a       seeds passed: 4; commands failed: 2');
   expect(lines.slice(-4)).toEqual(['  a 1', '  a seed', '', 'failed: 2 of the commands']);

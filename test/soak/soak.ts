@@ -95,9 +95,11 @@ async function runTrial({ command, count }: Trial, tally: Tally, { run, signal, 
   }
   tally.failed += count;
   // A series of the simulator names the one seed that failed.
-  tally.replays.push(/^to repeat it: (.+)$/m.exec(result.output)?.[1] ?? command);
+  const replay = /^to repeat it: (.+)$/m.exec(result.output)?.[1] ?? command;
+  tally.replays.push(replay);
   for (const line of lastLinesOf(result.output)) print(`    ${line}`);
   print(`    ${result.reason}; the whole output and all files are in ${result.folder}`);
+  print(`    to repeat it: ${replay}`);
 }
 
 function outcomeOf(tallies: readonly Tally[]): SoakOutcome {
