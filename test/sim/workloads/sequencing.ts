@@ -243,9 +243,10 @@ class Committer {
         // Another node may hear of a commit before the leader's own state has it, so the door asks like this before it tells offsets.
         const stored = this.#confirmed;
         pipe.whenUpToDate(this, (result) => {
+          // The door tells no offsets at a node that has stopped leading meanwhile: its replica may have moved away.
+          if (result === null || cluster.ledTerm(place.group) === 0) return;
           const found = cluster.consumerGroups(place.group, place.uid)?.get(group)?.offsets.get(1)?.offset ?? 0;
-          if (result !== null && found < stored)
-            this.problem ??= `the group had stored offset ${stored}, and now has ${found}`;
+          if (found < stored) this.problem ??= `the group had stored offset ${stored}, and now has ${found}`;
         });
         const change = (command: GroupCommand, done: (isStored: boolean) => void) =>
           pipe.consumerGroup(this, place.uid, command, (result) => done(result?.code === ResultCode.ok));

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { nextVersion, ResultCode } from '../../../../cluster/index.ts';
 import { ConsumerGroups } from '../../../../cluster/machine/streams/consumer-groups.ts';
 import type { GroupOutcome, GroupSlot, GroupStore } from '../../../../node/broker/topics/groups-api.ts';
+import { ErrorCode } from '../../../../node/kafka/errors.ts';
 import { Coordinator, type Found } from '../../../../node/kafka/groups/coordinator.ts';
 import { createMemoryClock } from '../../../support/memory-clock.ts';
 
@@ -32,6 +33,7 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
   const coordinator = new Coordinator({ store, clock: createMemoryClock(), limits, unique: () => '' });
   return {
     coordinator,
+    store,
     find: async () => (await coordinator.find('/', 'g')) as Found,
     deliver() {
       for (const apply of sent.splice(0)) apply();
@@ -66,4 +68,13 @@ it('offsets are not deleted by what an earlier coordinator has sent', async () =
   first.deliver();
   expect(await Promise.all(late)).toEqual(['outdated', 'outdated']);
   expect(groups.get('g')!.offsets.get(stream)).toEqual({ offset: 9, note: '' });
+});
+
+it('a coordinator whose replica moves away while it catches up sends the client on, and tells no empty offsets', async () => {
+  const { coordinator, store } = coordinatorOf(new ConsumerGroups(), 4);
+  store.whenUpToDate = (_slot, done) => {
+    Object.assign(store, { termOf: () => 0, groupsOf: () => undefined });
+    done(true);
+  };
+  expect(await coordinator.find('/', 'g', true)).toBe(ErrorCode.notCoordinator);
 });
