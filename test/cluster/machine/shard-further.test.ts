@@ -40,11 +40,11 @@ const queues = [1, 2, 3, 4, 5];
 const ttls: readonly (number | undefined)[] = [undefined, undefined, 40, 90, 0, 15];
 const snapshotOf = (machine: ShardMachine) => Buffer.concat(drain(machine.snapshot()));
 
-/** What a publisher asked for a message, and when it was first delivered. */
+/** What a publisher asked for a message, and when each queue first delivered it. */
 interface Wish {
   readonly delay: number;
   readonly expiration: number;
-  deliveredAt: number;
+  readonly deliveredAt: Map<number, number>;
 }
 
 class World {
@@ -101,9 +101,10 @@ class World {
       this.leases.push({ node, consumer, lease: leaseOrdinal });
       const queue = consumer % 10;
       const wish = this.wishes.get(`${entry}.${ordinal}`);
-      const { delay = 0, deliveredAt = 0 } = wish ?? {};
+      const delay = wish?.delay ?? 0;
+      const deliveredAt = wish?.deliveredAt.get(queue) ?? 0;
       const isFirst = deliveredAt === 0;
-      if (isFirst && wish !== undefined) wish.deliveredAt = this.stamp;
+      if (isFirst) wish?.deliveredAt.set(queue, this.stamp);
       if (this.stamp < this.stamps[entry]! + delay) throw new Error(`entry ${entry} was handed out early`);
       // Consumers that wait get messages without any time to live, and delayed ones however late they are.
       if (ttls[queue] === 0 || (delay > 0 && isFirst)) return;
@@ -201,7 +202,7 @@ class World {
     const plain: Command = { kind: 'publish', queues: targets, bytes: random(9) };
     if (!this.bounds.hasWorkFeatures || random(3) === 0) return plain;
     const wish = { delay: random(60), expiration: random(3) === 0 ? 1 + random(50) : 1_000_000 };
-    this.wishes.set(`${this.index + 1}.${ordinal}`, { ...wish, deliveredAt: 0 });
+    this.wishes.set(`${this.index + 1}.${ordinal}`, { ...wish, deliveredAt: new Map() });
     return { ...plain, ...wish, ...(random(5) === 0 ? { priority: 9 } : {}) };
   }
 
