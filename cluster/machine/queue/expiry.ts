@@ -191,7 +191,9 @@ export class Expiry {
     if ((queue.terms.messageTtl >= 0 && !queue.sealed) !== (queue.stamps !== null))
       throw new Error(`queue ${queue.uid} has stamps that it does not need, or lacks them`);
     const isHeld = queue.dirty || queue.leaving !== null;
-    if (!isHeld && queue.due > this.#next(queue)) throw new Error(`queue ${queue.uid} would be checked too late`);
+    // A queue that is due already cannot be checked sooner, though `isFresh` may have uncovered a message that expired even earlier.
+    if (!isHeld && queue.due > Math.max(this.now, this.#next(queue)))
+      throw new Error(`queue ${queue.uid} would be checked too late`);
   }
 
   #look(queue: Queue): void {

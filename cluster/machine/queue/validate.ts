@@ -31,7 +31,8 @@ export function validateQueues(store: QueueStore): void {
     if (active !== queue.consumers) throw new Error(`queue ${queue.uid} miscounts its consumers`);
     const { ready } = queue;
     const isFresh = ready === 0 || expiry.firstDue(queue) > expiry.now;
-    const isHeld = queue.dirty || queue.leaving !== null;
+    // A queue that is still due is served with its check: an expired message held it up when a more urgent one arrived.
+    const isHeld = queue.dirty || queue.leaving !== null || queue.due <= expiry.now;
     if (ready > 0 && isFresh && !isHeld && (queue.nextServed() ?? queue.nextReserving()) !== null)
       throw new Error(`queue ${queue.uid} does not assign a ready message`);
     expiry.validate(queue);
