@@ -91,7 +91,7 @@ export class LeaseHolder {
     return this.#lease !== null && this.#isValid(this.#lease);
   }
 
-  /** Call this when another node is heard again: the lease may count again. */
+  /** Call this when contact may be back: the lease may count again. */
   contacted(): void {
     if (this.#lostAt === null || !this.isFresh) return;
     this.#lostAt = null;

@@ -18,8 +18,10 @@
 //
 // A lease may end sooner, when its process is fenced (`fencedTo`). Let version F of the metadata record that. The process may route only while one of
 // another node with a lease confirms that it hears it (`contact.ts`), and a process that has applied F no longer does. So once all possible holders of a
-// lease on other nodes have applied F, the fenced process loses contact after the time for which contact counts, and never regains it: a later one with
-// its data has given up its earlier leases. From then on those leases are dropped here. This holds whether the node has died or not.
+// lease on other nodes have applied F, the fenced process loses contact after the time for which contact counts. From then on nothing waits for the leases
+// that it took before F. This holds whether the node has died or not. It regains contact when a version O opens its next incarnation, and it routes
+// only once it has applied O itself (`metadata-lease.ts`). So it has all versions announced before O; from O on its leases count here again.
+// A process without contact still confirms others while its lease lasts, so it stays a possible holder when another fence is judged.
 //
 // A node that lags must not delay the declarations of all others: it is granted no lease until it has applied the read index of its request.
 
@@ -68,6 +70,14 @@ interface Row {
   readonly until: number;
 }
 
+interface Holder {
+  readonly node: number;
+  /** The latest version that the node is known to have applied. */
+  readonly applied: number;
+  /** The version that the node had applied when it got the lease; 0 for a lease of an earlier term. */
+  readonly appliedAtGrant: number;
+}
+
 /** Maximum of pending requests; a node has a handful at most. */
 const requestsMax = 1_024;
 
@@ -77,10 +87,10 @@ export class LeaseKeeper {
   /** Until this time, leases of earlier terms may count. */
   #assumedUntil = 0;
   #rows: Row[] = [];
-  /** Fenced nodes that no other holder of a lease confirms any more, and since when. */
-  readonly #unheard = new Map<number, number>();
-  /** Nodes whose leases of earlier terms have ended. */
-  readonly #ended = new Set<number>();
+  /** Fenced nodes that no other holder of a lease confirms any more: the version of the fence, and since when. */
+  readonly #unheard = new Map<number, { readonly version: number; readonly since: number }>();
+  /** Fenced nodes that have lost contact, each with the version of its fence. Declarations do not wait for their leases from before that version. */
+  readonly #ended = new Map<number, number>();
   /** Pending requests, by their ReadIndex context. */
   readonly #requests = new Map<number, Request>();
   #nextContext = 1;
@@ -172,21 +182,23 @@ export class LeaseKeeper {
     this.#rows = this.#rows.filter(({ until }) => now < until);
     this.#forgetFenced(now);
     let visible = this.#host.applied();
-    for (const { applied } of this.#holders(now)) visible = Math.min(visible, applied);
+    for (const { node, applied, appliedAtGrant } of this.#holders(now))
+      if (appliedAtGrant >= (this.#ended.get(node) ?? 0)) visible = Math.min(visible, applied);
     return visible;
   }
 
-  /** All other nodes that may hold a lease, with their applied versions. A node may appear more than once. */
-  *#holders(now: number): Generator<{ readonly node: number; readonly applied: number }> {
+  /** All other nodes that may hold a lease, also those without contact: they still confirm others. A node may appear more than once. */
+  *#holders(now: number): Generator<Holder> {
     if (now < this.#assumedUntil)
       for (const { node, metadataApplied } of this.#host.peers())
-        if (!this.#ended.has(node)) yield { node, applied: metadataApplied };
-    for (const row of this.#rows) yield { node: row.node, applied: this.#appliedBy(row) };
+        yield { node, applied: metadataApplied, appliedAtGrant: 0 };
+    for (const row of this.#rows) yield { node: row.node, applied: this.#appliedBy(row), appliedAtGrant: row.applied };
   }
 
   #forgetFenced(now: number): void {
     const fenced = this.#host.fenced();
-    for (const node of this.#unheard.keys()) if (!fenced.has(node)) this.#unheard.delete(node);
+    for (const [node, { version }] of this.#unheard) if (fenced.get(node) !== version) this.#unheard.delete(node);
+    for (const [node, version] of this.#ended) if (fenced.get(node) !== version) this.#ended.delete(node);
     for (const [node, version] of fenced) {
       let [mayHold, isHeard] = [false, false];
       for (const { node: holder, applied } of this.#holders(now)) {
@@ -198,12 +210,9 @@ export class LeaseKeeper {
         this.#unheard.delete(node);
         continue;
       }
-      const since = this.#unheard.get(node) ?? now;
-      this.#unheard.set(node, since);
-      if (now - since < this.#host.contactMilliseconds * (1 + clockRateMargin)) continue;
-      this.#ended.add(node);
-      // A row that has applied this version belongs to a process that knows of the fence: it gave up its earlier lease and asked for this one.
-      this.#rows = this.#rows.filter((row) => row.node !== node || row.applied >= version);
+      const since = this.#unheard.get(node)?.since ?? now;
+      this.#unheard.set(node, { version, since });
+      if (now - since >= this.#host.contactMilliseconds * (1 + clockRateMargin)) this.#ended.set(node, version);
     }
   }
 }

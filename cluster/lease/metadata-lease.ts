@@ -43,6 +43,8 @@ export interface MetadataLeaseContext {
   >;
   /** This node's replica of the metadata. */
   group(): MetadataReplica;
+  /** True if the metadata here has this node's present incarnation as open. */
+  isOpen(): boolean;
   /** Sends a small frame. False if there is no way to that node now. */
   post(node: number, kind: number, body: Buffer): boolean;
   /** The metadata's core has work. */
@@ -72,6 +74,8 @@ export class MetadataLease {
   #contactSince = Number.POSITIVE_INFINITY;
   /** Nodes fenced while they were required to have contact, each with a version of the metadata that contains the fence. */
   readonly #fenced = new Map<number, number>();
+  /** The last fenced incarnation of each node, as last seen here. */
+  readonly #fencedTo = new Map<number, number>();
 
   constructor(context: MetadataLeaseContext) {
     this.#context = context;
@@ -80,7 +84,8 @@ export class MetadataLease {
     this.visibility = new Visibility(clock, peers, deadlineMilliseconds, applied);
     this.contact = new Contact(clock, options.contactMilliseconds);
     this.#holder = new LeaseHolder({
-      isInContact: () => !this.#needsContact() || this.contact.isHeld,
+      // Others hear a node again as soon as they have applied its next incarnation. The node may then still lack what was declared while it was fenced.
+      isInContact: () => !this.#needsContact() || (context.isOpen() && this.contact.isHeld),
       clock,
       options,
       incarnation,
@@ -186,6 +191,7 @@ export class MetadataLease {
     this.#noteTopology();
     this.#noteNodes();
     this.#holder.moved();
+    this.#holder.contacted();
     this.#keeper.moved();
     this.visibility.check();
   }
@@ -255,8 +261,11 @@ export class MetadataLease {
       ? Math.min(this.#contactSince, metadata.appliedIndex)
       : Number.POSITIVE_INFINITY;
     for (const { node, incarnation, fencedTo } of metadata.nodes()) {
-      if (incarnation > fencedTo) this.#fenced.delete(node);
-      else if (!this.#fenced.has(node) && (peers.get(node)?.metadataApplied ?? 0) >= this.#contactSince)
+      const isOpen = incarnation > fencedTo;
+      // Entries that are applied together may open an incarnation and fence it: other nodes may have heard it in between.
+      if (isOpen || fencedTo !== this.#fencedTo.get(node)) this.#fenced.delete(node);
+      this.#fencedTo.set(node, fencedTo);
+      if (!isOpen && !this.#fenced.has(node) && (peers.get(node)?.metadataApplied ?? 0) >= this.#contactSince)
         this.#fenced.set(node, metadata.appliedIndex);
     }
   }

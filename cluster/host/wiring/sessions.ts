@@ -28,6 +28,7 @@ export function createLease({ context, host, parts, report }: Wiring): MetadataL
     nodes: parts.nodes,
     metadata,
     group: () => groups.get(metadataGroup)!,
+    isOpen: () => metadata.isOpen(node, parts.origin.incarnation),
     post: (to, kind, body) => parts.mail.post(to, 'control', kind, [body]),
     dirty: () => host.dirty(groups.get(metadataGroup)!),
     gained: () => {

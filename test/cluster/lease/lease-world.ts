@@ -1,7 +1,8 @@
 // Nodes that hold leases on a log, without the rest of a broker: real Raft cores and real leases, with network, clocks and pauses controlled by the
 // test. Much faster than whole nodes, so that many rare orders of events can be tried.
 //
-// Entries named `fence/n` and `open/n` end a node's incarnation and open the next one; with `needsContact` this ends leases earlier.
+// Entries named `fence/n` and `open/n/incarnation` end a node's incarnation and open the next one, by the metadata's rules; with `needsContact`
+// this ends leases earlier.
 //
 // State owned: the nodes, the links between them, and the oracle: the highest entry whose declaration was answered. After every step the world checks
 // that no node that may route lacks that entry.
@@ -54,8 +55,10 @@ export class LeaseNode {
   lost = 0;
   overdue = 0;
   readonly declarations = new Map<string, Declaration>();
-  /** Whether each node has an open incarnation, as applied here. */
-  readonly open = new Map<number, boolean>();
+  /** The incarnations of each node, as applied here. */
+  readonly #records = new Map<number, Pick<NodeRecord, 'node' | 'incarnation' | 'fencedTo'>>();
+  /** The incarnation that this node has opened in the metadata, or asks for. Survives a restart. */
+  #wanted = 1;
   readonly #log = new Map<number, Entry<EntryData>>();
   #statuses = 0;
   #hardState = { term: 0, vote: 0, commit: 0 };
@@ -91,8 +94,7 @@ export class LeaseNode {
     this.isDead = false;
     this.appliedIndex = 0;
     this.#waiting = [];
-    this.open.clear();
-    for (const other of nodes) this.open.set(other, true);
+    for (const node of nodes) this.#records.set(node, { node, incarnation: 1, fencedTo: 0 });
     this.peers = new Peers(
       nodes.filter((other) => other !== this.node),
       tickMilliseconds,
@@ -132,6 +134,7 @@ export class LeaseNode {
       nodes: new NodeMap(metadata),
       metadata,
       group: () => this,
+      isOpen: () => this.#isOpen,
       post: (to, kind, body) => {
         this.world.send(this, to, () => this.world.node(to).frame(this, kind, body), this.world.frameDelay(kind));
         return true;
@@ -147,11 +150,8 @@ export class LeaseNode {
   /** Every entry changes the topology here. */
   #metadata() {
     const applied = () => this.appliedIndex;
-    const { open } = this;
-    const nodes = () =>
-      Array.from(open, ([node, isOpen]) => ({ node, incarnation: 2, fencedTo: isOpen ? 1 : 2 }) as NodeRecord);
     return {
-      nodes,
+      nodes: () => [...this.#records.values()] as NodeRecord[],
       membersVersion: 1,
       members: () =>
         this.world.nodes.map((node) => {
@@ -176,7 +176,7 @@ export class LeaseNode {
         this.peers.tick();
         this.lease.tick();
         if (++this.#statuses % 2 === 0) this.#tellStatus();
-        if (this.open.get(this.node) === false && this.#statuses % 10 === 0) this.ask(`open/${this.node}`);
+        if (!this.#isOpen && this.#statuses % 10 === 0) this.ask(`open/${this.node}/${this.#wanted}`);
         this.#scheduleTick(incarnation);
       });
     });
@@ -310,10 +310,27 @@ export class LeaseNode {
     this.lease.peerApplied();
   }
 
-  /** A node's leases end with its incarnation; then it asks until the next one is open. */
-  #changed(node: number, isOpen: boolean): void {
-    this.open.set(node, isOpen);
-    if (node === this.node && !isOpen) this.lease.ended();
+  /** A node's leases end with its incarnation; then it asks until the next one is open. A node whose disk hangs does this without a fence. */
+  endIncarnation(): void {
+    this.#wanted++;
+    this.lease.ended();
+  }
+
+  get #isOpen(): boolean {
+    const { incarnation, fencedTo } = this.#records.get(this.node)!;
+    return incarnation === this.#wanted && incarnation > fencedTo;
+  }
+
+  #fence(node: number): void {
+    const { incarnation } = this.#records.get(node)!;
+    this.#records.set(node, { node, incarnation, fencedTo: incarnation });
+    if (node === this.node && incarnation === this.#wanted) this.endIncarnation();
+  }
+
+  /** A repeated request does not open an incarnation that was fenced meanwhile. */
+  #open(node: number, incarnation: number): void {
+    if (incarnation > this.#records.get(node)!.incarnation)
+      this.#records.set(node, { node, incarnation, fencedTo: incarnation - 1 });
   }
 
   /** Proposes an entry, which may be lost. */
@@ -323,8 +340,9 @@ export class LeaseNode {
   }
 
   #applied(index: number, name: string): void {
-    const [what, of] = name.split('/');
-    if (what === 'fence' || what === 'open') return this.#changed(Number(of), what === 'open');
+    const [what, of, incarnation] = name.split('/');
+    if (what === 'fence') return this.#fence(Number(of));
+    if (what === 'open') return this.#open(Number(of), Number(incarnation));
     const declaration = this.declarations.get(name.slice(name.indexOf('/') + 1));
     if (!name.startsWith(`${this.node}/`) || declaration === undefined || declaration.answeredAt !== null) return;
     this.lease.visibility.when(index, (isVisible) => {

@@ -16,7 +16,7 @@ import { defaultLimits } from '../../../cluster/options.ts';
 import { FrameKind } from '../../../cluster/peers/wire.ts';
 import { rounds } from '../../support/rounds.ts';
 import { testSeeds } from '../../support/seed.ts';
-import { type Declaration, LeaseWorld } from './lease-world.ts';
+import { type Declaration, type LeaseNode, LeaseWorld } from './lease-world.ts';
 
 const { milliseconds: leaseMilliseconds, contactMilliseconds } = defaultLimits.lease;
 
@@ -230,6 +230,74 @@ describe('a node that needs contact', () => {
     expect(declaration.answeredAt).toBeNull();
     expect(world.until(isAnswered(declaration), 200)).toBe(true);
     expect(declaration.isVisible).toBe(true);
+  });
+
+  describe('and opens its next incarnation after a fence', () => {
+    /** A follower that has ended its incarnation by itself and taken a new lease. The leader fences it, and stops waiting for that lease. */
+    function leftBehind(seed: number) {
+      const world = started(3, seed, true);
+      const leader = world.leader()!;
+      const [node, other] = others(world, leader.node) as [LeaseNode, LeaseNode];
+      world.cut(node.node, leader.node);
+      node.run(() => node.endIncarnation());
+      world.heal(true);
+      world.run(20);
+      world.cut(leader.node, node.node);
+      world.cut(node.node, leader.node);
+      fence(world, node.node);
+      expect(world.until(isAnswered(other.declare('missed')), contactMilliseconds + 200)).toBe(true);
+      return { world, leader, node, other };
+    }
+
+    test('does not route before it has applied that itself, though others hear it again', () => {
+      const { world, leader, node } = leftBehind(46);
+      leader.ask(`open/${node.node}/2`);
+      world.run(300);
+      expect([node.lease.contact.isHeld, node.isFresh]).toEqual([true, false]);
+    });
+
+    test('is waited for again if that incarnation is fenced at once, because others may have heard it meanwhile', () => {
+      const { world, leader, node, other } = leftBehind(49);
+      leader.run(() => {
+        leader.propose(`open/${node.node}/2`);
+        leader.propose(`fence/${node.node}`);
+      });
+      const declaration = other.declare('later');
+      world.run(contactMilliseconds - 50);
+      expect(declaration.answeredAt).toBeNull();
+      expect(world.until(isAnswered(declaration), 200)).toBe(true);
+    });
+
+    test('is waited for again, while the lease lasts that it took before', () => {
+      const { world, leader, node, other } = leftBehind(47);
+      // The leader gets no request for a new lease.
+      world.frameDelay = (kind) => (kind === FrameKind.leaseRequest ? 10_000 : 0);
+      world.heal(true);
+      leader.ask(`open/${node.node}/2`);
+      expect(world.until(() => node.isFresh, 300)).toBe(true);
+      world.cut(leader.node, node.node);
+      const declaration = other.declare('later');
+      world.run(200);
+      expect([node.isFresh, declaration.answeredAt]).toEqual([true, null]);
+    });
+  });
+
+  test('is waited for while a node hears it that was fenced earlier, and knows of neither fence', () => {
+    const world = started(5, 48, true);
+    const leader = world.leader()!;
+    const [first, second, asked] = others(world, leader.node) as [LeaseNode, LeaseNode, LeaseNode];
+    for (const cut of [first, second]) {
+      for (const { node } of others(world, first.node, second.node)) {
+        world.cut(node, cut.node);
+        world.cut(cut.node, node);
+      }
+      fence(world, cut.node);
+      world.run(20);
+    }
+    const declaration = asked.declare('q');
+    world.run(2 * contactMilliseconds + 200);
+    expect([first.isFresh, second.isFresh, declaration.answeredAt]).toEqual([false, true, null]);
+    expect(world.until(isAnswered(declaration), leaseMilliseconds)).toBe(true);
   });
 
   test('delays them as long as its lease lasts if another node is down that may hear it', () => {
@@ -554,6 +622,10 @@ function randomRun(seed: number): LeaseWorld {
       row.run(() => row.raft.campaign());
     } else if (dice === 11) any().wallOffset += draw(2) * draw(5_000);
     else if (dice <= 14 && needsContact) any().ask(`fence/${any().node}`);
+    else if (dice === 15 && needsContact) {
+      const row = any();
+      row.run(() => row.endIncarnation());
+    }
     for (const row of world.rows) {
       if (row.isDead && draw(3) === 0) row.start();
       else if (row.isPaused && draw(3) === 0) {

@@ -167,7 +167,7 @@ const metadata: readonly Row[] = [
     pitfall: 'A4',
     mistake: 'a declaration is answered while other nodes still route without it',
     file: 'cluster/lease/lease-keeper.ts',
-    find: 'for (const row of this.#rows) yield { node: row.node, applied: this.#appliedBy(row) };',
+    find: 'for (const row of this.#rows) yield { node: row.node, applied: this.#appliedBy(row), appliedAtGrant: row.applied };',
     replace: '',
     seedsMax: 300,
     besides: ['partition', 'slow-disk', 'delay'],
