@@ -98,6 +98,8 @@ it('a deduplication id takes at most 60 bytes of memory', () => {
   setFlagsFromString('--expose_gc');
   const collect = runInNewContext('gc') as () => void;
   const used = () => {
+    // A collection frees array buffers in the background, and the next one waits for that.
+    collect();
     collect();
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     return heapUsed + arrayBuffers;

@@ -21,6 +21,8 @@ const frameMax = 131_072;
 
 /** Returns the approximate bytes of buffers and heap that `make` keeps in use. */
 function held(make: () => unknown): { readonly buffers: number; readonly heap: number } {
+  // A collection frees array buffers in the background, and the next one waits for that.
+  collect();
   collect();
   const before = process.memoryUsage();
   const kept = make();
