@@ -152,7 +152,9 @@ export class LeaseKeeper {
       this.#count(request);
       const visible = this.#host.visible();
       // Versions announced during the round did not take this node into account, so its lease must reach them too.
-      this.#host.grant(node, { number, incarnation, readIndex: Math.max(readIndex, visible), visible });
+      // The lease must also reach the fences that have ended other leases: below them, its holder would confirm the fenced processes.
+      const least = Math.max(readIndex, visible, ...this.#ended.values());
+      this.#host.grant(node, { number, incarnation, readIndex: least, visible });
     }
   }
 
@@ -195,10 +197,17 @@ export class LeaseKeeper {
     for (const row of this.#rows) yield { node: row.node, applied: this.#appliedBy(row), appliedAtGrant: row.applied };
   }
 
+  /** The node has opened its next incarnation. The ended leases of a process that a later one has replaced stay ended. */
+  #countAgain(node: number, version: number): void {
+    this.#ended.delete(node);
+    const latest = [...this.#host.peers()].find((peer) => peer.node === node)?.incarnation ?? 0;
+    this.#rows = this.#rows.filter((row) => row.node !== node || row.applied >= version || row.incarnation >= latest);
+  }
+
   #forgetFenced(now: number): void {
     const fenced = this.#host.fenced();
     for (const [node, { version }] of this.#unheard) if (fenced.get(node) !== version) this.#unheard.delete(node);
-    for (const [node, version] of this.#ended) if (fenced.get(node) !== version) this.#ended.delete(node);
+    for (const [node, version] of this.#ended) if (fenced.get(node) !== version) this.#countAgain(node, version);
     for (const [node, version] of fenced) {
       let [mayHold, isHeard] = [false, false];
       for (const { node: holder, applied } of this.#holders(now)) {

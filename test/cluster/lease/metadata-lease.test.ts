@@ -268,6 +268,21 @@ describe('a node that needs contact', () => {
       expect(world.until(isAnswered(declaration), 200)).toBe(true);
     });
 
+    test('is not waited for by the lease of its dead process, while another node is down too', () => {
+      const world = started(5, 50, true);
+      const leader = world.leader()!;
+      const [down, node] = others(world, leader.node) as [LeaseNode, LeaseNode];
+      for (const [row, milliseconds] of [[down, 10_000] as const, [node, contactMilliseconds + 100] as const]) {
+        row.kill();
+        fence(world, row.node);
+        world.run(milliseconds);
+      }
+      node.start();
+      leader.ask(`open/${node.node}/2`);
+      expect(world.until(() => node.isFresh, 500)).toBe(true);
+      expect(world.until(isAnswered(leader.declare('q')), 50)).toBe(true);
+    });
+
     test('is waited for again, while the lease lasts that it took before', () => {
       const { world, leader, node, other } = leftBehind(47);
       // The leader gets no request for a new lease.
