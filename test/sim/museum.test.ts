@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { applyEdit, compiledPath, editsOf, type Mutant } from './museum/mutant.ts';
-import { misfitOf, runMuseum, silentChecksOf } from './museum.ts';
+import { misfitOf, originalFailure, runMuseum, silentChecksOf } from './museum.ts';
 import { mutants, noMutants } from './mutants/all.ts';
 import { manyNodes } from './plan.ts';
 
@@ -65,6 +65,14 @@ describe('the museum', () => {
     expect(silentChecksOf({ ...search, nodes: manyNodes }, 1)).toBe(6 * few);
     const large = Array.from({ length: 400 }, (_, seed) => silentChecksOf({ ...search, nodes: null }, seed));
     expect(new Set(large)).toEqual(new Set([few, 6 * few]));
+  });
+
+  test('prints the command for a seed under which the original code fails', () => {
+    const search = { simulation: 'cluster', profile: 'disk', nodes: 3, besides: ['pause'], streams: true } as const;
+    expect(originalFailure(search, { seed: 4, invariant: 'R1', text: 'two leaders' }).split('\n')).toEqual([
+      'the original code fails: R1: two leaders',
+      'to repeat it: npm run sim -- --seed 4 --profile disk --nodes 3 --streams --with pause',
+    ]);
   });
 
   test('catches a bug, lets a harmless change survive, and reports both', async () => {

@@ -11,6 +11,7 @@ import { root } from '../support/root.ts';
 import { applyEdit, compiledPath, editsOf, type Mutant, type NoMutant, type Simulation } from './museum/mutant.ts';
 import type { Search, SeedResult } from './museum/search.ts';
 import { mutants as all, noMutants } from './mutants/all.ts';
+import { replayOf } from './options.ts';
 import { planOf } from './plan.ts';
 
 export interface MuseumOptions {
@@ -62,9 +63,10 @@ export async function runMuseum(options: MuseumOptions): Promise<boolean> {
   // A broken original would show only after minutes of a whole run. A part of the museum relies on `Control` alone.
   for (const simulation of new Set(only.length === 0 ? chosen.map((mutant) => mutant.simulation) : [])) {
     const seeds = options.controlSeeds ?? controlSeeds[simulation];
-    const control = await runSearch({ ...searchOf(null, options.firstSeed ?? 1), simulation, seeds });
+    const search = { ...searchOf(null, options.firstSeed ?? 1), simulation, seeds };
+    const control = await runSearch(search);
     if (control.invariant !== null) {
-      print(`the original code fails (${simulation}, seed ${control.seed}): ${control.invariant}: ${control.text}`);
+      print(originalFailure(search, control));
       return false;
     }
     print(`the original code: ${seeds} seeds clean (${simulation})`);
@@ -110,18 +112,31 @@ class Control {
   }
 
   /** Returns false, and prints it, if the original code fails too. */
-  async passes({ simulation, profile, nodes, besides, streams }: Search, seed: number): Promise<boolean> {
+  async passes(search: Search, seed: number): Promise<boolean> {
+    const { simulation, profile, nodes, besides, streams } = search;
     const key = [simulation, profile, nodes, besides, streams, seed].join(' ');
     const known = this.#known.get(key);
     const seen = known ?? runSearch({ ...searchOf(null, seed), simulation, profile, nodes, besides, streams });
     this.#known.set(key, seen);
-    const { invariant, text } = await seen;
-    if (invariant === null) return true;
+    const result = await seen;
+    if (result.invariant === null) return true;
     this.isClean = false;
-    if (known === undefined)
-      this.#print(`the original code fails (${simulation}, profile ${profile}, seed ${seed}): ${invariant}: ${text}`);
+    if (known === undefined) this.#print(originalFailure(search, result));
     return false;
   }
+}
+
+/** Describes a failure of the code without a mutant, with the command that repeats it. */
+export function originalFailure(
+  search: Omit<Search, 'paths' | 'mutant' | 'first' | 'seeds'>,
+  { seed, invariant, text }: SeedResult,
+): string {
+  const replays: Record<Simulation, string> = {
+    raft: `SEED=${seed} npm run test:random -- test/cluster/raft-ts/random.test.ts`,
+    log: `SEED=${seed} npm run test:random -- test/cluster/log/crash.test.ts`,
+    cluster: replayOf(planOf({ ...search, seed }), false),
+  };
+  return `the original code fails: ${invariant}: ${text}\nto repeat it: ${replays[search.simulation]}`;
 }
 
 /** Tries the mutant's own seed first, unless others are requested. */
