@@ -19,7 +19,7 @@ async function main(args: readonly string[]): Promise<number> {
       createSuites((bound) => randomInt(bound)),
     );
   } catch (error) {
-    console.error(`soak: ${(error as Error).message.split('. ', 1)[0]}; --help lists the options`);
+    console.error(`soak: ${(error as Error).message.split(/\.\s/, 1)[0]}; --help lists the options`);
     return invalidOptionsCode;
   }
   if (options !== null) return soak(options);
@@ -34,11 +34,11 @@ async function soak({ minutes, jobs, suites }: Options): Promise<number> {
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, () => end.abort());
   // The reader of the output has gone, as in `npm run soak | head`.
   process.stdout.on('error', () => end.abort());
-  setTimeout(() => end.abort(), minutes * 60_000).unref();
   console.log(`soak of ${suites.map(({ name }) => name).join(', ')}: ${minutes} min, ${jobs} at a time`);
   const outcome = await runSoak({
     suites,
     jobs,
+    milliseconds: minutes * 60_000,
     signal: end.signal,
     run: (command, signal) => runCommand(command, { signal }),
     now: () => performance.now(),

@@ -27,11 +27,12 @@ Suites
   chaos    scenarios against real processes, with loads of AMQP and Kafka
 
 Options
-  --minutes M    how long it runs (default 30). Then it stops what is running, and prints its results; so does Ctrl-C
+  --minutes M    starts no further command after M minutes (default 30); most commands take less than a minute. Ctrl-C stops them at once
   --only LIST    suites, separated by commas (default all)
   --jobs N       commands at a time (default: the number of processors)
 
-Exit status: 0 clean; 1 a failure (the output says how to repeat it); 2 no command came to its end; 64 invalid options.`;
+Exit status: 0 clean; 1 a failure (the output says how to repeat it); 2 inconclusive: Ctrl-C, or too little time for a suite
+or for all planted bugs; 64 invalid options.`;
 
 /** Returns null for --help. Throws an error with one sentence for invalid options. */
 export function parseOptions(args: readonly string[], suites: readonly Suite[]): Options | null {

@@ -21,19 +21,20 @@ const failed = (output: string): CommandResult => ({
   folder: '/kept',
 });
 
-/** Each command takes one second. The command that runs at the end of the time is stopped. */
+/** Each command takes one second. A stopped command ends the soak, as Ctrl-C does. */
 async function soak(suites: Suite[], seconds: number, resultOf = (_command: string): CommandResult => passed) {
   const end = new AbortController();
   const [commands, lines]: [string[], string[]] = [[], []];
   const outcome = await runSoak({
     suites,
     jobs: 1,
+    milliseconds: seconds * 1000,
     signal: end.signal,
     async run(command) {
       commands.push(command);
-      if (commands.length <= seconds) return resultOf(command);
-      end.abort();
-      return { kind: 'stopped' };
+      const result = resultOf(command);
+      if (result.kind === 'stopped') end.abort();
+      return result;
     },
     now: () => commands.length * 1000,
     print: (line) => lines.push(line),
@@ -41,11 +42,10 @@ async function soak(suites: Suite[], seconds: number, resultOf = (_command: stri
   return { outcome, commands, lines };
 }
 
-it('shares the time among the suites, and does not count the command that it stopped', async () => {
+it('shares the time among the suites', async () => {
   const { outcome, lines } = await soak([suite('a', 3), suite('b')], 40);
   expect(outcome).toBe('clean');
-  expect(lines.slice(-6)).toEqual([
-    'stopped    1 s  a 31',
+  expect(lines.slice(-5)).toEqual([
     '',
     'a       seeds passed: 60',
     'b       seeds passed: 20',
@@ -59,12 +59,28 @@ it('gives the time of a suite that has ended to the others, and ends with the la
   expect((await soak([suite('a', 1, 2)], 10)).commands).toEqual(['a 1', 'a 2']);
 });
 
-it('says how much of a suite it has not tried', async () => {
-  expect((await soak([suite('a', 1, 5)], 3)).lines).toContain('a       seeds passed: 6; not tried: 4 of 10');
+it('is inconclusive when it has not tried all of a suite that has an end', async () => {
+  const { outcome, lines } = await soak([suite('a', 1, 5)], 3);
+  expect(outcome).toBe('inconclusive');
+  expect(lines).toContain('a       seeds passed: 6; not tried: 4 of 10');
 });
 
-it('is inconclusive when no command has come to its end', async () => {
-  expect((await soak([suite('a')], 0)).outcome).toBe('inconclusive');
+it('is inconclusive when a suite has not had its turn', async () => {
+  const { lines } = await soak([suite('a'), suite('b')], 1);
+  expect(lines.at(-1)).toBe('inconclusive: nothing failed, but the time was too short for b');
+});
+
+it('is inconclusive when a command was stopped, which may have found a failure', async () => {
+  const { outcome, lines } = await soak([suite('a')], 9, (command) =>
+    command === 'a 3' ? { kind: 'stopped' } : passed,
+  );
+  expect(outcome).toBe('inconclusive');
+  expect(lines).toContain('a       seeds passed: 4');
+});
+
+it('waits for the command that runs at the end of the time, and counts its failure', async () => {
+  const { outcome, commands } = await soak([suite('a')], 2.5, (command) => (command === 'a 3' ? failed('') : passed));
+  expect([outcome, commands.length]).toEqual(['failed', 3]);
 });
 
 it('continues after a failure, and lists the commands that repeat the failures', async () => {
@@ -102,6 +118,7 @@ it('runs as many commands at a time as it has jobs, of different suites', async 
   const done = runSoak({
     suites: [suite('a'), suite('b')],
     jobs: 3,
+    milliseconds: 1000,
     signal: end.signal,
     run(command, signal) {
       commands.push(command);

@@ -1,6 +1,7 @@
-// Runs the trials of several suites beside each other until it is stopped, and reports what they found. A failure does not end the soak.
+// Runs the trials of several suites beside each other until the time is over, and reports what they found. A failure does not end the soak.
 //
-// State owned: the time that each suite has had, and its results. A trial that was stopped counts neither as passed nor as failed.
+// State owned: the time that each suite has had, and its results. A trial may have found a failure long before it ends, so the last trials
+// run to their end, and a soak that had to stop one is never clean.
 
 import { type CommandResult, lastLinesOf } from './command.ts';
 import type { Suite, Trial } from './suites.ts';
@@ -9,7 +10,9 @@ export interface SoakOptions {
   readonly suites: readonly Suite[];
   /** Trials at a time. */
   readonly jobs: number;
-  /** Ends the soak, and stops its running trials. */
+  /** No trial starts after this time. */
+  readonly milliseconds: number;
+  /** Ends the soak at once, and stops its running trials. */
   readonly signal: AbortSignal;
   readonly run: (command: string, signal: AbortSignal) => Promise<CommandResult>;
   /** Milliseconds since any fixed time. */
@@ -17,7 +20,7 @@ export interface SoakOptions {
   readonly print: (line: string) => void;
 }
 
-/** `inconclusive`: no trial came to its end. */
+/** `inconclusive`: nothing failed, but a trial was stopped, or a suite did not have its turn, or one that has an end did not reach it. */
 export type SoakOutcome = 'clean' | 'failed' | 'inconclusive';
 
 interface Tally {
@@ -30,6 +33,7 @@ interface Tally {
   /** Units of the trials that passed, and of those that failed. */
   passed: number;
   failed: number;
+  wasStopped: boolean;
   /** The commands that repeat the failures. */
   readonly replays: string[];
   /** Lines for `mutants/seeds.ts`. */
@@ -49,12 +53,14 @@ export async function runSoak(options: SoakOptions): Promise<SoakOutcome> {
       milliseconds: 0,
       passed: 0,
       failed: 0,
+      wasStopped: false,
       replays: [],
       newSeeds: [],
     }),
   );
+  const end = now() + options.milliseconds;
   const work = async () => {
-    while (!signal.aborted) {
+    while (!signal.aborted && now() < end) {
       const tally = furthestBehind(tallies, now());
       if (tally === undefined) return;
       const next = tally.suite.trials.next();
@@ -86,7 +92,10 @@ async function runTrial({ command, count }: Trial, tally: Tally, { run, signal, 
   tally.milliseconds += milliseconds;
   const label = result.kind === 'failed' ? 'FAILED' : result.kind;
   print(`${label.padEnd(7)} ${(milliseconds / 1000).toFixed(0).padStart(4)} s  ${command}`);
-  if (result.kind === 'stopped') return;
+  if (result.kind === 'stopped') {
+    tally.wasStopped = true;
+    return;
+  }
   // The museum prints these lines for the mutants whose seed no longer catches them.
   tally.newSeeds.push(...(result.output.match(/^ {2}'[\w-]+': \d+,$/gm) ?? []));
   if (result.kind === 'passed') {
@@ -94,7 +103,7 @@ async function runTrial({ command, count }: Trial, tally: Tally, { run, signal, 
     return;
   }
   tally.failed += count;
-  // A series of the simulator names the one seed that failed.
+  // A series of the simulator, and the museum, name the one seed that failed.
   const replay = /^to repeat it: (.+)$/m.exec(result.output)?.[1] ?? command;
   tally.replays.push(replay);
   for (const line of lastLinesOf(result.output)) print(`    ${line}`);
@@ -104,8 +113,10 @@ async function runTrial({ command, count }: Trial, tally: Tally, { run, signal, 
 
 function outcomeOf(tallies: readonly Tally[]): SoakOutcome {
   if (tallies.some(({ replays }) => replays.length > 0)) return 'failed';
-  return tallies.some(({ passed }) => passed > 0) ? 'clean' : 'inconclusive';
+  return tallies.some(isUnfinished) ? 'inconclusive' : 'clean';
 }
+
+const isUnfinished = ({ suite, passed, wasStopped }: Tally): boolean => wasStopped || passed < (suite.total ?? 1);
 
 function summaryOf(tallies: readonly Tally[], outcome: SoakOutcome): string[] {
   const lines = ['', ...tallies.map(rowOf), ''];
@@ -115,14 +126,15 @@ function summaryOf(tallies: readonly Tally[], outcome: SoakOutcome): string[] {
   const replays = tallies.flatMap((tally) => tally.replays);
   if (replays.length > 0)
     lines.push(
-      'These commands repeat the failures. Add each with a seed to test/soak/failed-seeds.txt, together with its mend:',
+      'These commands repeat the failures. Add those of seeds to test/soak/failed-seeds.txt, together with the mend:',
       ...replays.map((replay) => `  ${replay}`),
       '',
     );
+  const unfinished = tallies.filter(isUnfinished).map(({ suite }) => suite.name);
   const verdicts: Record<SoakOutcome, string> = {
     clean: 'clean: nothing failed',
     failed: `failed: ${replays.length} of the commands`,
-    inconclusive: 'inconclusive: no command came to its end. Give the soak more --minutes',
+    inconclusive: `inconclusive: nothing failed, but the time was too short for ${unfinished.join(', ')}`,
   };
   return [...lines, verdicts[outcome]];
 }
