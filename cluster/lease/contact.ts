@@ -1,7 +1,7 @@
 // Whether another node still hears this one. Without that contact, a node's lease on the metadata does not count. So a node that has died or was cut
 // off delays declarations on other nodes only for a moment after it was fenced, not for the rest of its lease.
 //
-//   a status is sent → a process of another node, which holds a lease and knows this incarnation as open, confirms it → contact, counted from the sending
+//   a status is sent → a process of another node, which holds a lease and knows an open incarnation of this node, confirms it → contact, counted from the sending
 //
 // The other processes of this node do not count: they die with it, or are cut off with it.
 //

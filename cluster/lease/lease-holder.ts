@@ -10,8 +10,8 @@
 // monotonic clock disagree about the time since the request, the machine slept with its monotonic clock stopped (a suspended VM): then the lease and
 // all earlier requests are void.
 //
-// Once the cluster's machine version requires contact, a lease counts only while another node hears this one (`contact.ts`). Without contact the
-// lease is lost; it counts again when contact returns before the lease has ended.
+// Once the cluster's machine version requires contact, a lease counts only while another node hears this one (`contact.ts`), and the metadata
+// here has this node's incarnation as open. Otherwise the lease is lost; it counts again when both hold before the lease has ended.
 
 import type { Clock } from '../ports.ts';
 import type { LeaseGrant, LeaseRequest } from './lease-wire.ts';
@@ -41,7 +41,7 @@ export interface LeaseHolderHost {
   readonly overdueMilliseconds: number;
   /** The version of this node's metadata; null if the replica halted. */
   applied(): number | null;
-  /** True if another node still hears this one, or if contact is not required. */
+  /** True if another node still hears this one and its incarnation is open, or if contact is not required. */
   isInContact(): boolean;
   /** Sends a request to the metadata's leader. False if there is no known leader, or no way to it now. */
   ask(request: LeaseRequest): boolean;

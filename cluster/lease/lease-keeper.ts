@@ -5,7 +5,7 @@
 //
 // State owned: pending requests, the rows of leases granted in this term, and until when leases of earlier terms may count.
 //
-// Invariant: once `visible(v)` was announced, in any term, no node that holds a lease, now or later, has applied less than v. So the announcement
+// Invariant: once `visible(v)` was announced, in any term, no node that may route, now or later, has applied less than v. So the announcement
 // stays true for ever: it needs no term, and may arrive late or from a deposed leader. Proof: v is committed, because it was applied here by the
 // leader of term T. Take a lease granted by the leader of term G:
 //   G > T  v is in the log of every later leader, below the first entry of its own term, and no leader returns a read index below that entry.
@@ -18,10 +18,10 @@
 //
 // A lease may end sooner, when its process is fenced (`fencedTo`). Let version F of the metadata record that. The process may route only while one of
 // another node with a lease confirms that it hears it (`contact.ts`), and a process that has applied F no longer does. So once all possible holders of a
-// lease on other nodes have applied F, the fenced process loses contact after the time for which contact counts. From then on nothing waits for the leases
-// that it took before F. This holds whether the node has died or not. It regains contact when a version O opens its next incarnation, and it routes
-// only once it has applied O itself (`metadata-lease.ts`). So it has all versions announced before O; from O on its leases count here again.
-// A process without contact still confirms others while its lease lasts, so it stays a possible holder when another fence is judged.
+// lease on other nodes have applied F, the fenced process loses contact after the time for which contact counts. Possible holders include processes
+// without contact, which still confirm others; and no lease is granted below F afterwards. From then on nothing waits for the leases that the fenced
+// process took before F, whether it has died or not. It may route again once a version O opens its next incarnation, or no longer requires contact,
+// and it has applied O itself (`metadata-lease.ts`). So it has all versions announced before O; from O on its leases count here again.
 //
 // A node that lags must not delay the declarations of all others: it is granted no lease until it has applied the read index of its request.
 
@@ -65,7 +65,7 @@ interface Request extends LeaseRequest {
 interface Row {
   readonly node: number;
   readonly incarnation: number;
-  /** The version that this process had applied when it asked. */
+  /** The version that this process had applied when it got the lease. */
   readonly applied: number;
   readonly until: number;
 }
@@ -197,7 +197,7 @@ export class LeaseKeeper {
     for (const row of this.#rows) yield { node: row.node, applied: this.#appliedBy(row), appliedAtGrant: row.applied };
   }
 
-  /** The node has opened its next incarnation. The ended leases of a process that a later one has replaced stay ended. */
+  /** The node may route again. The ended leases of a process that a later one has replaced stay ended. */
   #countAgain(node: number, version: number): void {
     this.#ended.delete(node);
     const latest = [...this.#host.peers()].find((peer) => peer.node === node)?.incarnation ?? 0;

@@ -260,6 +260,7 @@ export class MetadataLease {
     this.#contactSince = this.#needsContact()
       ? Math.min(this.#contactSince, metadata.appliedIndex)
       : Number.POSITIVE_INFINITY;
+    if (!this.#needsContact()) this.#fenced.clear();
     for (const { node, incarnation, fencedTo } of metadata.nodes()) {
       const isOpen = incarnation > fencedTo;
       // Entries that are applied together may open an incarnation and fence it: other nodes may have heard it in between.

@@ -150,6 +150,7 @@ export class LeaseNode {
   /** Every entry changes the topology here. */
   #metadata() {
     const applied = () => this.appliedIndex;
+    const { world } = this;
     return {
       nodes: () => [...this.#records.values()] as NodeRecord[],
       membersVersion: 1,
@@ -158,7 +159,10 @@ export class LeaseNode {
           const described = { zone: '', processOf: this.world.processOf(node), doors: {} };
           return { node, state: 'member', described } as unknown as MemberRecord;
         }),
-      machineVersion: this.world.needsContact ? since.contact : since.contact - 1,
+      // Stands for every reason why contact is not required, such as a cluster of one node.
+      get machineVersion() {
+        return world.needsContact && applied() < world.needsContactUntil ? since.contact : since.contact - 1;
+      },
       get appliedIndex() {
         return applied();
       },
@@ -367,6 +371,8 @@ export class LeaseWorld {
   /** Additional delay of frames about leases. */
   frameDelay: (kind: number) => number = () => 0;
   readonly needsContact: boolean;
+  /** From this entry on, contact is no longer required. */
+  needsContactUntil = Number.POSITIVE_INFINITY;
   /** The first process of a process's node. */
   readonly processOf: (process: number) => number;
   readonly #cuts = new Map<string, (() => void)[]>();

@@ -268,6 +268,20 @@ describe('a node that needs contact', () => {
       expect(world.until(isAnswered(declaration), 200)).toBe(true);
     });
 
+    test('is waited for again before that, once contact is no longer required', () => {
+      const { world, leader, node, other } = leftBehind(51);
+      world.frameDelay = (kind) => (kind === FrameKind.leaseRequest ? 10_000 : 0);
+      world.heal(true);
+      world.needsContactUntil = leader.appliedIndex + 1;
+      other.declare('alone');
+      expect(world.until(() => node.isFresh, 100)).toBe(true);
+      world.cut(node.node, leader.node);
+      world.cut(leader.node, node.node);
+      const declaration = other.declare('later');
+      world.run(200);
+      expect([node.isFresh, declaration.answeredAt]).toEqual([true, null]);
+    });
+
     test('is not waited for by the lease of its dead process, while another node is down too', () => {
       const world = started(5, 50, true);
       const leader = world.leader()!;
