@@ -23,6 +23,7 @@ def order(line):
 
 admin = KafkaAdminClient(bootstrap_servers=servers)
 admin.create_topics([NewTopic(name=name, num_partitions=3, replication_factor=3)])
+admin.close()
 say("created")
 
 producer = KafkaProducer(bootstrap_servers=servers, acks="all", compression_type="gzip", linger_ms=2)
@@ -75,5 +76,8 @@ assert len(rest) < count // 2, "the group began anew"
 late.close()
 say("continued")
 
+# A new client: one that saw the controller's node dead keeps that node's id, no longer knows its address, and fails without asking again.
+admin = KafkaAdminClient(bootstrap_servers=servers)
 admin.delete_topics([name])
+admin.close()
 say("deleted")
