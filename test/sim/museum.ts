@@ -28,6 +28,9 @@ export interface MuseumOptions {
   readonly controlSeeds?: number;
 }
 
+/** What decides a run, besides its seed and its mutant. */
+type RunChoices = Omit<Search, 'paths' | 'mutant' | 'first' | 'seeds'>;
+
 /** How the search for one mutant ended. */
 export interface MutantResult {
   readonly mutant: Mutant;
@@ -127,10 +130,7 @@ class Control {
 }
 
 /** Describes a failure of the code without a mutant, with the command that repeats it. */
-export function originalFailure(
-  search: Omit<Search, 'paths' | 'mutant' | 'first' | 'seeds'>,
-  { seed, invariant, text }: SeedResult,
-): string {
+export function originalFailure(search: RunChoices, { seed, invariant, text }: SeedResult): string {
   const replays: Record<Simulation, string> = {
     raft: `SEED=${seed} npm run test:random -- test/cluster/raft-ts/random.test.ts`,
     log: `SEED=${seed} npm run test:random -- test/cluster/log/crash.test.ts`,
@@ -199,7 +199,7 @@ function searchOf(mutant: Mutant | null, first: number): Search {
 }
 
 /** Number of checks without a result after which a seed counts as hanging. */
-export function silentChecksOf(search: Omit<Search, 'paths' | 'mutant' | 'first' | 'seeds'>, seed: number): number {
+export function silentChecksOf(search: RunChoices, seed: number): number {
   const nodes = search.simulation === 'cluster' ? planOf({ ...search, seed }).nodes : usualNodes;
   return Math.ceil(silentChecksMax * Math.max(1, nodes / usualNodes));
 }

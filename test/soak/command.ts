@@ -26,7 +26,7 @@ export interface CommandOptions {
   readonly project?: string;
 }
 
-/** Ten times as long as the slowest ordinary command takes. */
+/** The slowest ordinary command takes about two minutes on two cores. */
 export const hangMilliseconds = 900_000;
 /** Time between SIGTERM and SIGKILL. */
 const endMilliseconds = 5_000;

@@ -3,6 +3,7 @@
 
 import { scenarios } from '../../chaos/scenarios/index.ts';
 import { features } from '../../chaos/workload.ts';
+import type { Draw } from '../cluster/raft-ts/random.ts';
 import { profiles } from '../sim/faults.ts';
 import { mutants } from '../sim/mutants/all.ts';
 import { seededFiles } from '../support/test-files.ts';
@@ -25,12 +26,9 @@ export interface Suite {
   readonly trials: Iterator<Trial, void>;
 }
 
-/** Returns a whole number in [0, bound). */
-export type Draw = (bound: number) => number;
-
 /** Leaves room for the seeds that follow a drawn one, below the limit of 32 bits. */
 const seedBound = 2 ** 31;
-/** Seeds and mutants share a process, which takes seconds to start and to compile its code. */
+/** A command takes several, because a process needs seconds to start and to compile its code. */
 const seedsPerTrial = 10;
 const mutantsPerTrial = 5;
 
