@@ -1,7 +1,7 @@
 // A starting process may read bytes that are not on the disk. After a failed write-back, Linux keeps the bytes readable, counts them as written, and
 // reports the error only to processes that had the file open: a later sync succeeds and writes nothing. So a start compares the disk itself, past the
-// cache, with all bytes that no earlier process can have known to be durable. If they differ, the file is moved to new blocks before anything relies
-// on it.
+// cache, with all bytes that no earlier process can have known to be durable. If they differ, or the disk cannot read them, the file is moved to
+// new blocks before anything relies on it.
 //
 // Writing the bytes again in place would not be enough. If blocks were new to the file when their write-back failed, newer kernels' ext4 leaves them
 // marked as never written: everything written there reads as zeros after the next boot.

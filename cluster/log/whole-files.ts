@@ -99,7 +99,7 @@ export async function writeAgain(disk: Disk, path: string, from: number, to: num
 /** Syncs a file that an earlier process wrote: all of its bytes that were not lost are durable then. */
 export const syncAgain = (disk: Disk, path: string): Promise<void> => writeAgain(disk, path, 0, 0);
 
-/** Compares the bytes [from, to) on the disk with those read through the cache. Null if this system cannot read past the cache. */
+/** True if the disk returns the same bytes [from, to) as the cache. Null if this system cannot read past the cache. */
 export async function isOnDisk(disk: Disk, path: string, from: number, to: number): Promise<boolean | null> {
   const cached = await disk.open(path, 'read');
   try {
@@ -108,7 +108,9 @@ export async function isOnDisk(disk: Disk, path: string, from: number, to: numbe
       if (direct.isDirect !== true) return null;
       for (let at = from; at < to; at += pieceBytes) {
         const length = Math.min(pieceBytes, to - at);
-        if (!(await readBytes(direct, at, length)).equals(await readBytes(cached, at, length))) return false;
+        // After a failed write-back a file may have no blocks for bytes in the cache: ext4 then refuses this read.
+        const stored = await readBytes(direct, at, length).catch(() => null);
+        if (stored === null || !stored.equals(await readBytes(cached, at, length))) return false;
       }
       return true;
     } finally {

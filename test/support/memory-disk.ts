@@ -94,6 +94,8 @@ export interface MemoryDisk extends Disk {
 
   /** Whether reads can bypass the cache. Default: true, as on most systems. */
   hasDirectReads: boolean;
+  /** Whether a read past the cache fails with EIO where a write-back was lost, as if the file had no blocks there. Default: false, it gets older bytes. */
+  dropsLostBlocks: boolean;
   /** What a reader would see now. */
   contents(path: string): Buffer;
   /** Bytes from the start of the file that no crash takes away. */
@@ -132,6 +134,7 @@ class SimulatedDisk implements MemoryDisk {
   watch: MemoryDisk['watch'] = null;
   capacity = Infinity;
   hasDirectReads = true;
+  dropsLostBlocks = false;
   latency: DiskLatency;
   readonly counts: Record<DiskOperation, number> = {
     write: 0,
@@ -593,6 +596,8 @@ class Handle implements DiskFile {
       const failure = refused ?? error;
       if (failure !== null) return failure;
       if (!this.#inode.canRead(offset, offset + length)) return diskError('EIO', this.#path);
+      if (this.isDirect && this.#disk.dropsLostBlocks && this.#inode.hasLost(offset, offset + length))
+        return diskError('EIO', this.#path);
       const seen = this.isDirect ? this.#inode.platter() : this.#inode.view();
       bytes = Buffer.from(seen.subarray(offset, offset + length));
       return null;

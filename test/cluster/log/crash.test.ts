@@ -99,10 +99,10 @@ describe('torn or damaged', () => {
   /** What the system lost of a log that then ended, and how much of it the next process found. */
   async function lostByTheSystem(
     fails: (disk: MemoryDisk, log: Log, add: () => void) => Promise<void>,
-    hasDirectReads: boolean,
+    system: Partial<Pick<MemoryDisk, 'hasDirectReads' | 'dropsLostBlocks'>>,
   ) {
     const { disk, log } = await open({ fileBytesMax: 300_000 });
-    disk.hasDirectReads = hasDirectReads;
+    Object.assign(disk, system);
     await append(log, write(1, { entries: entries(1, 1, 20, 1) }));
     log.onFatal = () => {};
     await fails(disk, log, () => log.append([write(1, { entries: entries(1, 21, 30, 1, 16_000) })], () => {}));
@@ -145,13 +145,14 @@ describe('torn or damaged', () => {
   ] as const)(
     'writes elsewhere what a failed disk may have lost, though it can be read: the %s',
     async (_what, fails) => {
-      for (let seed = 0; seed < 12; seed++) {
-        const disk = await lostByTheSystem(fails, seed % 2 === 0);
-        disk.crash(createMemoryRandom(seed));
-        const again = await reopen(disk, { fileBytesMax: 300_000, cacheBytesMax: 0 });
-        expect(again.groups[0]!.damage).toEqual([]);
-        expect((await read(again.log, 1, 1, 60)).length).toBe(60);
-      }
+      for (const system of [{}, { hasDirectReads: false }, { dropsLostBlocks: true }])
+        for (let seed = 0; seed < 12; seed++) {
+          const disk = await lostByTheSystem(fails, system);
+          disk.crash(createMemoryRandom(seed));
+          const again = await reopen(disk, { fileBytesMax: 300_000, cacheBytesMax: 0 });
+          expect(again.groups[0]!.damage).toEqual([]);
+          expect((await read(again.log, 1, 1, 60)).length).toBe(60);
+        }
     },
   );
 

@@ -230,6 +230,11 @@ export class Inode {
     return this.#unreadable.every((part) => part.to <= from || part.from >= to);
   }
 
+  /** True if the write-back of any of the bytes [from, to) failed. */
+  hasLost(from: number, to: number): boolean {
+    return this.#changes.some(({ isLost, offset, length }) => isLost && offset < to && offset + length > from);
+  }
+
   #cover(offset: number, length: number): void {
     const end = Math.min(this.size, offset + length);
     const before = end > offset ? Buffer.from(this.#bytes.subarray(offset, end)) : null;
