@@ -76,7 +76,7 @@ describe('nodes that join and leave', { timeout: 90_000 }, () => {
 
     let second = start(2, '--cluster.join', `${peer(nodesMax)},${peer(1)}`);
     await until('n2 serves', () => isServing(2));
-    await until('n2 holds a shard', async () => /n2 +member +yes +\d+ +[1-3] /.test(await ask('--http', http(1))));
+    await until('n2 holds a shard', async () => /n2 +member +yes +\d+ +[1-9] /.test(await ask('--http', http(1))));
     second.child.kill('SIGTERM');
     expect(await second.end).toBe(0);
     second = start(2);
@@ -86,9 +86,9 @@ describe('nodes that join and leave', { timeout: 90_000 }, () => {
     expect(await ask('leave', 'n2', '--force', '--http', http(1))).toContain('n2 leaves');
     expect(await second.end).not.toBe(0);
     expect(second.output).toContain('has left the cluster for good');
-    const status = await ask('--http', http(1));
-    expect(status).toContain('3 shards, on 1 node each');
-    expect(status).not.toContain('n2');
+    expect(await ask('--http', http(1))).not.toContain('n2');
+    // The fourth shard, which came with the second node, is removed in the background.
+    await expect.poll(() => ask('--http', http(1)), { timeout: 30_000 }).toContain('3 shards, on 1 node each');
     expect(await ask('leave', 'n1', '--http', http(1))).toContain('it is the last node');
     const again = start(2, '--cluster.join', peer(1));
     expect(await again.end).not.toBe(0);
