@@ -5,15 +5,15 @@
 // when this process dies: the nodes hold an IPC channel and stop when it closes.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
-import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { askHealth, askView, type ClusterView } from './ask.ts';
+import { freePorts } from './free-ports.ts';
 
 export type { ClusterView } from './ask.ts';
 
@@ -54,9 +54,6 @@ const plainLaunch: Launch = { flags: [], environment: {} };
 
 const startMillisecondsMax = 30_000;
 const stopMillisecondsMax = 15_000;
-/** The first port to try, below those that systems use for outgoing connections: a restarting node must find its port free. */
-const firstPort = 12_000;
-const lastPort = 31_000;
 
 export class LocalCluster {
   readonly folder: string;
@@ -313,23 +310,4 @@ export function packageFolder(): string {
     folder = dirname(folder);
   }
   return folder;
-}
-
-/** Finds consecutive free ports. */
-export async function freePorts(count: number): Promise<number[]> {
-  for (let attempt = 0; attempt < 50; attempt++) {
-    const first = randomInt(firstPort, lastPort - count);
-    const ports = Array.from({ length: count }, (_, i) => first + i);
-    const free = await Promise.all(ports.map(isFree));
-    if (free.every(Boolean)) return ports;
-  }
-  throw new Error(`no ${count} free ports in a row between ${firstPort} and ${lastPort}`);
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = net.createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, () => server.close(() => resolve(true)));
-  });
 }

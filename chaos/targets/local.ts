@@ -11,7 +11,8 @@
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askHealth, askLeave, askViews, busiestLeader, type ClusterView, followersOnceStable } from '../ask.ts';
-import { freePorts, LocalCluster, type LocalNode } from '../local-cluster.ts';
+import { freePorts } from '../free-ports.ts';
+import { LocalCluster, type LocalNode } from '../local-cluster.ts';
 import type { Orders } from '../shim/orders.ts';
 import { sendOrders, shimEnvironment, shimFlags } from '../shim/send-orders.ts';
 import { Links } from '../toxiproxy/links.ts';

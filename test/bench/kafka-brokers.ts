@@ -9,7 +9,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import kafkajs from 'kafkajs';
-import { freePorts } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
 
 const cache = process.env.WARREN_TEST_CACHE ?? path.join(homedir(), '.cache', 'warren-interop');
 const jars = path.join(cache, 'kafka-brokers');

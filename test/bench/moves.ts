@@ -3,7 +3,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askView } from '../../chaos/ask.ts';
-import { freePorts, LocalCluster } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { Client } from './client.ts';
 import { Histogram } from './histogram.ts';
 import { drive, Publisher, prepareQueues, queueNames } from './load.ts';

@@ -3,7 +3,8 @@
 
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePorts, LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
 import { missingProcesses, processesOf, statusOf } from '../processes/whole-nodes.ts';
 import { Client } from './client.ts';
 import { queueNames, runLoad } from './load.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { freePorts } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
 import { count, median, type ProgressLine, tableText } from './report.ts';
 import type { Figures } from './stream-node.ts';
 

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { freePorts } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
 import { uniqueName } from './brokers.ts';
 import { type Command, cacheFolder, isMissing, source, useHarness } from './programs.ts';
 

@@ -3,11 +3,11 @@
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { freePorts } from '../../chaos/free-ports.ts';
 import { useCluster } from '../processes/support.ts';
 import { until } from './brokers.ts';
 
@@ -131,7 +131,7 @@ describe.skipIf(!isInstalled)('Prometheus', () => {
       scrape_configs: [{ job_name: 'rabbitmq', static_configs: [{ targets }] }],
     };
     writeFileSync(join(folder, 'prometheus.yml'), JSON.stringify(configuration));
-    const address = `127.0.0.1:${await freePort()}`;
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
     url = `http://${address}`;
     const flags = [`--config.file=${folder}/prometheus.yml`, `--storage.tsdb.path=${folder}/data`];
     prometheus = spawn('prometheus', [...flags, `--web.listen-address=${address}`], { stdio: 'ignore' });
@@ -164,11 +164,3 @@ describe.skipIf(!isInstalled)('Prometheus', () => {
     for (const le of sizes) expect(await query(`count(rabbitmq_message_size_bytes_bucket{le="${le}"})`), le).toBe(3);
   });
 });
-
-const freePort = (): Promise<number> =>
-  new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as { readonly port: number };
-      server.close(() => resolve(port));
-    });
-  });

@@ -8,7 +8,7 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
-import { freePorts } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
 import { until } from './brokers.ts';
 
 const server = '/usr/lib/rabbitmq/bin/rabbitmq-server';

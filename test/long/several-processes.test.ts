@@ -3,7 +3,8 @@
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { freePorts, LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
 import { checkHistory, History } from '../history.ts';
 import { expectClean } from '../processes/support.ts';

@@ -37,7 +37,7 @@ async function ready(nodesCount: number, leads: string) {
     for (const look of looks) look();
   };
   running = launch(
-    { nodesCount, dataFolder: root, port: await freeBasePort(nodesCount) },
+    { nodesCount, dataFolder: root, port: await freeBasePort() },
     {
       script,
       environment: { FAKE_LEADS: leads },

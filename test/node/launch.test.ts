@@ -205,7 +205,7 @@ describe('a launcher', () => {
   });
 
   it('restarts a node that died, after a longer wait each time', async () => {
-    const port = await freeBasePort(1);
+    const port = await freeBasePort();
     const { done, stop } = start({ nodesCount: 1, dataFolder: root, port });
     await line(/^ready/);
     process.kill(pidIn(await line(/^n1 {2}pid/)), 'SIGKILL');
@@ -234,7 +234,7 @@ describe('a launcher', () => {
   });
 
   it('kills a node that does not stop', async () => {
-    const port = await freeBasePort(1);
+    const port = await freeBasePort();
     const environment = { FAKE_STUBBORN: 'n1', WARREN_STOP_MILLISECONDS: '150', WARREN_HAND_OVER_MILLISECONDS: '10' };
     const { done, stop } = start({ nodesCount: 1, dataFolder: root, port }, { environment, times: { stopSlack: 0 } });
     await line(/^ready/);
@@ -280,7 +280,7 @@ describe('a launcher', () => {
   });
 
   it('removes the folder of --ephemeral in every case', async () => {
-    const port = await freeBasePort(1);
+    const port = await freeBasePort();
     const { done, stop } = start({ nodesCount: 1, dataFolder: null, port });
     await line(/^ready/);
     const folder = /data (\S+)\/n1$/.exec(await line(/^n1 {2}pid/))?.[1] ?? '';
@@ -291,13 +291,13 @@ describe('a launcher', () => {
   });
 
   it('formats log lines for people on a terminal', async () => {
-    const port = await freeBasePort(1);
+    const port = await freeBasePort();
     start({ nodesCount: 1, dataFolder: root, port }, { isTerminal: true });
     expect(await line(/the fake runs/)).toMatch(/^n1 \[\d\d:\d\d:\d\d\.\d{3}\] INFO: the fake runs$/);
   });
 
   it('prints the reasons while nodes do not become ready', async () => {
-    const port = await freeBasePort(1);
+    const port = await freeBasePort();
     start({ nodesCount: 1, dataFolder: root, port }, { times: { patience: 1 } });
     expect(await line(/not ready/)).toBe('n1 is not ready yet: does not answer');
   });

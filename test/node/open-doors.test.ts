@@ -31,7 +31,7 @@ const configWith = (flags: Readonly<Record<string, string | number>>) => {
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'warren-doors-'));
   removeLineDoor = addLineDoor();
-  port = await freeBasePort(1);
+  port = await freeBasePort();
   httpPort = await freeHttpPort();
   const read = configWith({ 'amqp.port': port, 'http.port': httpPort, 'peer.port': port + 2, 'lines.port': port + 3 });
   if (!read.ok) throw new Error(read.error);

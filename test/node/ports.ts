@@ -1,30 +1,23 @@
 // Free ports for tests that listen, below the range that the system assigns.
 
-import { httpPortOffset, planNodes } from '../../node/launch/launch-options.ts';
-import { findBusyAddress } from '../../node/process/listen-check.ts';
+import { portsPerBlock, reservePorts } from '../../chaos/free-ports.ts';
+import { httpPortOffset, kafkaPortOffset, peerPortOffset } from '../../node/launch/launch-options.ts';
 
-/** Test files that run at the same time use different ranges. All of them together end below the first port for Kafka's clients. */
-const range = (Number(process.env.VITEST_POOL_ID ?? 0) % 8) * 400;
+/** With these base ports no node takes a port of a cluster with the default settings, such as 5672 for Kafka's clients. */
+const firstBase = 2600;
+const lastBase = 5600;
+const offsets = [0, kafkaPortOffset, httpPortOffset, peerPortOffset];
 
-const bases = 40;
-/** Avoids a second use in one process: an HTTP client may still hold a connection to the previous server. */
-const given = new Set<number>();
-
-/** Returns a base port for a launcher with `nodesCount` nodes, all of whose ports are free. */
-export async function freeBasePort(nodesCount = 3): Promise<number> {
-  for (;;) {
-    const port = 2200 + range + Math.floor(Math.random() * bases) * 10;
-    if (given.size < bases / 2 && given.has(port)) continue;
-    const plan = planNodes({ nodesCount, dataFolder: '.', port }, '.', 'x'.repeat(16), {});
-    if (!plan.ok) throw new Error(plan.error);
-    const busy = await Promise.all(plan.nodes.map((node) => findBusyAddress(node.config)));
-    if (!busy.every((address) => address === null)) continue;
-    given.add(port);
-    return port;
+/** Returns a base port for a launcher with up to ten nodes. All of their ports are free, and no other test gets them while this process runs. */
+export async function freeBasePort(): Promise<number> {
+  for (let base = firstBase; base < lastBase; base += portsPerBlock) {
+    const ports = offsets.flatMap((offset) => Array.from({ length: portsPerBlock }, (_, i) => base + offset + i));
+    if (await reservePorts(ports)) return base;
   }
+  throw new Error(`no free base port between ${firstBase} and ${lastBase}`);
 }
 
 /** Returns a free port for HTTP: above the AMQP ports, like a node’s own, and above those that `fetch` refuses (6000, 10080, …). */
 export async function freeHttpPort(): Promise<number> {
-  return (await freeBasePort(1)) + httpPortOffset + 1;
+  return (await freeBasePort()) + httpPortOffset + 1;
 }

@@ -52,7 +52,7 @@ function fakeParts(overrides: Partial<NodeParts> = {}): NodeParts {
 }
 
 async function node(overrides: Partial<NodeParts> = {}): Promise<{ server: NodeServer; config: NodeConfig }> {
-  const port = await freeBasePort(1);
+  const port = await freeBasePort();
   const read = readConfig({ flags: ['--data.folder', root, '--http.port', String(port + 10000)], environment: {} });
   if (!read.ok) throw new Error(read.error);
   const opened = openDataFolder(read.config);

@@ -33,7 +33,7 @@ async function until<T>(look: () => Promise<T | null> | T | null): Promise<T> {
 
 /** Three nodes and their terminal. */
 async function start() {
-  const port = await freeBasePort(3);
+  const port = await freeBasePort();
   const terminal = Object.assign(new PassThrough(), { setRawMode: () => {} });
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
@@ -166,7 +166,7 @@ describe.skipIf(
     ['q', 'q'],
     ['Ctrl-C', '\u0003'],
   ])('k kills, %s stops, and the terminal is restored', async (_name, key) => {
-    const port = await freeBasePort(1);
+    const port = await freeBasePort();
     const flags = ['start', '--ephemeral', '--nodes', '1', '--port', String(port)];
     const child = spawn('python3', ['-c', atTerminal, process.execPath, main, ...flags], {
       stdio: ['pipe', 'pipe', 'inherit'],

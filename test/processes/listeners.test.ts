@@ -5,7 +5,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { freePorts, LocalCluster } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster } from '../../chaos/local-cluster.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'warren-listeners-'));
 let cluster: LocalCluster;

@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import process from 'node:process';
 import amqplib, { type ChannelModel } from 'amqplib';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { freePorts, LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
 
 const waiting = { timeout: 150_000, interval: 200 };
 const testMilliseconds = 400_000;

@@ -3,7 +3,8 @@
 
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePorts, type LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
+import { freePorts } from '../../chaos/free-ports.ts';
+import type { LocalCluster, LocalNode } from '../../chaos/local-cluster.ts';
 import { Client } from '../bench/client.ts';
 
 const exchange = 'events';
