@@ -146,7 +146,7 @@ test('deleting a queue ends its consumers', async () => {
   const channel = await channelAt(1);
   await channel.queueDeclare(queue, { durable: true }, quorum);
   const consumer = await channel.basicConsume(queue, {}, () => {});
-  const ended = expect(consumer.wait(5000)).rejects.toThrow();
+  const ended = expect(consumer.wait()).rejects.toThrow('cancelled by the server');
   await (await channelAt(2)).queueDelete(queue);
   await ended;
 });
