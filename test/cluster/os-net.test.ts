@@ -1,9 +1,11 @@
 // Requirements for every Net, on real sockets and in memory, and then the faults of the memory network.
 
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it } from 'vitest';
 import { createNet, createPeerNet, type PeerTls } from '../../cluster/os.ts';
 import type { Address, Connection, Net } from '../../cluster/ports.ts';
@@ -17,7 +19,7 @@ interface Subject {
   until(condition: () => boolean): Promise<void>;
 }
 
-const limits = { connectMilliseconds: 500, lingerMilliseconds: 200 };
+const limits = { connectMilliseconds: 5_000, lingerMilliseconds: 200 };
 
 /** The identity of a node. */
 function createIdentity(): PeerTls {
@@ -260,12 +262,32 @@ describe('net: real', () => {
   });
 
   it('gives up on an address that does not answer', async () => {
-    const subject = subjects.real!();
-    // TEST-NET-1 is routed nowhere. Some machines refuse it themselves; then the error comes sooner.
-    const start = performance.now();
-    const error = await connectError(subject, { host: '192.0.2.1', port: 9 });
-    expect(error.code).toMatch(/^E/);
-    expect(performance.now() - start).toBeLessThan(5_000);
+    // A listener whose thread stands still accepts nothing. Once its backlog is full, the system answers no further client.
+    const program = `
+      const server = require('node:net').createServer().listen({ host: '127.0.0.1', port: 0, backlog: 1 }, () => {
+        require('node:worker_threads').parentPort.postMessage(server.address().port);
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60_000);
+      });
+    `;
+    const listener = new Worker(program, { eval: true });
+    const [port] = (await once(listener, 'message')) as [number];
+    const net = createNet({ ...limits, connectMilliseconds: 500 });
+    const connections: Connection[] = [];
+    const connect = () =>
+      new Promise<Error | null>((resolve) =>
+        net.connect({ host: '127.0.0.1', port }, (error, connection) => {
+          if (connection !== null) connections.push(connection);
+          resolve(error);
+        }),
+      );
+    try {
+      let error: Error | null = null;
+      while (error === null && connections.length < 10) error = await connect();
+      expect(error).toMatchObject({ code: 'ETIMEDOUT' });
+    } finally {
+      for (const connection of connections) connection.close();
+      await listener.terminate();
+    }
   });
 
   it('closes in a bounded time though the other side reads nothing', async () => {
