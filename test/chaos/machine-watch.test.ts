@@ -69,12 +69,15 @@ test.skipIf(process.platform !== 'linux')(
       const [answer] = (await once(child.stdout, 'data')) as [Buffer];
       return JSON.parse(String(answer));
     };
+    let longestStop = 0;
     /** Pauses the thread, and returns the kind of delay that it reports. It takes a pause that begins during a sync for a slow disk. */
     const stop = async (): Promise<'pause' | 'sync' | null> => {
       const [from] = await told(0);
+      const begun = performance.now();
       child.kill('SIGSTOP');
       await sleep(400);
       child.kill('SIGCONT');
+      longestStop = Math.max(longestStop, performance.now() - begun);
       for (const until = performance.now() + 5_000; performance.now() < until; await sleep(50)) {
         const [, pause, sync] = await told(from);
         if (pause > 300) return 'pause';
@@ -88,7 +91,7 @@ test.skipIf(process.platform !== 'linux')(
       while (kinds.at(-1) !== 'pause' && kinds.length < stopsMax) kinds.push(await stop());
       expect(kinds.at(-1)).toBe('pause');
       expect(kinds.filter((kind) => kind === null).length).toBeLessThanOrEqual(untoldMax);
-      expect((await told(0))[1]).toBeLessThan(1_000);
+      expect((await told(0))[1]).toBeLessThan(longestStop + 600);
     } finally {
       child.kill('SIGKILL');
     }

@@ -126,15 +126,16 @@ function viewOf(leaders: Readonly<Record<string, number>>): ClusterView {
 describe('followers', () => {
   test('are all nodes except the leader of the metadata, as soon as leaders are stable', async () => {
     let looks = 0;
+    let stableSince = Infinity;
     // The first node to start leads everything, then hands over; for a moment there is no leader.
     const ask = async () => {
-      looks++;
+      if (++looks === 7) stableSince = performance.now();
       if (looks <= 2) return [];
       if (looks <= 4) return [viewOf({ meta: 1, 'shard-1': 1 })];
       return [viewOf(looks <= 6 ? { meta: 1, 'shard-1': 0 } : { meta: 2, 'shard-1': 1 })];
     };
     expect(await followersOnceStable([1, 2, 3], ask, 30_000)).toEqual([1, 3]);
-    expect(looks).toBeGreaterThan(10);
+    expect(performance.now() - stableSince).toBeGreaterThanOrEqual(2000);
   });
 
   test('are returned after the timeout although leaders keep changing', async () => {

@@ -64,6 +64,12 @@ interface Result {
   readonly milliseconds: number;
 }
 
+/** The time lies between `before` and now. */
+function expectSince(before: number, time: number): void {
+  expect(time).toBeGreaterThanOrEqual(before);
+  expect(time).toBeLessThanOrEqual(Date.now());
+}
+
 describe('the shim', { timeout: 30_000 }, () => {
   let root: string;
   let child: ChildProcess;
@@ -118,7 +124,8 @@ describe('the shim', { timeout: 30_000 }, () => {
     for (const job of ['durable', 'write', 'sync', 'folder', 'blocking'])
       expect(await outcome(job, 'ours'), job).toBe('done');
     expect(await outcome('space', 'ours')).toBe('true');
-    expect(Math.abs(Number(await outcome('now')) - Date.now())).toBeLessThan(1000);
+    const before = Date.now();
+    expectSince(before, Number(await outcome('now')));
     expect(readFileSync(join(root, 'ours', 'identity'), 'utf8')).toBe('x');
   });
 
@@ -178,10 +185,12 @@ describe('the shim', { timeout: 30_000 }, () => {
   it('shifts the wall clock', async () => {
     for (const ahead of [3_600_000, -86_400_000, 0]) {
       await order({ clockMilliseconds: ahead });
-      expect(Math.abs(Number(await outcome('now')) - Date.now() - ahead)).toBeLessThan(1500);
+      const before = Date.now();
+      expectSince(before, Number(await outcome('now')) - ahead);
       const [made, text, given, isDate] = (await outcome('dates')).split(',');
-      expect(Math.abs(Number(made) - Date.now() - ahead)).toBeLessThan(1500);
-      expect(Math.abs(Number(text) - Date.now() - ahead)).toBeLessThan(2500);
+      expectSince(before, Number(made) - ahead);
+      // A date as text has whole seconds.
+      expectSince(before - 1000, Number(text) - ahead);
       expect([given, isDate]).toEqual(['5', 'true']);
     }
   });

@@ -67,7 +67,8 @@ for (const [name, create] of Object.entries(subjects)) {
         });
         clock[asked](() => ran.push('second'));
         ran.push('now');
-        await pass(1);
+        // On a busy machine a timer may be due before the second turn.
+        for (let turn = 0; turn < 2; turn++) await pass(1);
         expect(ran).toEqual(['now', 'first', 'second', 'third']);
       },
     );

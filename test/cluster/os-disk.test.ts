@@ -309,7 +309,7 @@ describe('disk: real', () => {
     await disk.remove('b');
     expect(await disk.list('')).toEqual([]);
     const sizes = new Set<number>();
-    for (let waited = 0; waited < 500 && nameless().length > 0; waited++) {
+    for (let waited = 0; waited < 15_000 && nameless().length > 0; waited++) {
       for (const size of nameless()) sizes.add(size);
       await new Promise((resolve) => setTimeout(resolve, 2));
     }

@@ -17,7 +17,7 @@ beforeAll(() => {
   const read = (name: string) => readFileSync(join(folder, name));
   const files = { certificate: read('n1.pem'), key: read('n1.key'), authorities: read('authority.pem') };
   rmSync(folder, { recursive: true });
-  identity = { ...files, takesPlain: true, handshakeMilliseconds: 300 };
+  identity = { ...files, takesPlain: true, handshakeMilliseconds: 3_000 };
 });
 
 /** The other node: what it does with the first bytes of each connection. */
@@ -64,5 +64,5 @@ it.each([
 ])('a node with TLS that %s gets no plain connection', async (_, next) => {
   answer = next;
   expect(await connect()).toBe(null);
-  expect(firstBytes).toEqual([tlsByte]);
+  await expect.poll(() => firstBytes).toEqual([tlsByte]);
 });

@@ -75,8 +75,9 @@ describe('a port behind load balancers', () => {
     proxies: readonly string[],
     more: Partial<NetOptions>,
     speak: (port: number) => Socket,
+    headerMilliseconds = 30_000,
   ): Promise<{ readonly host: string; readonly text: string } | null> {
-    const net = createNet({ ...more, front: new ProxyFront(proxies, 300, log) });
+    const net = createNet({ ...more, front: new ProxyFront(proxies, headerMilliseconds, log) });
     let socket: Socket | null = null;
     let close = async () => {};
     try {
@@ -143,7 +144,7 @@ describe('a port behind load balancers', () => {
     const claimed = 'PROXY TCP4 192.0.2.1 192.0.2.9 56324 5672\r\n';
     expect(await visit(['10.0.0.0/8'], {}, plainly(claimed))).toEqual({ host: '127.0.0.1', text: claimed });
     expect(await visit(['127.0.0.1'], {}, plainly('AMQP'))).toBeNull();
-    expect(await visit(['127.0.0.1'], {}, plainly('PROXY '))).toBeNull();
+    expect(await visit(['127.0.0.1'], {}, plainly('PROXY '), 300)).toBeNull();
     expect(warnings).toMatchObject([
       { proxy: '127.0.0.1', problem: 'it does not begin with the PROXY protocol' },
       { problem: 'the PROXY header took too long' },

@@ -174,10 +174,10 @@ describe('The plan for 240 processes', () => {
       for (let node = 1; node <= 30; node++) add(bench, processName(`n${node}`, process), node);
     settle(bench);
     expectApart(bench);
-    const begun = performance.now();
+    const begun = process.cpuUsage();
     for (let look = 0; look < 5; look++) expect(planGroups(bench.machine, everybody(bench), 2)).toEqual([]);
-    const each = (performance.now() - begun) / 5;
-    expect(each, 'milliseconds').toBeLessThan(100);
+    const each = process.cpuUsage(begun).user / 1000 / 5;
+    expect(each, 'milliseconds of a processor').toBeLessThan(100);
     console.info(`plan of 240 processes: ${each.toFixed(1)} ms`);
   });
 });

@@ -140,7 +140,10 @@ describe('a login', () => {
       for (let i = 0; i < 4; i++) {
         const begun = performance.now();
         expect(await login(user, `wrong ${i}`)).not.toMatch('welcome');
-        least = Math.min(least, performance.now() - begun);
+        const took = performance.now() - begun;
+        least = Math.min(least, took);
+        // After a wrong password the checks rest for as long as it took, which is no part of the next one.
+        await new Promise((resolve) => setTimeout(resolve, took));
       }
       times[user] = least;
     }

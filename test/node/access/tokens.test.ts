@@ -42,7 +42,7 @@ function createTokens(asked = provider.issuer, keys = ''): Tokens {
   const addresses = { keys, authorization: '', token: '' };
   const options = { issuer: asked, discoveryPath: '.well-known/openid-configuration', addresses, ownKeys: [] };
   const real = createClock();
-  const clock = { ...real, now: () => real.now() + passedMilliseconds };
+  const clock = { ...real, now: () => real.now() + passedMilliseconds, wall: () => real.wall() + passedMilliseconds };
   const request = (url: string) => requestJson(url, { authorityFile: '' });
   const log = { info: () => {}, warn: () => {} };
   return new Tokens(
@@ -86,9 +86,9 @@ describe('a token', () => {
   });
 
   it('is refused if it expires after it was taken', async () => {
-    const token = provider.token('', { exp: Date.now() / 1000 + 0.5 });
+    const token = provider.token('', { exp: Date.now() / 1000 + 60 });
     expect(await check(token)).toMatchObject({ user: 'alice' });
-    await new Promise((resolve) => setTimeout(resolve, 600));
+    passedMilliseconds = 60_100;
     expect(await check(token)).toContain('it has expired');
   });
 

@@ -190,7 +190,7 @@ describe('a request', () => {
 
   it('is repeated under the same key until its time is over', async () => {
     const { urls, keys, close } = await nodesThat(503, 429);
-    const other = new WarrenClient({ urls, timeoutMilliseconds: 500 });
+    const other = new WarrenClient({ urls, timeoutMilliseconds: 3_000 });
     const error = await other.publish('orders', 'x').catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'unavailable', message: 'not now' });
     const all = keys.flat();

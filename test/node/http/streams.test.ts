@@ -45,7 +45,8 @@ describe('GET queues/VHOST/STREAM/messages', () => {
 
   test('waits for the next record', async () => {
     const waiting = summary('offset=next&wait_seconds=20', 2);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    // Once a later request has waited in vain, the first one has its place.
+    expect(await summary('offset=next&wait_seconds=0.1', 2)).toEqual(['', '4']);
     await world.ask('POST', 's/messages', 'later');
     expect(await waiting).toEqual(['later@4', '5']);
     expect(await summary('offset=next&wait_seconds=0.1')).toEqual(['', '5']);
