@@ -58,11 +58,11 @@ export async function askHealth(http: string): Promise<boolean> {
   }
 }
 
-export async function askView(http: string): Promise<ClusterView> {
+export async function askView(http: string, milliseconds = viewMillisecondsMax): Promise<ClusterView> {
   const { statusCode, body } = await request(`${http}/cluster`, {
     reset: true,
-    headersTimeout: viewMillisecondsMax,
-    bodyTimeout: viewMillisecondsMax,
+    headersTimeout: milliseconds,
+    bodyTimeout: milliseconds,
   });
   const view = await body.json();
   if (statusCode !== 200) throw new Error(`GET ${http}/cluster: status ${statusCode}`);

@@ -54,6 +54,8 @@ const plainLaunch: Launch = { flags: [], environment: {} };
 
 const startMillisecondsMax = 30_000;
 const stopMillisecondsMax = 15_000;
+/** A node on a busy machine may stand still for seconds. */
+const viewMillisecondsMax = 30_000;
 
 export class LocalCluster {
   readonly folder: string;
@@ -280,7 +282,7 @@ export class LocalNode {
   }
 
   view(): Promise<ClusterView> {
-    return askView(this.http);
+    return askView(this.http, viewMillisecondsMax);
   }
 
   output(lines = 25): string {

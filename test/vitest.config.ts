@@ -50,7 +50,13 @@ const quickProcesses = [
 ];
 
 /** Tests with real nodes that judge how long something takes. */
-const judgingTimes = 'test/processes/{bad-input,failover,log,management-load,node-death,pause,upgrade}.test.ts';
+const judgingTimes = [
+  'test/processes/{bad-input,failover,log,management-load,node-death,pause,upgrade}.test.ts',
+  'test/interop/connections-api.test.ts',
+];
+
+/** A wait for a state ends as soon as that is there, so its limit only has to outlast a busy machine. */
+const waits = { expect: { poll: { timeout: 30_000 } } };
 
 /** Tests that start processes. */
 const processes = { testTimeout: 180_000, hookTimeout: 60_000 };
@@ -59,7 +65,7 @@ const alone = { ...processes, fileParallelism: false };
 
 const project = (name: string, include: string[], options: object = {}) => ({
   resolve: { alias: { 'raft-ts': raft, '#raft-ts': raft, 'warren-client': client } },
-  test: { name, root, include, environment: 'node', ...options },
+  test: { name, root, include, environment: 'node', ...waits, ...options },
 });
 
 export default defineConfig({
@@ -87,9 +93,9 @@ export default defineConfig({
       // Clients of all languages, chaos, nodes that die: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,processes}/**/*.test.ts'], {
         ...processes,
-        exclude: [...quickProcesses, judgingTimes],
+        exclude: [...quickProcesses, ...judgingTimes],
       }),
-      project('full times', [judgingTimes], alone),
+      project('full times', judgingTimes, alone),
       // A real browser.
       project('full ui', ['test/ui/**/*.test.ts'], alone),
       // Packs, and installs from the npm registry.

@@ -21,8 +21,8 @@ export function uniqueName(kind: string): string {
   return `test-${kind}-${Date.now().toString(36)}-${process.pid}-${names++}`;
 }
 
-/** Checks repeatedly until `condition` holds; fails after five seconds, or the given time. */
-export async function until(condition: () => boolean | Promise<boolean>, milliseconds = 5000): Promise<void> {
+/** Checks repeatedly until `condition` holds; fails after 30 seconds, or the given time. */
+export async function until(condition: () => boolean | Promise<boolean>, milliseconds = 30_000): Promise<void> {
   const deadline = performance.now() + milliseconds;
   while (!(await condition())) {
     if (performance.now() > deadline) throw new Error(`still not so after ${milliseconds} ms: ${condition}`);

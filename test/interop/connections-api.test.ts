@@ -1,7 +1,6 @@
 // Connections in the management API: found and closed through any node, by clients' own recovery and by operators.
 
 import { execFile } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { connect as connectForGood } from 'amqp-connection-manager';
 import { type ConfirmChannel, connect } from 'amqplib';
@@ -54,15 +53,14 @@ test('a paused or dead node delays no list for long, and is named', async () => 
     const nodes = ((await response.json()) as Connection[]).map(({ node }) => node);
     return { nodes, missing: response.headers.get('x-missing-nodes'), milliseconds: performance.now() - begun };
   };
-  expect(await listed()).toMatchObject({ nodes: ['n1', 'n2', 'n3'], missing: null });
+  await expect.poll(listed).toMatchObject({ nodes: ['n1', 'n2', 'n3'], missing: null });
   third.pause();
   const paused = await listed();
   third.resume();
   expect(paused).toMatchObject({ nodes: ['n1', 'n2'], missing: 'n3 (slow)' });
   expect(paused.milliseconds).toBeLessThan(3_000);
   await third.kill();
-  await sleep(500);
-  expect(await listed()).toMatchObject({ nodes: ['n1', 'n2'], missing: 'n3 (unreachable)' });
+  await expect.poll(listed).toMatchObject({ nodes: ['n1', 'n2'], missing: 'n3 (unreachable)' });
   third.start();
   await cluster().waitHealthy();
   await Promise.all(clients.slice(0, 2).map((client) => client.close()));

@@ -130,7 +130,12 @@ describe('a dead letter', () => {
     await declare('one', round(two));
     await declare('two', round(one));
     await publish(one, 'circle');
-    await new Promise((resolve) => setTimeout(resolve, 500));
-    for (const queue of [one, two]) expect((await third.checkQueue(queue)).messageCount).toBe(0);
+    // A message that circulates is sometimes in neither queue, so both must stay empty for many rounds of it.
+    let emptyLooks = 0;
+    await until(async () => {
+      const counts = [await third.checkQueue(one), await third.checkQueue(two)];
+      emptyLooks = counts.every(({ messageCount }) => messageCount === 0) ? emptyLooks + 1 : 0;
+      return emptyLooks === 50;
+    });
   });
 });

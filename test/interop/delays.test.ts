@@ -66,7 +66,8 @@ test.skipIf(isForeign).each(Object.keys(frameworks))('%s gets its messages when 
   // An application declares its queues again at each start.
   await frameworks[framework]!();
   await consume(name);
-  const delays = [900, 600, 0, 1_200, 600];
+  // A delay counts from when its message is stored, so the gaps are longer than a stall between two of them.
+  const delays = [4_000, 2_000, 0, 6_000, 2_000];
   for (const [i, delay] of delays.entries())
     publisher.publish(exchange, routingKey, Buffer.from(`${i}`), { persistent: true, headers: { 'x-delay': delay } });
   await publisher.waitForConfirms();

@@ -91,7 +91,9 @@ describe('the management API', () => {
       'm1',
       { retries: 3, list: ['a', { b: true }] },
     ]);
-    expect((await ask(1, 'GET', 'queues/%2F/orders')).body).toMatchObject({
+    // The replica that answers may be a moment behind the node that the client uses.
+    const shown = async (query = '') => (await ask(1, 'GET', `queues/%2F/orders${query}`)).body;
+    await expect.poll(shown).toMatchObject({
       messages: 1,
       messages_ready: 0,
       messages_unacknowledged: 1,
@@ -112,10 +114,7 @@ describe('the management API', () => {
         payload_encoding: 'string',
       },
     ]);
-    expect((await ask(1, 'GET', 'queues/%2F/orders?columns=name,messages')).body).toEqual({
-      name: 'orders',
-      messages: 0,
-    });
+    await expect.poll(() => shown('?columns=name,messages')).toEqual({ name: 'orders', messages: 0 });
   });
 
   test('reports the same RabbitMQ version to tools as to AMQP clients', async () => {
@@ -304,7 +303,7 @@ describe('the management API', () => {
     'health/checks/quorum-queues-without-elected-leaders/all-vhosts/pattern/.*',
     'health/checks/quorum-queues-without-elected-leaders/vhost/%2F/pattern/%5Eorders',
   ])('%s: all is well', async (path) => {
-    expect(await ask(1, 'GET', path)).toEqual({ status: 200, body: { status: 'ok' } });
+    await expect.poll(() => ask(1, 'GET', path)).toEqual({ status: 200, body: { status: 'ok' } });
   });
 
   test('tells where a message would go, also through other exchanges, and publishes nothing', async () => {

@@ -151,7 +151,7 @@ describe('a token', () => {
 
   test('that expires ends its connection, unless the client sends a new one', async () => {
     // The first token of the renewed connection expires before that of the silent one.
-    const [renewed, silent] = [await open(4), await open(4)];
+    const [renewed, silent] = [await open(10), await open(10)];
     const end = ended(silent);
     await renewed.updateSecret(Buffer.from(provider.token(allScopes)), 'it expires');
     expect(await end).toContain("the token of user 'alice' has expired");

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'amqplib';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { useCluster } from '../processes/support.ts';
 import { until } from './brokers.ts';
@@ -92,7 +92,7 @@ describe('/metrics', () => {
 
   test('counts each queue on one node only, so that sums over nodes are right', async () => {
     await until(async () => (await total('rabbitmq_queue_messages_ready')) === 4, 30_000);
-    expect(await total('rabbitmq_queues')).toBe(2);
+    await expect.poll(() => total('rabbitmq_queues')).toBe(2);
     expect(await total('rabbitmq_global_messages_unroutable_dropped_total')).toBe(1);
     expect(await total('rabbitmq_global_messages_acknowledged_total')).toBe(1);
   });
@@ -100,11 +100,14 @@ describe('/metrics', () => {
   test('has series for each queue, also with names that need escapes', async () => {
     await until(async () => (await total('rabbitmq_queue_messages_ready', '/metrics/per-object')) === 4, 30_000);
     const query = '/metrics/detailed?family=queue_coarse_metrics&family=queue_metrics&family=queue_delivery_metrics';
-    const texts = (await Promise.all([1, 2, 3].map((node) => scrape(`${query}&vhost=%2F`, node)))).join('');
-    expect(texts).toContain('rabbitmq_detailed_queue_messages_ready{vhost="/",queue="metered"} 4\n');
-    expect(texts).toContain('rabbitmq_detailed_queue_messages_ready{vhost="/",queue="odd \\"name\\"\\\\"} 0\n');
-    expect(texts).toContain('rabbitmq_detailed_queue_messages_acked_total{vhost="/",queue="metered"} 1\n');
-    expect(texts).toMatch(/^rabbitmq_detailed_queue_head_message_timestamp\{vhost="\/",queue="metered"\} 1[0-9.]+$/m);
+    // A new leader has the time of the first message only with its next sample.
+    await vi.waitFor(async () => {
+      const texts = (await Promise.all([1, 2, 3].map((node) => scrape(`${query}&vhost=%2F`, node)))).join('');
+      expect(texts).toContain('rabbitmq_detailed_queue_messages_ready{vhost="/",queue="metered"} 4\n');
+      expect(texts).toContain('rabbitmq_detailed_queue_messages_ready{vhost="/",queue="odd \\"name\\"\\\\"} 0\n');
+      expect(texts).toContain('rabbitmq_detailed_queue_messages_acked_total{vhost="/",queue="metered"} 1\n');
+      expect(texts).toMatch(/^rabbitmq_detailed_queue_head_message_timestamp\{vhost="\/",queue="metered"\} 1[0-9.]+$/m);
+    }, 30_000);
     const other = await scrape(`${query}&vhost=other`);
     expect(other).not.toContain('queue="');
   });

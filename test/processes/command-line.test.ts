@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, test, vi } from 'vitest';
 import { commands } from '../../node/cli/commands.ts';
 import { commandHelp, generalHelp } from '../../node/cli/help.ts';
 import { runLine } from '../support/command-line.ts';
@@ -137,19 +137,24 @@ describe('queues and messages', () => {
 
 describe('the cluster', () => {
   test('is shown with its nodes and what is wrong', async () => {
-    const { out, code } = await warren('status');
-    expect(code).toBe(0);
-    expect(out).toMatch(/^cluster chaos: 3 of 3 nodes up/);
-    expect(out).toMatch(/^n3 +runs/m);
-    expect(out).toContain('nothing is wrong');
-    expect(await json('status')).toMatchObject({
-      nodes: [{ name: 'n1' }, { name: 'n2' }, { name: 'n3' }],
-      findings: [],
-    });
+    // While a leadership moves, there is a finding.
+    await vi.waitFor(async () => {
+      const { out, code } = await warren('status');
+      expect(code).toBe(0);
+      expect(out).toMatch(/^cluster chaos: 3 of 3 nodes up/);
+      expect(out).toMatch(/^n3 +runs/m);
+      expect(out).toContain('nothing is wrong');
+    }, 30_000);
+    await expect
+      .poll(() => json('status'))
+      .toMatchObject({
+        nodes: [{ name: 'n1' }, { name: 'n2' }, { name: 'n3' }],
+        findings: [],
+      });
   });
 
   test('is healthy', async () => {
-    expect(await json('health')).toEqual({ status: 'ok', reasons: [] });
+    await expect.poll(() => json('health')).toEqual({ status: 'ok', reasons: [] });
   });
 
   test('has the busiest queues on top', async () => {
@@ -161,7 +166,8 @@ describe('the cluster', () => {
   test('a node is drained, and works again', async () => {
     const leaderships = async () => (await cluster().leaderships())[1];
     expect(await warren('drain n2')).toMatchObject({ code: 0, out: expect.stringMatching(/^n2 can be stopped now/) });
-    expect(await leaderships()).toBe(0);
+    // These are the leaders that another node knows of.
+    await expect.poll(leaderships).toBe(0);
     // Viewers share an answer for a moment.
     await expect.poll(async () => (await warren('status')).out, { timeout: 10_000 }).toMatch(/^n2 +drained/m);
     expect(await json('drain n2 --end')).toMatchObject({ node: 'n2', drained: false });

@@ -85,13 +85,14 @@ describe.skipIf(isReleaseMissing(lastReleasedCommit))('a cluster of the last rel
     while (cluster.nodes.length < nodesMax) await grow();
     await expect.poll(obstacles, { timeout: spreadMillisecondsMax, interval: 500 }).toEqual([]);
 
-    const views = await Promise.all(cluster.nodes.map(statusOf));
-    const meta = views.flatMap(({ groups }) => groups.filter(({ name, lag }) => name === 'meta' && lag.length > 0));
-    expect(
-      meta.map(({ lag }) => lag.filter(({ learns }) => learns).length),
-      'nodes that learn the metadata',
-    ).toEqual([2]);
-    for (const { voters } of views[0]!.placements) expect(new Set(voters.map(zoneOf)).size).toBe(3);
+    const { placements } = await statusOf(cluster.nodes[0]!);
+    for (const { voters } of placements) expect(new Set(voters.map(zoneOf)).size).toBe(3);
+    // Only the leader of the metadata knows its learners, and the leadership may be on its way to another node.
+    const learners = async () =>
+      (await Promise.all(cluster.nodes.map(statusOf)))
+        .flatMap(({ groups }) => groups.filter(({ name, lag }) => name === 'meta' && lag.length > 0))
+        .map(({ lag }) => lag.filter(({ learns }) => learns).length);
+    await expect.poll(learners, { interval: 500 }).toEqual([2]);
 
     const lost = cluster.nodes.filter(({ number }) => zoneOf(number) === 'b');
     await Promise.all(lost.map((node) => node.kill()));

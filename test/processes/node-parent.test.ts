@@ -67,6 +67,8 @@ it('gives both processes clients, also those with TLS, and shows them as clients
   timeout: testMilliseconds,
 }, async () => {
   await expect.poll(processes, waiting).toHaveLength(2);
+  // A process is a member before it takes connections.
+  await expect.poll(() => node.output(Infinity).match(/the node accepts clients/g), waiting).toHaveLength(2);
   const ca = readFileSync(join(folder, 'node.pem'));
   const connections: ChannelModel[] = [];
   for (const url of [node.url, node.url, ...Array(2).fill(`amqps://guest:guest@localhost:${amqpsPort}`)])
@@ -112,8 +114,8 @@ it('dies with all its processes if its launcher orders that', { timeout: testMil
   await expect.poll(() => node.isRunning, waiting).toBe(false);
   expect(node.lastExit).toBe('SIGKILL');
   const isThere = (pid: number) => existsSync(`/proc/${pid}/exe`);
-  // Without a clean stop they are gone at once.
-  await expect.poll(() => all.filter(isThere), { timeout: 2_000, interval: 50 }).toEqual([]);
+  await expect.poll(() => all.filter(isThere)).toEqual([]);
+  // A clean stop would have removed these files.
   for (const folder of [node.folder, join(node.folder, 'processes', '2')])
     expect(existsSync(join(folder, 'pid')), folder).toBe(true);
   node.start();

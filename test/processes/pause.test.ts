@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelModel, type ConsumeMessage, connect } from 'amqplib';
 import { expect, test } from 'vitest';
+import { askViews, followersOnceStable } from '../../chaos/ask.ts';
 import { Workload } from '../../chaos/workload.ts';
 import { measureStall } from '../bench/failures.ts';
 import { checkHistory, History } from '../history.ts';
@@ -58,6 +59,8 @@ async function pauseLeader(attempt: number): Promise<Timed> {
 test('a node that resumes starts no election where others lead', async () => {
   const [witness, other] = cluster().nodes;
   const ledByOthers = async () => (await witness!.view()).groups.filter(({ leader }) => leader !== other!.number);
+  // Leaderships that return to the node which was paused before raise terms, too.
+  await followersOnceStable([], () => askViews(cluster().nodes.map(({ http }) => http)), 60_000);
   const before = await ledByOthers();
   other!.pause();
   await sleep(3000);

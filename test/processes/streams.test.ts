@@ -99,23 +99,25 @@ test('readers are listed with what they have not acknowledged, also those that a
     { name: 'search', behind: 0, next_offset: 2 },
   ]);
   const { http } = cluster().nodes[1]!;
-  const series = await (await fetch(`${http}/metrics/detailed?family=stream_consumer_metrics`)).text();
-  expect(series).toContain('rabbitmq_detailed_stream_consumer_max_offset_lag{vhost="/",queue="events"} 1\n');
-  const asked = await Promise.all(
-    cluster().nodes.map(async (node) =>
-      (await fetch(`${node.http}/metrics/detailed?family=queue_coarse_metrics`)).text(),
-    ),
-  );
+  const series = async () => (await fetch(`${http}/metrics/detailed?family=stream_consumer_metrics`)).text();
+  await expect.poll(series).toContain('rabbitmq_detailed_stream_consumer_max_offset_lag{vhost="/",queue="events"} 1\n');
+  const asked = () =>
+    Promise.all(
+      cluster().nodes.map(async (node) =>
+        (await fetch(`${node.http}/metrics/detailed?family=queue_coarse_metrics`)).text(),
+      ),
+    );
   // Nothing waits for a consumer.
-  expect(asked.join('').match(/^rabbitmq_\w+\{.*queue="events"\} [^0]$/gm)).toEqual([
-    'rabbitmq_detailed_queue_messages{vhost="/",queue="events"} 2',
-  ]);
-  expect((await warren('streams --name events')).out).toMatch(/ 2 +1 +\S+\/s\n$/);
+  const aboveZero = async () => (await asked()).join('').match(/^rabbitmq_\w+\{.*queue="events"\} [^0]$/gm);
+  await expect.poll(aboveZero).toEqual(['rabbitmq_detailed_queue_messages{vhost="/",queue="events"} 2']);
+  await expect.poll(async () => (await warren('streams --name events')).out).toMatch(/ 2 +1 +\S+\/s\n$/);
   // The place is stored once a second.
   await new Promise((resolve) => setTimeout(resolve, 1_500));
   await connection.close();
   await expect.poll(readers).toEqual([{ name: 'billing', connection: null, next_offset: 1, behind: 1 }]);
-  expect((await warren('streams show events')).out).toMatch(/\nbilling +1 +1 .*not connected\n$/);
+  await expect
+    .poll(async () => (await warren('streams show events')).out)
+    .toMatch(/\nbilling +1 +1 .*not connected\n$/);
   await warren('queues declare plain');
   const refused = await warren('streams delete plain');
   expect([refused.code, refused.errors]).toEqual([1, expect.stringContaining("queue 'plain' is no stream")]);

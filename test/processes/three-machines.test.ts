@@ -76,9 +76,13 @@ test('nodes on three machines form a cluster', async (context) => {
   const [, user] = /^default\.user = (\S+)/m.exec(settings!)!;
   const [, password] = /^default\.password = (\S+)/m.exec(settings!)!;
   const login = `--http 10.0.0.2:15672 --user ${user} --password ${password}`;
-  const asked = run(3, `npx warren status ${login}`);
-  let status = '';
-  asked.stdout!.on('data', (text) => (status += text));
-  await new Promise((resolve) => asked.once('close', resolve));
-  expect(status).toContain('3 of 3 nodes up');
+  const status = async () => {
+    const asked = run(3, `npx warren status ${login}`);
+    let out = '';
+    asked.stdout!.on('data', (text) => (out += text));
+    await new Promise((resolve) => asked.once('close', resolve));
+    return out;
+  };
+  // A node accepts clients once it reaches a majority, which may be before it reaches all.
+  await expect.poll(status).toContain('3 of 3 nodes up');
 });

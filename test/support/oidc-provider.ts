@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 /** Programs get their tokens with this id and secret; the web UI has the id `ui` and no secret. */
 export const program = { id: 'program', secret: 'of-the-program' };
 
-/** The resource whose tokens last four seconds. */
+/** The resource whose tokens last ten seconds. */
 export const shortLived = 'urn:short-lived';
 
 export interface OidcOptions {
@@ -56,7 +56,7 @@ export async function startOidcProvider({ resource, scopes, redirects }: OidcOpt
       resourceIndicators: {
         enabled: true,
         getResourceServerInfo: (_: unknown, name: string) =>
-          name === shortLived ? { ...resourceServer, accessTokenTTL: 4 } : resourceServer,
+          name === shortLived ? { ...resourceServer, accessTokenTTL: 10 } : resourceServer,
         useGrantedResource: () => true,
       },
     },

@@ -49,7 +49,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     return ((await response.json()) as { messages: number }).messages;
   };
   /** The replica that answers may be a moment behind the change. */
-  const settles = (queue: string, count: number) => until(async () => (await depth(queue)) === count, 5_000);
+  const settles = (queue: string, count: number) => until(async () => (await depth(queue)) === count, 30_000);
   const picture = async (page: Page, name: string) => {
     if (!takesPictures) return;
     mkdirSync(pictures, { recursive: true });
@@ -200,11 +200,12 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     const channel = await fill('tired.dead', 0);
     const terms = { 'x-queue-type': 'quorum', 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'tired.dead' };
     await channel.assertQueue('tired', { arguments: terms });
-    for (let sent = 0; sent < 4; sent++) channel.sendToQueue('tired', Buffer.from('x'), { persistent: true });
+    const count = 60;
+    for (let sent = 0; sent < count; sent++) channel.sendToQueue('tired', Buffer.from('x'), { persistent: true });
     await channel.waitForConfirms();
-    for (let got = 0; got < 4; got++)
+    for (let got = 0; got < count; got++)
       channel.reject((await channel.get('tired')) || expect.fail('a message is missing'), false);
-    await settles('tired.dead', 4);
+    await settles('tired.dead', count);
     const page = await visitors().enter(at('#/queues/%2F/tired.dead'));
     const redrive = async (pace: string) => {
       await page.getByRole('button', { name: 'Redrive…' }).click();
@@ -219,7 +220,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     expect(await depth('tired.dead')).toBeGreaterThan(0);
     await redrive('10000');
     await page.getByText('The last redrive is done').waitFor();
-    await settles('tired', 4);
+    await settles('tired', count);
     await settles('tired.dead', 0);
   });
 

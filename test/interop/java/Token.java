@@ -1,4 +1,4 @@
-// Logs in by tokens that the client fetches itself. It sends a new one on the same connection before the last one expires, after four seconds. Another
+// Logs in by tokens that the client fetches itself. It sends a new one on the same connection before the last one expires, after ten seconds. Another
 // connection keeps its first token. Arguments: a port, the provider's address for tokens, the resource, the scopes.
 
 import com.rabbitmq.client.ConnectionFactory;

@@ -81,7 +81,8 @@ const service = await NestFactory.createMicroservice(Application, {
 });
 await service.listen();
 const client = ClientProxyFactory.create({ transport: Transport.RMQ, options });
-const request = (pattern, data) => firstValueFrom(client.send(pattern, data).pipe(timeout(5000)));
+const request = (pattern, data, milliseconds = 30_000) =>
+  firstValueFrom(client.send(pattern, data).pipe(timeout(milliseconds)));
 
 say(`answered ${await request('total', [1, 2, 3])}`);
 const answers = await Promise.all(Array.from({ length: 100 }, (_, i) => request('total', [i, i])));
@@ -101,7 +102,7 @@ assert.equal((await input.next()).value, 'done');
 let answer = null;
 for (const deadline = Date.now() + 30_000; answer === null && Date.now() < deadline; ) {
   await new Promise((resolve) => setTimeout(resolve, 200));
-  answer = await request('total', [20, 22]).catch(() => null);
+  answer = await request('total', [20, 22], 5000).catch(() => null);
 }
 say(`answered ${answer}`);
 

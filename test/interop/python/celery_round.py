@@ -23,7 +23,7 @@ try:
     fails.delay().get(timeout=20)
 except ValueError as error:
     say("failed %s" % error)
-assert app.control.ping(timeout=2), "no worker heard the broadcast"
+assert app.control.ping(timeout=30, limit=1), "no worker heard the broadcast"
 say("ping")
 
 say("kill 1")

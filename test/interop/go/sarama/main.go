@@ -82,6 +82,8 @@ func main() {
 	config.Producer.Retry.Max = 100
 	config.Net.MaxOpenRequests = 1
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
+	// By default Sarama drops the offsets of its last commit if the coordinator moves for more than a second.
+	config.Consumer.Offsets.Retry.Max = 100
 	admin := must(sarama.NewClusterAdmin(servers, config))
 	check(admin.CreateTopic(name, &sarama.TopicDetail{NumPartitions: 3, ReplicationFactor: 3}, false))
 	fmt.Println("created")
