@@ -68,9 +68,9 @@ export class MetadataLease {
   #topologyVersion = -1;
   /** A version of the metadata at or after the last change of the topology. */
   #topologyAt = 0;
-  /** Whether the metadata requires contact, and the two versions that this was computed from. */
-  #contactNeed = { machineVersion: -1, membersVersion: -1, isNeeded: false };
-  /** The lowest version of the metadata seen here that requires contact. */
+  /** Whether the metadata requires contact, and the versions and members that this was computed from. */
+  #contactNeed = { machineVersion: -1, membersVersion: -1, members: new Set<number>(), isNeeded: false };
+  /** The lowest version of the metadata from which on contact is known to have been required without a break. */
   #contactSince = Number.POSITIVE_INFINITY;
   /** Nodes fenced while they were required to have contact, each with a version of the metadata that contains the fence. */
   readonly #fenced = new Map<number, number>();
@@ -147,12 +147,16 @@ export class MetadataLease {
     const { machineVersion, membersVersion } = this.#context.metadata;
     const need = this.#contactNeed;
     if (need.machineVersion === machineVersion && need.membersVersion === membersVersion) return need.isNeeded;
-    const members = [...this.#context.metadata.members()].filter(
-      ({ state }) => state === 'member' || state === 'leaving',
-    );
-    const isNeeded =
-      isInForce('contact', machineVersion) && this.#context.nodes.count(members.map(({ node }) => node)) > 1;
-    this.#contactNeed = { machineVersion, membersVersion, isNeeded };
+    const members = new Set<number>();
+    for (const { node, state } of this.#context.metadata.members())
+      if (state === 'member' || state === 'leaving') members.add(node);
+    const isNeeded = isInForce('contact', machineVersion) && this.#context.nodes.count([...members]) > 1;
+    this.#contactNeed = { machineVersion, membersVersion, members, isNeeded };
+    // Among entries that were applied together, one may have left a single node, and a fenced process may be at just that one.
+    if (!isNeeded || [...need.members].some((member) => !members.has(member))) {
+      this.#contactSince = Number.POSITIVE_INFINITY;
+      this.#fenced.clear();
+    }
     return isNeeded;
   }
 
@@ -257,10 +261,7 @@ export class MetadataLease {
 
   #noteNodes(): void {
     const { metadata, peers } = this.#context;
-    this.#contactSince = this.#needsContact()
-      ? Math.min(this.#contactSince, metadata.appliedIndex)
-      : Number.POSITIVE_INFINITY;
-    if (!this.#needsContact()) this.#fenced.clear();
+    if (this.#needsContact()) this.#contactSince = Math.min(this.#contactSince, metadata.appliedIndex);
     for (const { node, incarnation, fencedTo } of metadata.nodes()) {
       const isOpen = incarnation > fencedTo;
       // Entries that are applied together may open an incarnation and fence it: other nodes may have heard it in between.

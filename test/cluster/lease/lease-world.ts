@@ -151,17 +151,21 @@ export class LeaseNode {
   #metadata() {
     const applied = () => this.appliedIndex;
     const { world } = this;
+    const hasFurther = () => world.alone !== null && applied() < world.alone.from;
+    const isAlone = () => world.alone !== null && applied() >= world.alone.from && applied() < world.alone.to;
     return {
       nodes: () => [...this.#records.values()] as NodeRecord[],
-      membersVersion: 1,
+      get membersVersion() {
+        return hasFurther() ? 2 : 1;
+      },
       members: () =>
-        this.world.nodes.map((node) => {
+        [...world.nodes, ...(hasFurther() ? [world.nodes.length + 1] : [])].map((node) => {
           const described = { zone: '', processOf: this.world.processOf(node), doors: {} };
           return { node, state: 'member', described } as unknown as MemberRecord;
         }),
       // Stands for every reason why contact is not required, such as a cluster of one node.
       get machineVersion() {
-        return world.needsContact && applied() < world.needsContactUntil ? since.contact : since.contact - 1;
+        return world.needsContact && !isAlone() ? since.contact : since.contact - 1;
       },
       get appliedIndex() {
         return applied();
@@ -371,8 +375,8 @@ export class LeaseWorld {
   /** Additional delay of frames about leases. */
   frameDelay: (kind: number) => number = () => 0;
   readonly needsContact: boolean;
-  /** From this entry on, contact is no longer required. */
-  needsContactUntil = Number.POSITIVE_INFINITY;
+  /** The entries [from, to) require no contact. The first of them removes a further member, which takes no other part in this world. */
+  alone: { readonly from: number; readonly to: number } | null = null;
   /** The first process of a process's node. */
   readonly processOf: (process: number) => number;
   readonly #cuts = new Map<string, (() => void)[]>();

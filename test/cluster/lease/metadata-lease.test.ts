@@ -272,13 +272,36 @@ describe('a node that needs contact', () => {
       const { world, leader, node, other } = leftBehind(51);
       world.frameDelay = (kind) => (kind === FrameKind.leaseRequest ? 10_000 : 0);
       world.heal(true);
-      world.needsContactUntil = leader.appliedIndex + 1;
+      world.alone = { from: leader.appliedIndex + 1, to: Number.POSITIVE_INFINITY };
       other.declare('alone');
       expect(world.until(() => node.isFresh, 100)).toBe(true);
       world.cut(node.node, leader.node);
       world.cut(leader.node, node.node);
       const declaration = other.declare('later');
       world.run(200);
+      expect([node.isFresh, declaration.answeredAt]).toEqual([true, null]);
+    });
+
+    test('is waited for again if contact was not required between two entries that the leader applies together', () => {
+      const { world, leader, node, other } = leftBehind(51);
+      world.frameDelay = (kind) => (kind === FrameKind.leaseRequest ? 10_000 : 0);
+      world.heal(true);
+      const from = leader.appliedIndex + 2;
+      world.alone = { from, to: from + 1 };
+      other.declare('before');
+      world.run(60);
+      world.cut(node.node, leader.node);
+      world.cut(leader.node, node.node);
+      leader.run(() => {
+        leader.propose('a node has left');
+        leader.propose('another has joined');
+      });
+      world.run(20);
+      // Only the first of the two has reached the node.
+      node.appliedIndex = from;
+      node.lease.metadataMoved();
+      const declaration = other.declare('later');
+      world.run(contactMilliseconds + 200);
       expect([node.isFresh, declaration.answeredAt]).toEqual([true, null]);
     });
 
