@@ -41,9 +41,12 @@ async function alignedBuffer(handle: fs.promises.FileHandle): Promise<Buffer | n
   // Large buffers begin right after the header of their page.
   for (let tried = 0; tried < blockBytes; tried += addressStep) {
     const shift = (2 * blockBytes - addressStep - tried) % blockBytes;
-    // Any other error is about the file's first block, and belongs to whoever reads that.
-    const isRefused = await handle.read(whole, shift, blockBytes, 0).then(() => false, isRefusal);
-    if (!isRefused) return whole.subarray(shift, shift + pieceBytes);
+    try {
+      await handle.read(whole, shift, blockBytes, 0);
+      return whole.subarray(shift, shift + pieceBytes);
+    } catch (error) {
+      if (!isRefusal(error as NodeJS.ErrnoException)) throw error;
+    }
   }
   return null;
 }

@@ -30,8 +30,8 @@ export interface Disk {
   list(path: string): Promise<string[]>;
   /**
    * `create`: the file must not exist (fails with code EEXIST). `overwrite`: it exists, and nobody needs its content; fails with code EMLINK if it has
-   * another name, such as in a copy made of links. `direct`: reads past the system's cache, or like `read` if that is impossible. The
-   * file must not be removed while it is open like this.
+   * another name, such as in a copy made of links. `direct`: reads past the system's cache, or like `read` if that is impossible. Opening it
+   * so reads the first block, and may fail with code EIO. The file must not be removed while it is open like this.
    */
   open(path: string, mode: OpenMode): Promise<DiskFile>;
   /** The content of a small file, or null if it does not exist. */

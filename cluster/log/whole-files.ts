@@ -1,6 +1,7 @@
 // The callbacks of disk and clock as promises, for code that is not on the hot path.
 
 import type { Clock, Disk, DiskFile } from '../ports.ts';
+import { isDamage } from './errors.ts';
 
 export function writeAll(handle: DiskFile, buffers: readonly Uint8Array[], offset: number): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -108,14 +109,16 @@ export async function isOnDisk(disk: Disk, path: string, from: number, to: numbe
       if (direct.isDirect !== true) return null;
       for (let at = from; at < to; at += pieceBytes) {
         const length = Math.min(pieceBytes, to - at);
-        // After a failed write-back a file may have no blocks for bytes in the cache: ext4 then refuses this read.
-        const stored = await readBytes(direct, at, length).catch(() => null);
-        if (stored === null || !stored.equals(await readBytes(cached, at, length))) return false;
+        if (!(await readBytes(direct, at, length)).equals(await readBytes(cached, at, length))) return false;
       }
       return true;
     } finally {
       await direct.close();
     }
+  } catch (error) {
+    // After a failed write-back a file may have no blocks for bytes in the cache: ext4 then refuses to read past it.
+    if (isDamage(error)) return false;
+    throw error;
   } finally {
     await cached.close();
   }

@@ -318,7 +318,7 @@ export class Segments {
   scrub(id: SegmentId, visit: VisitBlock): Promise<true | null> {
     const { disk, clock } = this.#context;
     return this.#using(id, async () => {
-      const file = await disk.open(pathOf(id), 'direct');
+      const file = await disk.open(pathOf(id), 'direct').catch(throwAsDamage);
       try {
         await eachBlockOf(await open(file, file.size, id), clock, visit);
       } finally {
@@ -426,8 +426,13 @@ async function readPart(file: DiskFile, at: number, length: number): Promise<Buf
   try {
     return await readBytes(file, at, length);
   } catch (error) {
-    throw isDamage(error) ? new SegmentError((error as Error).message) : error;
+    throwAsDamage(error);
   }
+}
+
+/** Bytes that the disk cannot read are damage of their segment. Other errors stay as they are. */
+function throwAsDamage(error: unknown): never {
+  throw isDamage(error) ? new SegmentError((error as Error).message) : error;
 }
 
 type VisitBlock = (row: BlockRow, block: Buffer) => Promise<void> | void;

@@ -1,15 +1,15 @@
 // Requirements for every Disk, on a real folder and in memory.
 
 import { execFileSync } from 'node:child_process';
-import { constants, fstatSync, promises, readdirSync, readFileSync } from 'node:fs';
+import { constants, fstatSync, readdirSync, readFileSync } from 'node:fs';
 import { link, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { createDisk } from '../../cluster/os.ts';
 import { blockBytesOf, blockBytesOfTotal, durableWriteFlag } from '../../cluster/os-disk.ts';
 import type { Disk, DiskFile } from '../../cluster/ports.ts';
-import { createMemoryDisk, diskError } from '../support/memory-disk.ts';
+import { createMemoryDisk } from '../support/memory-disk.ts';
 
 const folders: string[] = [];
 afterEach(async () => {
@@ -242,34 +242,6 @@ describe('disk: real', () => {
     await direct.close();
     expect(bytesRead() - before).toBeLessThan(10_000_000);
   });
-
-  it.skipIf(process.platform !== 'linux')(
-    'opens a file whose first block cannot be read: only the read fails',
-    async ({ skip }) => {
-      const disk = await prepare();
-      const file = await disk.open('file', 'create');
-      await write(file, [Buffer.alloc(10_000, 1)], 0);
-      await sync(file);
-      await file.close();
-      const open = promises.open;
-      const opening = vi.spyOn(promises, 'open').mockImplementationOnce(async (...words) => {
-        const handle = await open(...words);
-        const readSound = handle.read.bind(handle);
-        // As on a device, the system checks the address of the buffer before it meets the bad sector.
-        const readBad = async (buffer: Buffer, at: number, length: number, position: number) => {
-          const result = await readSound(buffer, at, length, position);
-          if (position === 0) throw diskError('EIO', 'file');
-          return result;
-        };
-        return Object.assign(handle, { read: readBad });
-      });
-      const direct = await disk.open('file', 'direct').finally(() => opening.mockRestore());
-      skip(direct.isDirect !== true, 'this file system cannot read past its cache');
-      await expect(read(direct, 0, 10)).rejects.toMatchObject({ code: 'EIO' });
-      expect(await read(direct, 5000, 10)).toEqual(Buffer.alloc(10, 1));
-      await direct.close();
-    },
-  );
 
   it('removes a folder only when it is empty', async () => {
     const disk = await prepare();

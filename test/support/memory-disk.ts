@@ -114,6 +114,8 @@ export interface MemoryDisk extends Disk {
   readonly counts: Record<DiskOperation, number>;
 }
 
+/** Read when a file is opened past the cache. */
+const firstBlockBytes = 4096;
 const bytesWithoutCapacity = 2 ** 40;
 const fastest: DiskLatency = { leastMilliseconds: 0, mostMilliseconds: 0, bytesPerMillisecond: Infinity };
 
@@ -193,6 +195,7 @@ class SimulatedDisk implements MemoryDisk {
       }
       if (inode === undefined) throw diskError('ENOENT', path);
       if (inode === 'folder') throw diskError('EISDIR', path);
+      if (mode === 'direct' && this.dropsLostBlocks && inode.hasLost(0, firstBlockBytes)) throw diskError('EIO', path);
       return new Handle(this, inode, path, mode);
     });
   }

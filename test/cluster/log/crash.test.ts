@@ -100,10 +100,11 @@ describe('torn or damaged', () => {
   async function lostByTheSystem(
     fails: (disk: MemoryDisk, log: Log, add: () => void) => Promise<void>,
     system: Partial<Pick<MemoryDisk, 'hasDirectReads' | 'dropsLostBlocks'>>,
+    firstEntryBytes: number,
   ) {
     const { disk, log } = await open({ fileBytesMax: 300_000 });
     Object.assign(disk, system);
-    await append(log, write(1, { entries: entries(1, 1, 20, 1) }));
+    await append(log, write(1, { entries: entries(1, 1, 20, 1, firstEntryBytes) }));
     log.onFatal = () => {};
     await fails(disk, log, () => log.append([write(1, { entries: entries(1, 21, 30, 1, 16_000) })], () => {}));
     disk.kill();
@@ -147,7 +148,8 @@ describe('torn or damaged', () => {
     async (_what, fails) => {
       for (const system of [{}, { hasDirectReads: false }, { dropsLostBlocks: true }])
         for (let seed = 0; seed < 12; seed++) {
-          const disk = await lostByTheSystem(fails, system);
+          // The loss begins in the file's first block, or after it.
+          const disk = await lostByTheSystem(fails, system, seed % 2 === 0 ? 100 : 1_000);
           disk.crash(createMemoryRandom(seed));
           const again = await reopen(disk, { fileBytesMax: 300_000, cacheBytesMax: 0 });
           expect(again.groups[0]!.damage).toEqual([]);

@@ -105,6 +105,24 @@ it('is removed only once the search for damage has read it', async () => {
   expect([segments.has(id), disk.paths().length]).toEqual([false, 0]);
 });
 
+it('counts as damaged if it cannot be opened past the cache, because its first block is unreadable', async () => {
+  const disk = createMemoryDisk();
+  const clock = createMemoryClock();
+  const damaged: unknown[] = [];
+  const segments = new Segments({ disk, clock, readsMax: 2, damaged: (id) => damaged.push(id) });
+  const id = { group: 5, range: 1 };
+  await segments.write(id, async ({ blocks }) => {
+    blocks.begin(1, 0);
+    blocks.add(message('abc'), 1);
+  });
+  // The file is open already, with its first block in the cache.
+  await Promise.all([segments.eachBlock(id, () => {}), clock.run(10)]);
+  disk.failNext('open', 'EIO');
+  expect(await segments.scrub(id, () => {})).toBeNull();
+  expect(damaged).toMatchObject([id]);
+  expect(segments.has(id)).toBe(false);
+});
+
 it('survives a loss of power at any operation: a segment is there as a whole, or not at all', async () => {
   const random = createMemoryRandom(5);
   for (let stopAt = 1; stopAt < 30; stopAt++) {
