@@ -76,6 +76,7 @@ it('is inconclusive when a command was stopped, which may have found a failure',
   );
   expect(outcome).toBe('inconclusive');
   expect(lines).toContain('a       seeds passed: 4');
+  expect(lines.at(-1)).toBe('inconclusive: nothing failed, but the soak was stopped during a');
 });
 
 it('waits for the command that runs at the end of the time, and counts its failure', async () => {

@@ -131,10 +131,13 @@ function summaryOf(tallies: readonly Tally[], outcome: SoakOutcome): string[] {
       '',
     );
   const unfinished = tallies.filter(isUnfinished).map(({ suite }) => suite.name);
+  const why = tallies.some(({ wasStopped }) => wasStopped)
+    ? 'the soak was stopped during'
+    : 'the time was too short for';
   const verdicts: Record<SoakOutcome, string> = {
     clean: 'clean: nothing failed',
     failed: `failed: ${replays.length} of the commands`,
-    inconclusive: `inconclusive: nothing failed, but the time was too short for ${unfinished.join(', ')}`,
+    inconclusive: `inconclusive: nothing failed, but ${why} ${unfinished.join(', ')}`,
   };
   return [...lines, verdicts[outcome]];
 }
