@@ -55,17 +55,14 @@ const judgingTimes = [
   'test/interop/connections-api.test.ts',
 ];
 
-/** A wait for a state ends as soon as that is there, so its limit only has to outlast a busy machine. */
-const waits = { expect: { poll: { timeout: 30_000 } } };
-
-/** Tests that start processes. */
-const processes = { testTimeout: 180_000, hookTimeout: 60_000 };
+/** Tests that start processes. A wait for a state ends as soon as that is there, so its limit only has to outlast a busy machine. */
+const processes = { testTimeout: 180_000, hookTimeout: 60_000, expect: { poll: { timeout: 30_000 } } };
 /** One file at a time, after all others. */
 const alone = { ...processes, fileParallelism: false };
 
 const project = (name: string, include: string[], options: object = {}) => ({
   resolve: { alias: { 'raft-ts': raft, '#raft-ts': raft, 'warren-client': client } },
-  test: { name, root, include, environment: 'node', ...waits, ...options },
+  test: { name, root, include, environment: 'node', ...options },
 });
 
 export default defineConfig({

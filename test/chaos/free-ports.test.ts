@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { freePorts, reservePorts } from '../../chaos/free-ports.ts';
 
@@ -33,9 +33,10 @@ test('the ports of another process are reserved until it dies', async () => {
 });
 
 test('a port with a listener is refused, and its block stays available', async () => {
-  const server = createServer().listen(0, '127.0.0.1');
+  // Neither the system nor `freePorts` hands this port out.
+  const port = 11_995;
+  const server = createServer().listen(port, '127.0.0.1');
   await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
   expect(await reservePorts([port])).toBe(false);
   await once(server.close(), 'close');
   expect(await reservePorts([port])).toBe(true);

@@ -60,7 +60,7 @@ test('a paused or dead node delays no list for long, and is named', async () => 
   expect(paused).toMatchObject({ nodes: ['n1', 'n2'], missing: 'n3 (slow)' });
   expect(paused.milliseconds).toBeLessThan(3_000);
   await third.kill();
-  await expect.poll(listed).toMatchObject({ nodes: ['n1', 'n2'], missing: 'n3 (unreachable)' });
+  await expect.poll(listed, { timeout: 3_000 }).toMatchObject({ nodes: ['n1', 'n2'], missing: 'n3 (unreachable)' });
   third.start();
   await cluster().waitHealthy();
   await Promise.all(clients.slice(0, 2).map((client) => client.close()));

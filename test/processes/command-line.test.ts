@@ -166,7 +166,8 @@ describe('the cluster', () => {
   test('a node is drained, and works again', async () => {
     const leaderships = async () => (await cluster().leaderships())[1];
     expect(await warren('drain n2')).toMatchObject({ code: 0, out: expect.stringMatching(/^n2 can be stopped now/) });
-    // These are the leaders that another node knows of.
+    // The node itself leads nothing any more. Others hear of the new leaders a moment later.
+    expect((await cluster().leaderships(cluster().nodes[1]))[1]).toBe(0);
     await expect.poll(leaderships).toBe(0);
     // Viewers share an answer for a moment.
     await expect.poll(async () => (await warren('status')).out, { timeout: 10_000 }).toMatch(/^n2 +drained/m);
