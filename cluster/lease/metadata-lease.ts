@@ -152,8 +152,10 @@ export class MetadataLease {
       if (state === 'member' || state === 'leaving') members.add(node);
     const isNeeded = isInForce('contact', machineVersion) && this.#context.nodes.count([...members]) > 1;
     this.#contactNeed = { machineVersion, membersVersion, members, isNeeded };
-    // Among entries that were applied together, one may have left a single node, and a fenced process may be at just that one.
-    if (!isNeeded || [...need.members].some((member) => !members.has(member))) {
+    // Among entries that were applied together, one may have left a single node, and a fenced process may be at just that one. Members never come
+    // back, so those that have stayed were members in every version between.
+    const stayed = [...need.members].filter((member) => members.has(member));
+    if (!isNeeded || this.#context.nodes.count(stayed) < 2) {
       this.#contactSince = Number.POSITIVE_INFINITY;
       this.#fenced.clear();
     }

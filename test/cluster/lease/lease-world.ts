@@ -151,22 +151,17 @@ export class LeaseNode {
   #metadata() {
     const applied = () => this.appliedIndex;
     const { world } = this;
-    const hasFurther = () => world.alone !== null && applied() < world.alone.from;
-    const isAlone = () => world.alone !== null && applied() >= world.alone.from && applied() < world.alone.to;
     return {
       nodes: () => [...this.#records.values()] as NodeRecord[],
       get membersVersion() {
-        return hasFurther() ? 2 : 1;
+        return applied();
       },
       members: () =>
-        [...world.nodes, ...(hasFurther() ? [world.nodes.length + 1] : [])].map((node) => {
+        world.membersAt(applied()).map((node) => {
           const described = { zone: '', processOf: this.world.processOf(node), doors: {} };
           return { node, state: 'member', described } as unknown as MemberRecord;
         }),
-      // Stands for every reason why contact is not required, such as a cluster of one node.
-      get machineVersion() {
-        return world.needsContact && !isAlone() ? since.contact : since.contact - 1;
-      },
+      machineVersion: world.needsContact ? since.contact : since.contact - 1,
       get appliedIndex() {
         return applied();
       },
@@ -375,8 +370,8 @@ export class LeaseWorld {
   /** Additional delay of frames about leases. */
   frameDelay: (kind: number) => number = () => 0;
   readonly needsContact: boolean;
-  /** The entries [from, to) require no contact. The first of them removes a further member, which takes no other part in this world. */
-  alone: { readonly from: number; readonly to: number } | null = null;
+  /** The members that a version of the metadata lists. The world's own nodes go on, whatever it says. */
+  membersAt: (version: number) => readonly number[] = () => this.nodes;
   /** The first process of a process's node. */
   readonly processOf: (process: number) => number;
   readonly #cuts = new Map<string, (() => void)[]>();

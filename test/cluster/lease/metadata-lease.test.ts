@@ -232,6 +232,17 @@ describe('a node that needs contact', () => {
     expect(declaration.isVisible).toBe(true);
   });
 
+  test('delays declarations no longer than that either when it is removed, and never reports its removal', () => {
+    const world = started(5, 52, true);
+    const leader = world.leader()!;
+    const [gone, other] = others(world, leader.node) as [LeaseNode, LeaseNode];
+    const removal = leader.appliedIndex + 1;
+    world.membersAt = (version) => world.nodes.filter((node) => version < removal || node !== gone.node);
+    gone.kill();
+    fence(world, gone.node);
+    expect(world.until(isAnswered(other.declare('q')), contactMilliseconds + 200)).toBe(true);
+  });
+
   describe('and opens its next incarnation after a fence', () => {
     /** A follower that has ended its incarnation by itself and taken a new lease. The leader fences it, and stops waiting for that lease. */
     function leftBehind(seed: number) {
@@ -272,7 +283,8 @@ describe('a node that needs contact', () => {
       const { world, leader, node, other } = leftBehind(51);
       world.frameDelay = (kind) => (kind === FrameKind.leaseRequest ? 10_000 : 0);
       world.heal(true);
-      world.alone = { from: leader.appliedIndex + 1, to: Number.POSITIVE_INFINITY };
+      const alone = leader.appliedIndex + 1;
+      world.membersAt = (version) => (version < alone ? world.nodes : [node.node]);
       other.declare('alone');
       expect(world.until(() => node.isFresh, 100)).toBe(true);
       world.cut(node.node, leader.node);
@@ -286,9 +298,10 @@ describe('a node that needs contact', () => {
       const { world, leader, node, other } = leftBehind(51);
       world.frameDelay = (kind) => (kind === FrameKind.leaseRequest ? 10_000 : 0);
       world.heal(true);
-      const from = leader.appliedIndex + 2;
-      world.alone = { from, to: from + 1 };
-      other.declare('before');
+      const alone = leader.appliedIndex + 1;
+      const joined = [4, 5].find((member) => world.processOf(member) !== node.node)!;
+      world.membersAt = (version) =>
+        version < alone ? world.nodes : version === alone ? [node.node] : [node.node, joined];
       world.run(60);
       world.cut(node.node, leader.node);
       world.cut(leader.node, node.node);
@@ -298,7 +311,7 @@ describe('a node that needs contact', () => {
       });
       world.run(20);
       // Only the first of the two has reached the node.
-      node.appliedIndex = from;
+      node.appliedIndex = alone;
       node.lease.metadataMoved();
       const declaration = other.declare('later');
       world.run(contactMilliseconds + 200);
