@@ -8,7 +8,7 @@
 //   - a live entry named by a stream can be read until the stream is closed.
 
 import type { SnapshotMeta } from '#raft-ts';
-import type { Clock, Disk } from '../ports.ts';
+import type { Clock, Disk, DiskFile } from '../ports.ts';
 import { FileKind } from './codec.ts';
 import { assert, isDamage, LogError } from './errors.ts';
 import type { LogFolder } from './folder.ts';
@@ -180,14 +180,15 @@ export class Snapshots {
     if (!snapshotStored) return;
     const path = snapshotPath(group, index, term);
     await this.#pins.use(path, async () => {
-      const handle = await this.#context.disk.open(path, mode);
+      let handle: DiskFile | undefined;
       try {
+        handle = await this.#context.disk.open(path, mode);
         await checkSnapshot(handle, 0, handle.size, path, take);
       } catch (error) {
         if (isDamage(error)) this.#pins.damaged(path);
         throw error;
       } finally {
-        await handle.close();
+        await handle?.close();
       }
     });
   }

@@ -370,7 +370,12 @@ export class Segments {
     const file = await this.#context.disk.open(segment.path, 'read').catch((error: NodeJS.ErrnoException) => {
       throw error.code === 'ENOENT' ? new SegmentError('it is missing') : error;
     });
-    return open(file, file.size, segment);
+    try {
+      return await open(file, file.size, segment);
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
   }
 
   #close(segment: Segment): void {

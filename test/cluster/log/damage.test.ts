@@ -410,6 +410,18 @@ describe('a scrub', () => {
     expect(log.status().scrubsDisk).toBe(true);
   });
 
+  it('keeps a snapshot that cannot be opened past the cache, as it keeps other damaged files', async () => {
+    const { disk, log, found } = await scrubbed(1_000_000);
+    disk.fault = (operation, path) =>
+      operation === 'open' && path === 'snapshots/2-60-1' ? diskError('EIO', path) : null;
+    log.scrub();
+    await turns(50);
+    expect(found).toEqual([{ group: 2, code: 'EIO' }]);
+    await log.resetGroup(2, unknownIndex, origin.configuration);
+    await log.close();
+    expect(aside(disk).map(({ path: name }) => name.replace(/\.damaged-\d+$/, ''))).toContain('snapshots/2-60-1');
+  });
+
   it('finds damage in entries and snapshots that groups still need', async () => {
     const { disk, log, found } = await scrubbed(1_000_000);
     /** Another pass begins a few steps after the last one. */

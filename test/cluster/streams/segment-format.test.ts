@@ -1,6 +1,6 @@
 // Format 1 of segments, byte for byte: files of released versions must be read for ever. And segments on a disk that fails, is damaged or loses power.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { StreamRecord } from '../../../cluster/index.ts';
 import { BlockWriter, encodeEnd, encodeHeader, readBlock } from '../../../cluster/streams/segment-format.ts';
 import { Segments, segmentsFolder } from '../../../cluster/streams/segments.ts';
@@ -121,6 +121,22 @@ it('counts as damaged if it cannot be opened past the cache, because its first b
   expect(await segments.scrub(id, () => {})).toBeNull();
   expect(damaged).toMatchObject([id]);
   expect(segments.has(id)).toBe(false);
+});
+
+it('is closed again if its header cannot be read', async () => {
+  const disk = createMemoryDisk();
+  const segments = new Segments({ disk, clock: createMemoryClock(), readsMax: 2, damaged: () => {} });
+  const id = { group: 5, range: 1 };
+  await segments.write(id, async ({ blocks }) => {
+    blocks.begin(1, 0);
+    blocks.add(message('abc'), 1);
+  });
+  disk.makeUnreadable(disk.paths()[0]!.path, 0, 1);
+  const file = await disk.open(disk.paths()[0]!.path, 'read');
+  const close = vi.spyOn(file, 'close');
+  vi.spyOn(disk, 'open').mockResolvedValueOnce(file);
+  expect(await segments.eachBlock(id, () => {})).toBeNull();
+  expect(close).toHaveBeenCalledOnce();
 });
 
 it('survives a loss of power at any operation: a segment is there as a whole, or not at all', async () => {
