@@ -21,10 +21,12 @@ const say = (line) => process.stdout.write(`${line}\n`);
 const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const seen = new Set();
 let redelivered = false;
+let answeringChannel = null;
 
 /** Settles each message by hand, as a program does that must not lose any. */
 class Orders {
   total(numbers, context) {
+    answeringChannel = context.getChannelRef();
     ack(context);
     return numbers.reduce((sum, number) => sum + number, 0);
   }
@@ -106,6 +108,8 @@ for (const deadline = Date.now() + 30_000; answer === null && Date.now() < deadl
 }
 say(`answered ${answer}`);
 
+// An answer may arrive before its confirm, and NestJS does not handle the error of one that is unconfirmed at the close.
+await answeringChannel.waitForConfirms();
 client.close();
 await service.close();
 process.exit(0);
