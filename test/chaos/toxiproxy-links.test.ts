@@ -8,9 +8,10 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { freePorts } from '../../chaos/free-ports.ts';
 import { Links } from '../../chaos/toxiproxy/links.ts';
 import { openToxiproxy, type ToxiproxyHandle } from '../../chaos/toxiproxy/open.ts';
-import { Client, freePort, isRealMissing, listening, realPath, until } from './toxiproxy-support.ts';
+import { Client, isRealMissing, listening, realPath, until } from './toxiproxy-support.ts';
 
 const servers = [
   { name: 'the embedded server', isMissing: false, use: 'embedded', kind: 'embedded' },
@@ -221,7 +222,7 @@ describe('a server', () => {
   );
 
   it('that is requested and missing gives a clear error', async () => {
-    const port = await freePort();
+    const [port] = await freePorts(1);
     await expect(openToxiproxy({ use: `localhost:${port}` })).rejects.toThrow(`at http://localhost:${port}`);
     await expect(openToxiproxy({ use: 'path', environment: {} })).rejects.toThrow('no toxiproxy-server on the PATH');
     await expect(openToxiproxy({ use: '/no/such/program' })).rejects.toThrow('ENOENT');

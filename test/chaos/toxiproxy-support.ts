@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { type AddressInfo, connect, type Server, type Socket } from 'node:net';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { cacheFolder, isMissing } from '../interop/programs.ts';
@@ -66,12 +66,4 @@ export async function until(condition: () => boolean): Promise<void> {
 export async function listening(server: Server): Promise<AddressInfo> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return server.address() as AddressInfo;
-}
-
-/** Returns a port without a listener. */
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  const { port } = await listening(server);
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }

@@ -5,10 +5,11 @@ import { createHash } from 'node:crypto';
 import { createServer, type Server, type Socket } from 'node:net';
 import { Toxiproxy } from 'toxiproxy-node-client';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { freePorts } from '../../chaos/free-ports.ts';
 import { openToxiproxy } from '../../chaos/toxiproxy/open.ts';
 import { ToxiproxyServer } from '../../chaos/toxiproxy/server.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
-import { Client, freePort, isRealMissing, listening, realPath, until } from './toxiproxy-support.ts';
+import { Client, isRealMissing, listening, realPath, until } from './toxiproxy-support.ts';
 
 const random = createMemoryRandom(1);
 
@@ -119,7 +120,7 @@ describe.each(servers.filter((server) => !server.isMissing))('$name', ({ open })
     });
 
     it('closes a client whose upstream is down', async () => {
-      const gone = await freePort();
+      const [gone] = await freePorts(1);
       const proxy = await api.createProxy({ name: 'q', listen: '127.0.0.1:0', upstream: `127.0.0.1:${gone}` });
       const client = await Client.connect(Number(proxy.listen.split(':')[1]));
       await client.closed();
