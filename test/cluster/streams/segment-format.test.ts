@@ -84,15 +84,22 @@ it('is set aside when it is damaged, until a sound one takes its place; a lost f
   expect([second.has(id), ...second.setAside()]).toEqual([false]);
 });
 
-it('is removed only once the search for damage has read it', async () => {
+/** A disk with one small segment. `damaged`: the segments that were reported as such. */
+async function oneSegment() {
   const disk = createMemoryDisk();
   const clock = createMemoryClock();
-  const segments = new Segments({ disk, clock, readsMax: 2, damaged: () => {} });
+  const damaged: unknown[] = [];
+  const segments = new Segments({ disk, clock, readsMax: 2, damaged: (id) => damaged.push(id) });
   const id = { group: 5, range: 1 };
   await segments.write(id, async ({ blocks }) => {
     blocks.begin(1, 0);
     blocks.add(message('abc'), 1);
   });
+  return { disk, clock, segments, id, damaged };
+}
+
+it('is removed only once the search for damage has read it', async () => {
+  const { disk, clock, segments, id } = await oneSegment();
   let isThere = false;
   const scrubbing = segments.scrub(id, async () => {
     await segments.remove(id);
@@ -106,15 +113,7 @@ it('is removed only once the search for damage has read it', async () => {
 });
 
 it('counts as damaged if it cannot be opened past the cache, because its first block is unreadable', async () => {
-  const disk = createMemoryDisk();
-  const clock = createMemoryClock();
-  const damaged: unknown[] = [];
-  const segments = new Segments({ disk, clock, readsMax: 2, damaged: (id) => damaged.push(id) });
-  const id = { group: 5, range: 1 };
-  await segments.write(id, async ({ blocks }) => {
-    blocks.begin(1, 0);
-    blocks.add(message('abc'), 1);
-  });
+  const { disk, clock, segments, id, damaged } = await oneSegment();
   // The file is open already, with its first block in the cache.
   await Promise.all([segments.eachBlock(id, () => {}), clock.run(10)]);
   disk.failNext('open', 'EIO');
@@ -124,13 +123,7 @@ it('counts as damaged if it cannot be opened past the cache, because its first b
 });
 
 it('is closed again if its header cannot be read', async () => {
-  const disk = createMemoryDisk();
-  const segments = new Segments({ disk, clock: createMemoryClock(), readsMax: 2, damaged: () => {} });
-  const id = { group: 5, range: 1 };
-  await segments.write(id, async ({ blocks }) => {
-    blocks.begin(1, 0);
-    blocks.add(message('abc'), 1);
-  });
+  const { disk, segments, id } = await oneSegment();
   disk.makeUnreadable(disk.paths()[0]!.path, 0, 1);
   const file = await disk.open(disk.paths()[0]!.path, 'read');
   const close = vi.spyOn(file, 'close');
