@@ -139,7 +139,7 @@ export class LocalCluster {
     const deadline = performance.now() + milliseconds;
     for (const node of nodes) {
       while (!(await node.isHealthy())) {
-        if (!node.isRunning) throw new Error(`${node.name} has ended`);
+        if (!node.isRunning) throw node.ended();
         if (performance.now() > deadline) throw new Error(`${node.name} is not healthy after ${milliseconds} ms`);
         await sleep(50);
       }
@@ -281,8 +281,14 @@ export class LocalNode {
     return askHealth(this.http);
   }
 
-  view(): Promise<ClusterView> {
+  async view(): Promise<ClusterView> {
+    if (!this.isRunning) throw this.ended();
     return askView(this.http, viewMillisecondsMax);
+  }
+
+  /** The error for a node that should run, with the reason that it gave. */
+  ended(): Error {
+    return new Error(`${this.name} has ended with ${this.lastExit}:\n${this.output(2)}`);
   }
 
   output(lines = 25): string {
