@@ -37,6 +37,7 @@ import {
 } from '../../cluster/index.ts';
 import type { NodeConfig } from '../settings/config.ts';
 import { accessProblem } from './folder-access.ts';
+import { livenessOf, type ProcessName, processName } from './liveness.ts';
 
 export interface Identity {
   readonly format: 1;
@@ -77,14 +78,6 @@ export interface DataFolder {
   nextIncarnation(): number;
   /** Called at a clean stop, after the last write to the folder. */
   release(): void;
-}
-
-/** Identifies a process, so that a later one with the same process id is told apart. `start` is null where the system does not report it. */
-export interface ProcessName {
-  readonly pid: number;
-  readonly start: string | null;
-  /** The parent that has started it as one of several processes of a node, and without which it stops. */
-  readonly parent?: ProcessName;
 }
 
 export type DataFolderResult =
@@ -198,40 +191,14 @@ function openedFolder(config: NodeConfig, found: Identity | null, first: number,
   };
 }
 
-/** Whether this process is alive, and neither a zombie nor a later one with the same id. */
-export function isAlive(owner: ProcessName): boolean {
+/** Returns the id of a process that still uses the folder, and will end by itself: it was killed, or its parent has died. Null: there is none. */
+export function endingOwner(path: string): number | null {
   try {
-    process.kill(owner.pid, 0);
-  } catch (error) {
-    // EPERM: the process lives and belongs to another user.
-    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false;
-  }
-  const now = startOf(owner.pid);
-  if (now === 'ended') return false;
-  if (owner.start === null || now === null) return owner.pid !== process.pid;
-  return now === owner.start;
-}
-
-export function processName(pid: number): ProcessName {
-  return { pid, start: startOf(pid) };
-}
-
-/** Returns the id of a process that uses the folder although its parent has died, so that it is about to stop. Null: there is none. */
-export function orphanIn(path: string): number | null {
-  const owner = existsSync(path) ? livingOwner(path) : null;
-  return owner?.parent === undefined || isAlive(owner.parent) ? null : owner.pid;
-}
-
-/** Returns the boot id and start time of a process; 'ended' for a zombie; null without /proc, or without an entry there. */
-function startOf(pid: number): string | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    // The program's name is in parentheses and may contain anything, also parentheses.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    if (fields[0] === 'Z' || fields[0] === 'X') return 'ended';
-    const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
-    return `${boot}/${fields[19]}`;
+    const owner = livingOwner(path);
+    // A running parent starts its killed process again, so the folder stays in use.
+    return owner === null || livenessOf(owner.parent ?? owner) === 'running' ? null : owner.pid;
   } catch {
+    // The folder is new, or `checkDataFolder` says why it cannot be read.
     return null;
   }
 }
@@ -421,7 +388,7 @@ function ownerOf(path: string, incarnation: number): ProcessName | null {
   try {
     const content = Object(JSON.parse(readFileSync(incarnationFile(path, incarnation), 'utf8')));
     const owner = parseProcess(content);
-    if (owner === null || !isAlive(owner)) return null;
+    if (owner === null || livenessOf(owner) === 'ended') return null;
     const parent = parseProcess(Object(content.parent));
     return parent === null ? owner : { ...owner, parent };
   } catch {

@@ -17,17 +17,18 @@ import { configOfProcess, folderOfProcess } from '../processes/process-config.ts
 import type { NodeConfig } from '../settings/config.ts';
 import { type Note, readConfig } from '../settings/config-sources.ts';
 import { printable } from '../text.ts';
-import { checkDataFolder, openDataFolder, orphanIn, processName, strangersBeside } from './data-folder.ts';
+import { checkDataFolder, endingOwner, openDataFolder, strangersBeside } from './data-folder.ts';
 import { encryptionProblem } from './encryption-check.ts';
 import { rootWarning } from './folder-access.ts';
 import { findBusyAddress } from './listen-check.ts';
+import { processName } from './liveness.ts';
 import { createLog, type Log } from './log.ts';
 import { readPeerTls } from './peer-tls.ts';
 import { type CreateParts, createNodeServer } from './server.ts';
 import { readTls } from './tls.ts';
 
-const orphanLookMilliseconds = 50;
-const orphanSlackMilliseconds = 1_000;
+const endingLookMilliseconds = 50;
+const endingSlackMilliseconds = 1_000;
 
 /** Runs a node until it stops, and then ends the process itself. */
 export async function runNode(flags: readonly string[], loadParts: () => Promise<CreateParts>): Promise<void> {
@@ -42,10 +43,12 @@ export async function runNode(flags: readonly string[], loadParts: () => Promise
   const tokens = tokenFilesProblem(config.settings);
   if (tokens !== null) return refuse(tokens);
   const further = processesWithData(config.dataFolder);
-  await untilOrphansEnded(config, further);
+  const folders = [1, ...further].map((process) => folderOfProcess(config.dataFolder, process));
+  const ending = await untilLastRunEnded(folders, config.settings['stop.milliseconds'] + endingSlackMilliseconds);
+  // A service manager starts the node again after this code.
+  if (ending !== null) return refuse(ending, ExitCode.failed);
   const foreign = checkDataFolder(config);
   if (foreign !== null) return refuse(foreign);
-  const folders = [1, ...further].map((process) => folderOfProcess(config.dataFolder, process));
   const locked = encryptionProblem(folders, config.settings);
   if (locked !== null) return refuse(locked);
   const busy = await findBusyAddress(config);
@@ -72,12 +75,19 @@ export function ignoreLostReaders(): void {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 }
 
-/** Processes of this node whose parent was killed still hand over what they lead. They end by themselves, after `stop.milliseconds` at the latest. */
-async function untilOrphansEnded({ dataFolder, settings }: NodeConfig, further: readonly number[]): Promise<void> {
-  const folders = [1, ...further].map((process) => folderOfProcess(dataFolder, process));
-  const until = performance.now() + settings['stop.milliseconds'] + orphanSlackMilliseconds;
-  while (folders.some((folder) => orphanIn(folder) !== null) && performance.now() < until)
-    await sleep(orphanLookMilliseconds);
+/**
+ * Waits for processes of the node's last run: a killed one that waits for the disk, and those that hand over what they lead after their parent was
+ * killed. Returns null, or after the timeout what is still in the way.
+ */
+async function untilLastRunEnded(folders: readonly string[], milliseconds: number): Promise<string | null> {
+  const until = performance.now() + milliseconds;
+  for (const folder of folders)
+    for (let pid = endingOwner(folder); pid !== null; pid = endingOwner(folder)) {
+      if (performance.now() > until)
+        return `data folder ${folder}: in use by process ${pid}, which is ending but still there after ${milliseconds} ms. Check whether the disk hangs, and start the node again when that process is gone`;
+      await sleep(endingLookMilliseconds);
+    }
+  return null;
 }
 
 /** Runs the parent of a node with several processes. */

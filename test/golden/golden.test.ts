@@ -10,7 +10,7 @@ import type { MetadataMachine } from '../../cluster/machine/metadata.ts';
 import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { createClock, createDisk } from '../../cluster/os.ts';
 import type { Disk } from '../../cluster/ports.ts';
-import { openDataFolder, processName, storeFolder } from '../../node/process/data-folder.ts';
+import { openDataFolder, storeFolder } from '../../node/process/data-folder.ts';
 import type { NodeConfig } from '../../node/settings/config.ts';
 import { machineOf } from '../support/machines.ts';
 import { type Lease, MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
@@ -229,7 +229,7 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
     async ({ node, name, uuid }) => {
       const config = copied(version, node);
       const path = config.dataFolder;
-      const taken = openDataFolder(config, processName(process.pid));
+      const taken = openDataFolder(config);
       expect(taken).toMatchObject({ ok: true });
       if (taken.ok) expect(taken.folder.identity).toMatchObject({ name, node, committed: true, begun: true });
       const options = { clusterId, nodeUuid: uuid, ...goldenLimits.log! };

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { ConsumeFlag, type Extras, SettleOperation, settleFailed } from '../../cluster/index.ts';
 import type { MetadataCommand, QueueRecord } from '../../cluster/machine/metadata-types.ts';
-import { openDataFolder, processName, storeFolder } from '../../node/process/data-folder.ts';
+import { openDataFolder, storeFolder } from '../../node/process/data-folder.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { goldenBytes, goldenConfig, listFiles, writeGolden } from './folders.ts';
@@ -340,7 +340,7 @@ function identityOf(node: number): Map<string, Buffer> {
   try {
     const config = goldenConfig(node, parent);
     const path = config.dataFolder;
-    const opened = openDataFolder(config, processName(process.pid));
+    const opened = openDataFolder(config);
     if (!opened.ok) throw new Error(opened.error);
     const { folder } = opened;
     folder.prepare(format);

@@ -20,11 +20,11 @@ import { isEndedVolatileGroup, volatileGroupOf } from '../../cluster/machine/gro
 import {
   checkDataFolder,
   type DataFolder,
-  isAlive,
+  endingOwner,
   openDataFolder,
-  processName,
   strangersBeside,
 } from '../../node/process/data-folder.ts';
+import { livenessOf, processName } from '../../node/process/liveness.ts';
 import type { NodeConfig } from '../../node/settings/config.ts';
 import { readConfig } from '../../node/settings/config-sources.ts';
 
@@ -254,6 +254,7 @@ describe('a data folder', () => {
     const of = config();
     mkdirSync(join(of.dataFolder, '..'), { recursive: true });
     writeFileSync(of.dataFolder, '');
+    expect(endingOwner(of.dataFolder)).toBeNull();
     expect(checkDataFolder(of)).toContain('cannot be read (ENOTDIR)');
   });
 
@@ -280,14 +281,28 @@ describe('a second process', () => {
     expect(readFileSync(join(folder.path, 'pid'), 'utf8')).toBe(`${process.pid}\n`);
   });
 
+  it('waits for a process whose parent has died, and not for a running one', async () => {
+    const other = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
+    await once(other, 'spawn');
+    const owner = processName(other.pid!);
+    const whole = open(config(), owner);
+    const child = open(config('--node.name', 'child'), { ...owner, parent: processName(process.pid) });
+    const orphan = open(config('--node.name', 'orphan'), { ...owner, parent: { pid: endedPid(), start: 'x/1' } });
+    expect([whole, child, orphan].map(({ path }) => endingOwner(path))).toEqual([null, null, other.pid]);
+    other.kill('SIGKILL');
+    expect(endingOwner(child.path)).toBeNull();
+    await once(other, 'exit');
+    expect([whole, child, orphan].map(({ path }) => endingOwner(path))).toEqual([null, null, null]);
+  });
+
   it('is not taken for the first one because it has the same id', () => {
     open(config(), { pid: process.pid, start: 'another boot/12345' });
     expect(Math.floor(open().nextIncarnation() / 2 ** 12)).toBe(2);
-    expect(isAlive({ pid: process.pid, start: 'another boot/12345' })).toBe(false);
-    expect(isAlive(processName(process.pid))).toBe(true);
-    expect(isAlive({ pid: endedPid(), start: null })).toBe(false);
+    expect(livenessOf({ pid: process.pid, start: 'another boot/12345' })).toBe('ended');
+    expect(livenessOf(processName(process.pid))).toBe('running');
+    expect(livenessOf({ pid: endedPid(), start: null })).toBe('ended');
     // Without start times from the system: this process's own id in a file must be from an earlier process.
-    expect(isAlive({ pid: process.pid, start: null })).toBe(false);
+    expect(livenessOf({ pid: process.pid, start: null })).toBe('ended');
   });
 
   it("is not blocked by a pid file alone, and leaves its successor's pid file", () => {

@@ -8,6 +8,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { openDataFolder } from '../../node/process/data-folder.ts';
+import { type ProcessName, processName } from '../../node/process/liveness.ts';
+import { readConfig } from '../../node/settings/config-sources.ts';
+import { isMissing } from '../interop/programs.ts';
 import { freeBasePort } from '../node/ports.ts';
 
 const main = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url));
@@ -196,6 +200,74 @@ describe('warren node', () => {
     expect(await run.end).toBe(0);
     expect(await healthy()).toBe(false);
   });
+});
+
+/**
+ * A process as Linux shows a killed one while one of its threads waits for the disk: the first thread is a zombie, and the port is still open. The
+ * last thread ends when the input is closed.
+ */
+const halfEnded = `
+import ctypes, os, socket, sys, threading
+server = socket.create_server(('127.0.0.1', int(sys.argv[1])))
+threading.Thread(target=lambda: (sys.stdin.read(), os._exit(0))).start()
+ctypes.CDLL(None).pthread_exit(None)
+`;
+
+describe.skipIf(
+  process.platform !== 'linux' ||
+    isMissing('a half-ended process', { command: 'python3', args: ['-c', 'import ctypes'] }),
+)('a start while a thread of the killed node waits for the disk', () => {
+  let killed: ChildProcess;
+  const peerPort = () => port + 20_000;
+  const format = { clusterId: 'c'.repeat(32), nodes: [{ node: 1, name: 'n1', uuid: 'u'.repeat(32) }] };
+
+  function take(dataFolder: string, owner: ProcessName) {
+    const read = readConfig({ flags: nodeFlags().slice(1), environment: {} });
+    if (!read.ok) expect.fail(read.error);
+    const opened = openDataFolder({ ...read.config, dataFolder }, owner);
+    return opened.ok ? opened.folder : expect.fail(opened.error);
+  }
+
+  /** Makes the half-ended process the owner of the node's folder, or of the folder of its second process. */
+  async function leave(number: 1 | 2): Promise<void> {
+    killed = spawn('python3', ['-c', halfEnded, `${peerPort()}`], { stdio: ['pipe', 'inherit', 'inherit'] });
+    await once(killed, 'spawn');
+    const [self, ended] = [processName(killed.pid!), { pid: process.pid, start: 'an ended process' }];
+    if (number === 1) take(join(root, 'n1'), self);
+    else {
+      take(join(root, 'n1'), ended).prepare(format);
+      take(join(root, 'n1', 'processes', '2'), { ...self, parent: ended }).prepare(format);
+    }
+    await expect.poll(() => readFileSync(`/proc/${killed.pid}/stat`, 'latin1')).toMatch(/\) Z /);
+  }
+  afterEach(() => void killed.kill('SIGKILL'));
+
+  it('waits for that thread, and then runs', async () => {
+    await leave(1);
+    const run = warren([...nodeFlags(), '--stop.milliseconds=60000']);
+    expect(await Promise.race([run.end, sleep(2_000, 'waits')]), run.errors).toBe('waits');
+    killed.stdin!.end();
+    await untilHealthy(run);
+  });
+
+  it.each([1, 2] as const)(
+    'leaves the folder of process %i alone, also with other ports, and may be repeated',
+    async (number) => {
+      await leave(number);
+      const files = () => readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
+      const before = files();
+      const run = warren([
+        ...nodeFlags(),
+        `--peer.port=${peerPort() + 1}`,
+        '--stop.milliseconds=200',
+        '--hand.over.milliseconds=100',
+      ]);
+      await expect.poll(() => run.errors + run.output).not.toBe('');
+      expect(run.errors).toContain(`in use by process ${killed.pid}, which is ending`);
+      expect(await run.end).toBe(70);
+      expect(files()).toEqual(before);
+    },
+  );
 });
 
 describe('warren start', () => {
