@@ -20,8 +20,8 @@ import { type Declaration, type LeaseNode, LeaseWorld } from './lease-world.ts';
 
 const { milliseconds: leaseMilliseconds, contactMilliseconds } = defaultLimits.lease;
 
-function started(count: number, seed: number, needsContact = false): LeaseWorld {
-  const world = new LeaseWorld(count, seed, needsContact);
+function started(count: number, seed: number, needsContact = false, nodes = count): LeaseWorld {
+  const world = new LeaseWorld(count, seed, needsContact, nodes);
   expect(world.settle()).toBe(true);
   // A new leader assumes that every node holds a lease.
   world.run(leaseMilliseconds + 100);
@@ -245,10 +245,13 @@ describe('a node that needs contact', () => {
 
   describe('and opens its next incarnation after a fence', () => {
     /** A follower that has ended its incarnation by itself and taken a new lease. The leader fences it, and stops waiting for that lease. */
-    function leftBehind(seed: number) {
-      const world = started(3, seed, true);
+    function leftBehind(seed: number, processes = 3) {
+      const world = started(processes, seed, true, 3);
       const leader = world.leader()!;
-      const [node, other] = others(world, leader.node) as [LeaseNode, LeaseNode];
+      const [node, other] = world.rows.filter(({ node }) => world.processOf(node) !== world.processOf(leader.node)) as [
+        LeaseNode,
+        LeaseNode,
+      ];
       world.cut(node.node, leader.node);
       node.run(() => node.endIncarnation());
       world.heal(true);
@@ -294,29 +297,33 @@ describe('a node that needs contact', () => {
       expect([node.isFresh, declaration.answeredAt]).toEqual([true, null]);
     });
 
-    test('is waited for again if contact was not required between two entries that the leader applies together', () => {
-      const { world, leader, node, other } = leftBehind(51);
-      world.frameDelay = (kind) => (kind === FrameKind.leaseRequest ? 10_000 : 0);
-      world.heal(true);
-      const alone = leader.appliedIndex + 1;
-      const joined = [4, 5].find((member) => world.processOf(member) !== node.node)!;
-      world.membersAt = (version) =>
-        version < alone ? world.nodes : version === alone ? [node.node] : [node.node, joined];
-      world.run(60);
-      world.cut(node.node, leader.node);
-      world.cut(leader.node, node.node);
-      leader.run(() => {
-        leader.propose('a node has left');
-        leader.propose('another has joined');
-      });
-      world.run(20);
-      // Only the first of the two has reached the node.
-      node.appliedIndex = alone;
-      node.lease.metadataMoved();
-      const declaration = other.declare('later');
-      world.run(contactMilliseconds + 200);
-      expect([node.isFresh, declaration.answeredAt]).toEqual([true, null]);
-    });
+    test.each([3, 6])(
+      'is waited for again if contact was not required between two entries that the leader applies together: %i processes',
+      (processes) => {
+        const { world, leader, node, other } = leftBehind(51, processes);
+        world.frameDelay = (kind) => (kind === FrameKind.leaseRequest ? 10_000 : 0);
+        world.heal(true);
+        const alone = leader.appliedIndex + 1;
+        const isOfNode = (member: number) => world.processOf(member) === world.processOf(node.node);
+        const [stayed, joined] = [world.nodes.filter(isOfNode), [7, 8].find((member) => !isOfNode(member))!];
+        world.membersAt = (version) =>
+          version < alone ? world.nodes : version === alone ? stayed : [...stayed, joined];
+        world.run(60);
+        world.cut(node.node, leader.node);
+        world.cut(leader.node, node.node);
+        leader.run(() => {
+          leader.propose('a node has left');
+          leader.propose('another has joined');
+        });
+        world.run(20);
+        // Only the first of the two has reached the node.
+        node.appliedIndex = alone;
+        node.lease.metadataMoved();
+        const declaration = other.declare('later');
+        world.run(contactMilliseconds + 200);
+        expect([node.isFresh, declaration.answeredAt]).toEqual([true, null]);
+      },
+    );
 
     test('is not waited for by the lease of its dead process, while another node is down too', () => {
       const world = started(5, 50, true);
