@@ -14,6 +14,7 @@ import { join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { ExitCode } from '../exit-codes.ts';
 import { checkDataFolder, makeFolder, replaceFile } from '../process/data-folder.ts';
+import { untilLastRunEnded } from '../process/last-run.ts';
 import { findBusyAddress } from '../process/listen-check.ts';
 import { createPrettifier } from '../process/log.ts';
 import { decodeText, printable, withoutHidden } from '../text.ts';
@@ -184,6 +185,10 @@ class Launcher {
     if (!secret.ok) return secret.error;
     const whole = planNodes(this.#options, dataFolder, secret.value, environment);
     if (!whole.ok) return whole.error;
+    for (const { config } of whole.nodes) {
+      const ending = await untilLastRunEnded(config, () => this.#stopping);
+      if (ending !== null || this.#stopping) return ending;
+    }
     const taken = await findBusyAddress({ ports: whole.nodes.flatMap(({ optionalPort }) => optionalPort ?? []) });
     const plan = taken === null ? whole : planNodes(this.#options, dataFolder, secret.value, withoutKafka(environment));
     if (!plan.ok) return plan.error;

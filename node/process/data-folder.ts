@@ -191,15 +191,15 @@ function openedFolder(config: NodeConfig, found: Identity | null, first: number,
   };
 }
 
-/** Returns the id of a process that still uses the folder, and will end by itself: it was killed, or its parent has died. Null: there is none. */
-export function endingOwner(path: string): number | null {
+/** Returns the processes that have taken the folder and not released it, living or not, the latest first. */
+export function recordedOwners(path: string): ProcessName[] {
   try {
-    const owner = livingOwner(path);
-    // A running parent starts its killed process again, so the folder stays in use.
-    return owner === null || livenessOf(owner.parent ?? owner) === 'running' ? null : owner.pid;
+    return incarnations(path)
+      .reverse()
+      .flatMap((incarnation) => ownerOf(path, incarnation) ?? []);
   } catch {
     // The folder is new, or `checkDataFolder` says why it cannot be read.
-    return null;
+    return [];
   }
 }
 
@@ -355,7 +355,7 @@ function takeIncarnation(path: string, self: ProcessName): number | null {
   }
   syncFolder(path);
   const others = incarnations(path).filter((other) => other !== incarnation);
-  if (others.some((other) => other > incarnation || ownerOf(path, other) !== null)) {
+  if (others.some((other) => other > incarnation || isLiving(ownerOf(path, other)))) {
     unlinkSync(mine);
     return null;
   }
@@ -375,20 +375,16 @@ function incarnations(path: string): number[] {
   return numbers.filter((number) => number > 0).sort((a, b) => a - b);
 }
 
-function livingOwner(path: string): ProcessName | null {
-  for (const incarnation of incarnations(path).reverse()) {
-    const owner = ownerOf(path, incarnation);
-    if (owner !== null) return owner;
-  }
-  return null;
-}
+const livingOwner = (path: string): ProcessName | null => recordedOwners(path).find(isLiving) ?? null;
 
-/** Returns the living process of an incarnation. A file without a process (released, or cut off by a crash) has none. */
+const isLiving = (owner: ProcessName | null): boolean => owner !== null && livenessOf(owner) !== 'ended';
+
+/** Returns the process of an incarnation. A file that was released, or cut off by a crash, has none. */
 function ownerOf(path: string, incarnation: number): ProcessName | null {
   try {
     const content = Object(JSON.parse(readFileSync(incarnationFile(path, incarnation), 'utf8')));
     const owner = parseProcess(content);
-    if (owner === null || livenessOf(owner) === 'ended') return null;
+    if (owner === null) return null;
     const parent = parseProcess(Object(content.parent));
     return parent === null ? owner : { ...owner, parent };
   } catch {

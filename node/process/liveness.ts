@@ -40,19 +40,29 @@ const exitingFlags = 0x4 | 0x400;
 /** SIGKILL, number 9, among the pending signals. */
 const killPending = 1 << 8;
 
-/** `start`: the boot id and the start time. Null without /proc, or without an entry there. */
-function readStat(pid: number): { readonly start: string; readonly liveness: Liveness } | null {
+interface Stat {
+  /** The boot id and the start time. */
+  readonly start: string;
+  readonly liveness: Liveness;
+}
+
+/** Reads the line of /proc/PID/stat, which describes the first thread of the process. */
+export function parseStat(line: string, boot: string): Stat {
+  // The program's name is in parentheses and may contain anything, also parentheses.
+  const fields = line.slice(line.lastIndexOf(')') + 2).split(' ');
+  const field = (name: keyof typeof Field) => fields[Field[name] - Field.state];
+  const start = `${boot}/${field('starttime')}`;
+  if (field('state') === 'Z' || field('state') === 'X')
+    return { start, liveness: Number(field('num_threads')) > 1 ? 'ending' : 'ended' };
+  const isEnding = (Number(field('flags')) & exitingFlags) !== 0 || (Number(field('signal')) & killPending) !== 0;
+  return { start, liveness: isEnding ? 'ending' : 'running' };
+}
+
+/** Null without /proc, or without an entry there. */
+function readStat(pid: number): Stat | null {
   try {
     const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    // The program's name is in parentheses and may contain anything, also parentheses.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    const field = (name: keyof typeof Field) => fields[Field[name] - Field.state];
-    const start = `${boot}/${field('starttime')}`;
-    if (field('state') === 'Z' || field('state') === 'X')
-      return { start, liveness: Number(field('num_threads')) > 1 ? 'ending' : 'ended' };
-    const isEnding = (Number(field('flags')) & exitingFlags) !== 0 || (Number(field('signal')) & killPending) !== 0;
-    return { start, liveness: isEnding ? 'ending' : 'running' };
+    return parseStat(readFileSync(`/proc/${pid}/stat`, 'latin1'), boot);
   } catch {
     return null;
   }

@@ -5,7 +5,6 @@
 // A node started by a launcher has an IPC channel. It stops cleanly when the launcher ends, and ignores SIGINT, because Ctrl-C at a terminal reaches
 // the whole process group. Only the launcher may tell it to cut itself off from the other nodes (`orders.ts`).
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { EncryptionError, FormationError, LeftClusterError } from '../../cluster/index.ts';
 import { tokenFilesProblem } from '../access/tokens/create.ts';
 import { isMissingAddress } from '../errors.ts';
@@ -17,18 +16,16 @@ import { configOfProcess, folderOfProcess } from '../processes/process-config.ts
 import type { NodeConfig } from '../settings/config.ts';
 import { type Note, readConfig } from '../settings/config-sources.ts';
 import { printable } from '../text.ts';
-import { checkDataFolder, endingOwner, openDataFolder, strangersBeside } from './data-folder.ts';
+import { checkDataFolder, openDataFolder, strangersBeside } from './data-folder.ts';
 import { encryptionProblem } from './encryption-check.ts';
 import { rootWarning } from './folder-access.ts';
+import { untilLastRunEnded } from './last-run.ts';
 import { findBusyAddress } from './listen-check.ts';
 import { processName } from './liveness.ts';
 import { createLog, type Log } from './log.ts';
 import { readPeerTls } from './peer-tls.ts';
 import { type CreateParts, createNodeServer } from './server.ts';
 import { readTls } from './tls.ts';
-
-const endingLookMilliseconds = 50;
-const endingSlackMilliseconds = 1_000;
 
 /** Runs a node until it stops, and then ends the process itself. */
 export async function runNode(flags: readonly string[], loadParts: () => Promise<CreateParts>): Promise<void> {
@@ -42,13 +39,13 @@ export async function runNode(flags: readonly string[], loadParts: () => Promise
   if (typeof peerTls === 'string') return refuse(peerTls);
   const tokens = tokenFilesProblem(config.settings);
   if (tokens !== null) return refuse(tokens);
-  const further = processesWithData(config.dataFolder);
-  const folders = [1, ...further].map((process) => folderOfProcess(config.dataFolder, process));
-  const ending = await untilLastRunEnded(folders, config.settings['stop.milliseconds'] + endingSlackMilliseconds);
+  const ending = await untilLastRunEnded(config);
   // A service manager starts the node again after this code.
   if (ending !== null) return refuse(ending, ExitCode.failed);
   const foreign = checkDataFolder(config);
   if (foreign !== null) return refuse(foreign);
+  const further = processesWithData(config.dataFolder);
+  const folders = [1, ...further].map((process) => folderOfProcess(config.dataFolder, process));
   const locked = encryptionProblem(folders, config.settings);
   if (locked !== null) return refuse(locked);
   const busy = await findBusyAddress(config);
@@ -73,21 +70,6 @@ export async function runNode(flags: readonly string[], loadParts: () => Promise
 /** If the launcher is killed, writes fail; that must not be an uncaught error. */
 export function ignoreLostReaders(): void {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
-}
-
-/**
- * Waits for processes of the node's last run: a killed one that waits for the disk, and those that hand over what they lead after their parent was
- * killed. Returns null, or after the timeout what is still in the way.
- */
-async function untilLastRunEnded(folders: readonly string[], milliseconds: number): Promise<string | null> {
-  const until = performance.now() + milliseconds;
-  for (const folder of folders)
-    for (let pid = endingOwner(folder); pid !== null; pid = endingOwner(folder)) {
-      if (performance.now() > until)
-        return `data folder ${folder}: in use by process ${pid}, which is ending but still there after ${milliseconds} ms. Check whether the disk hangs, and start the node again when that process is gone`;
-      await sleep(endingLookMilliseconds);
-    }
-  return null;
 }
 
 /** Runs the parent of a node with several processes. */

@@ -15,15 +15,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { isEndedVolatileGroup, volatileGroupOf } from '../../cluster/machine/groups.ts';
-import {
-  checkDataFolder,
-  type DataFolder,
-  endingOwner,
-  openDataFolder,
-  strangersBeside,
-} from '../../node/process/data-folder.ts';
+import { checkDataFolder, type DataFolder, openDataFolder, strangersBeside } from '../../node/process/data-folder.ts';
+import { endingUser } from '../../node/process/last-run.ts';
 import { livenessOf, processName } from '../../node/process/liveness.ts';
 import type { NodeConfig } from '../../node/settings/config.ts';
 import { readConfig } from '../../node/settings/config-sources.ts';
@@ -254,7 +249,7 @@ describe('a data folder', () => {
     const of = config();
     mkdirSync(join(of.dataFolder, '..'), { recursive: true });
     writeFileSync(of.dataFolder, '');
-    expect(endingOwner(of.dataFolder)).toBeNull();
+    expect(endingUser(of.dataFolder)).toBeNull();
     expect(checkDataFolder(of)).toContain('cannot be read (ENOTDIR)');
   });
 
@@ -284,15 +279,15 @@ describe('a second process', () => {
   it('waits for a process whose parent has died, and not for a running one', async () => {
     const other = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
     await once(other, 'spawn');
+    onTestFinished(() => void other.kill('SIGKILL'));
     const owner = processName(other.pid!);
     const whole = open(config(), owner);
     const child = open(config('--node.name', 'child'), { ...owner, parent: processName(process.pid) });
     const orphan = open(config('--node.name', 'orphan'), { ...owner, parent: { pid: endedPid(), start: 'x/1' } });
-    expect([whole, child, orphan].map(({ path }) => endingOwner(path))).toEqual([null, null, other.pid]);
+    expect([whole, child, orphan].map(({ path }) => endingUser(path))).toEqual([null, null, other.pid]);
     other.kill('SIGKILL');
-    expect(endingOwner(child.path)).toBeNull();
     await once(other, 'exit');
-    expect([whole, child, orphan].map(({ path }) => endingOwner(path))).toEqual([null, null, null]);
+    expect([whole, child, orphan].map(({ path }) => endingUser(path))).toEqual([null, null, null]);
   });
 
   it('is not taken for the first one because it has the same id', () => {

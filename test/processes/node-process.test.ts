@@ -228,12 +228,13 @@ describe.skipIf(
     return opened.ok ? opened.folder : expect.fail(opened.error);
   }
 
-  /** Makes the half-ended process the owner of the node's folder, or of the folder of its second process. */
-  async function leave(number: 1 | 2): Promise<void> {
+  /** Makes the half-ended process a part of the node's last run. */
+  async function leave(part: 'whole node' | 'second process' | 'parent'): Promise<void> {
     killed = spawn('python3', ['-c', halfEnded, `${peerPort()}`], { stdio: ['pipe', 'inherit', 'inherit'] });
     await once(killed, 'spawn');
     const [self, ended] = [processName(killed.pid!), { pid: process.pid, start: 'an ended process' }];
-    if (number === 1) take(join(root, 'n1'), self);
+    if (part === 'whole node') take(join(root, 'n1'), self);
+    else if (part === 'parent') take(join(root, 'n1'), { ...ended, parent: self });
     else {
       take(join(root, 'n1'), ended).prepare(format);
       take(join(root, 'n1', 'processes', '2'), { ...self, parent: ended }).prepare(format);
@@ -242,18 +243,18 @@ describe.skipIf(
   }
   afterEach(() => void killed.kill('SIGKILL'));
 
-  it('waits for that thread, and then runs', async () => {
-    await leave(1);
-    const run = warren([...nodeFlags(), '--stop.milliseconds=60000']);
-    expect(await Promise.race([run.end, sleep(2_000, 'waits')]), run.errors).toBe('waits');
+  it.each(['node', 'start'])('warren %s waits for that thread, and then runs', async (command) => {
+    await leave('whole node');
+    const run = warren(command === 'node' ? nodeFlags() : ['start', '--nodes=1', `--data=${root}`, `--port=${port}`]);
+    expect(await Promise.race([run.end, sleep(1_500, 'waits')]), run.errors).toBe('waits');
     killed.stdin!.end();
     await untilHealthy(run);
   });
 
-  it.each([1, 2] as const)(
-    'leaves the folder of process %i alone, also with other ports, and may be repeated',
-    async (number) => {
-      await leave(number);
+  it.each(['whole node', 'second process', 'parent'] as const)(
+    'changes nothing while the %s is there, also with other ports, and may be repeated',
+    async (part) => {
+      await leave(part);
       const files = () => readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
       const before = files();
       const run = warren([
