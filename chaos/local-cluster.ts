@@ -164,7 +164,10 @@ export class LocalCluster {
     return this.nodes.map((node) => `--- ${node.name}\n${node.output(lines)}`).join('\n');
   }
 
-  /** Sends SIGTERM, then SIGKILL to processes that do not end; or SIGKILL at once if a clean end does not matter. Then deletes the folder. */
+  /**
+   * Sends SIGTERM, then SIGKILL to processes that do not end, and deletes the folder. SIGKILL at once is only for nodes with one process: the processes
+   * of a killed parent stop cleanly, and write into the folder meanwhile.
+   */
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     await Promise.all(this.nodes.map((node) => (signal === 'SIGTERM' ? node.stop() : node.kill())));
     process.off('exit', this.#onExit);

@@ -50,7 +50,7 @@ describe.skipIf(isReleaseMissing())('nodes with data of an old release', { timeo
     await cluster.waitHealthy(cluster.nodes, startMillisecondsMax);
   }, 300_000);
   afterAll(async () => {
-    await cluster?.stop('SIGKILL');
+    await cluster?.stop();
     for (const one of [folder, data]) rmSync(one, { recursive: true, force: true });
   });
 
