@@ -5,6 +5,7 @@ import { type ChannelModel, type ConfirmChannel, connect } from 'amqplib';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { frame, frameType, method, methodFrame, octet, shortString, uint16, uint32 } from '../bench/wire.ts';
 import { isForeign, uniqueName, useBrokers } from '../interop/brokers.ts';
+import { Watch } from '../support/timed.ts';
 import { openFrames, protocolHeader, RawConnection, startOkFrame } from './raw-connection.ts';
 
 const handshakeMilliseconds = isForeign ? 10_000 : 3000;
@@ -16,8 +17,10 @@ let neighbour: ChannelModel;
 let channel: ConfirmChannel;
 let received = 0;
 let raw: RawConnection;
+let watch: Watch;
 
 beforeAll(async () => {
+  watch = new Watch(() => []);
   neighbour = await connect(urls()[0]!);
   channel = await neighbour.createConfirmChannel();
   await channel.assertQueue(queue, { durable: true, arguments: { 'x-queue-type': 'quorum' } });
@@ -25,6 +28,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
+  await watch.stop();
   await channel.deleteQueue(queue);
   await neighbour.close();
 });
@@ -35,9 +39,8 @@ async function expectServed(): Promise<void> {
   const started = performance.now();
   channel.publish('', queue, Buffer.from('still here?'));
   await channel.waitForConfirms();
-  while (received === before && performance.now() - started < 2000) await sleep(2);
-  expect(received).toBe(before + 1);
-  expect(performance.now() - started).toBeLessThan(2000);
+  await expect.poll(() => received, { interval: 2 }).toBe(before + 1);
+  await watch.expectSince(started, 2000);
 }
 
 afterEach(async () => {
@@ -117,7 +120,7 @@ describe('before the connection is open', () => {
     await expectServed();
     const started = performance.now();
     await raw.rest(handshakeMilliseconds + 10_000);
-    expect(performance.now() - started).toBeLessThan(handshakeMilliseconds + 2000);
+    await watch.expectSince(started, handshakeMilliseconds + 2000);
     raw.destroy();
     await dripping;
   });

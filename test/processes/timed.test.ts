@@ -1,7 +1,8 @@
 // A missed time goal is measured again only when the machine caused it.
 
-import { describe, expect, test } from 'vitest';
-import { attempts, expectWithin, leastOf, type Timed } from '../support/timed.ts';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { MachineWatch } from '../../chaos/machine-watch.ts';
+import { attempts, expectWithin, leastOf, type Timed, Watch } from '../support/timed.ts';
 
 /** Figures of the attempts, and the time that the machine took from each. */
 function measuring(figures: readonly (readonly [took: number, waited: number])[]) {
@@ -22,7 +23,7 @@ describe('a goal in time', () => {
 
   test('is missed at once when no process waited for a processor', async () => {
     const { made, result } = measuring([[301, 99], [1, 0]]); // biome-ignore format: one line
-    await expect(result).rejects.toThrow(/attempt 1, 99 ms of it without a processor/);
+    await expect(result).rejects.toThrow(/attempt 1 took 301 ms .* 99 ms of it without a processor/);
     expect(made).toEqual([1]);
   });
 
@@ -54,6 +55,17 @@ describe('a goal in time', () => {
       },
     );
     expect(made).toBe(2);
+  });
+
+  test('that cannot be repeated is met without the time of a slow sync, and missed beyond it', async () => {
+    const slow = vi.spyOn(MachineWatch.prototype, 'syncWithin').mockReturnValue(100_000);
+    const watch = new Watch(() => []);
+    onTestFinished(async () => {
+      slow.mockRestore();
+      await watch.stop();
+    });
+    await watch.expectSince(performance.now() - 110_000, 20_000);
+    await expect(watch.expectSince(performance.now() - 130_000, 20_000)).rejects.toThrow('without 100000 ms');
   });
 
   test('the smallest of several figures is the one with the least disturbance', async () => {

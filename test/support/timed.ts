@@ -1,9 +1,12 @@
-// Time goals on machines that run other programs too. A measured time counts only as far as the broker's processes had the processors that they
-// needed. A missed goal is measured again if a process had to wait for a processor; otherwise it fails at once.
+// Time goals on machines that run other programs too. A measured time counts only as far as the broker's processes had the processors and the disk
+// that they needed. A missed goal is measured again if the machine held them up; otherwise it fails at once.
 //
 // Stateless. An attempt must check everything else than time itself: there no excuse counts.
 
+import { tmpdir } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
+import { MachineWatch } from '../../chaos/machine-watch.ts';
 import { ProcessorWaits } from '../../chaos/processors.ts';
 
 /** A measured duration, and its start and end by `performance.now()`. */
@@ -15,13 +18,15 @@ export interface Timed {
 const attemptsMax = 3;
 const lookMilliseconds = 20;
 /**
- * After a process waited this long for a processor, a missed goal is tried once more: an election can have lost more time than the wait, because
+ * After a process waited this long for a processor or the disk, a missed goal is tried once more: an election can have lost more time than the wait, because
  * timeouts continue meanwhile.
  */
 const excuseMilliseconds = 100;
+/** A slow sync is reported when it is over, which may be a moment after the node's own. */
+const reportMilliseconds = 200;
 
 /** The part of a measured time that the machine may have taken, and how that is known. */
-export type Excuse = (timed: Timed) => number;
+export type Excuse = (timed: Timed) => number | Promise<number>;
 
 /**
  * Meets a goal in one of three attempts; a later one runs only if the machine disturbed the one before. `pids`: the processes whose waiting counts.
@@ -35,7 +40,7 @@ export async function expectWithin(
   try {
     await attempts(milliseconds, measure, watch.excuse);
   } finally {
-    watch.stop();
+    await watch.stop();
   }
 }
 
@@ -47,17 +52,17 @@ export async function attempts(
   for (let attempt = 1; ; attempt++) {
     const timed = await measure(attempt);
     const took = timed.to - timed.from;
-    const waited = excuse(timed);
-    if (took > milliseconds && waited >= excuseMilliseconds && attempt < attemptsMax) {
+    if (took <= milliseconds) return;
+    const waited = await excuse(timed);
+    if (waited >= excuseMilliseconds && attempt < attemptsMax) {
       console.log(
-        `${took.toFixed(0)} ms where ${milliseconds} are allowed, but a process waited ${waited.toFixed(0)} ms for a processor meanwhile: once more`,
+        `${took.toFixed(0)} ms where ${milliseconds} are allowed, but the machine held a process up for ${waited.toFixed(0)} ms: once more`,
       );
       continue;
     }
-    expect(took, `attempt ${attempt}, ${waited.toFixed(0)} ms of it without a processor`).toBeLessThanOrEqual(
-      milliseconds,
+    expect.fail(
+      `attempt ${attempt} took ${took.toFixed(0)} ms where ${milliseconds} are allowed, ${waited.toFixed(0)} ms of it without a processor or the disk`,
     );
-    return;
   }
 }
 
@@ -68,8 +73,9 @@ export async function leastOf(count: number, measure: () => Promise<number>): Pr
   return least;
 }
 
-/** How long nodes had no processor, where the system reports it; and how late this process was, on any system. */
-class Watch {
+/** How long nodes had no processor, where the system reports it; how long the disk of their folders took for a sync; how late this process was. */
+export class Watch {
+  readonly #machine = new MachineWatch(tmpdir(), () => performance.now());
   readonly #waits: ProcessorWaits;
   readonly #timer: NodeJS.Timeout;
   #looked = performance.now();
@@ -83,15 +89,24 @@ class Watch {
     this.#timer = setInterval(() => this.#look(), lookMilliseconds);
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
     clearInterval(this.#timer);
+    await this.#machine.close();
   }
 
-  readonly excuse: Excuse = ({ from, to }) => {
+  readonly excuse: Excuse = async ({ from, to }) => {
+    await sleep(reportMilliseconds);
     this.#look();
     const late = this.#late.map((time) => Math.min(time.to, to) - Math.max(time.from, from));
-    return Math.max(0, this.#waits.within(from, to) ?? 0, ...late);
+    return Math.max(0, this.#waits.within(from, to) ?? 0, this.#machine.syncWithin(from, to) ?? 0, ...late);
   };
+
+  /** For what cannot be repeated: the time since `from` is within the goal, without the longest time for which the machine held a process up. */
+  async expectSince(from: number, milliseconds: number): Promise<void> {
+    const to = performance.now();
+    const waited = to - from > milliseconds ? await this.excuse({ from, to }) : 0;
+    expect(to - from - waited, `without ${waited.toFixed(0)} ms of the machine`).toBeLessThanOrEqual(milliseconds);
+  }
 
   #look(): void {
     const now = performance.now();
