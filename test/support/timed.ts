@@ -105,6 +105,7 @@ export class Watch {
   async expectSince(from: number, milliseconds: number): Promise<void> {
     const to = performance.now();
     const waited = to - from > milliseconds ? await this.excuse({ from, to }) : 0;
+    if (waited > 0) console.log(`${(to - from).toFixed(0)} ms, of which the machine took ${waited.toFixed(0)}`);
     expect(to - from - waited, `without ${waited.toFixed(0)} ms of the machine`).toBeLessThanOrEqual(milliseconds);
   }
 
