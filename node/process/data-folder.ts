@@ -35,6 +35,7 @@ import {
   parseMembership,
   sparePath,
 } from '../../cluster/index.ts';
+import { processesFolder } from '../processes/process-config.ts';
 import type { NodeConfig } from '../settings/config.ts';
 import { accessProblem } from './folder-access.ts';
 import { livenessOf, type ProcessName, processName } from './liveness.ts';
@@ -219,6 +220,12 @@ function inspect(path: string): Found | string {
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     return code === 'ENOENT' ? { identity: null, owner: null } : `data folder ${path}: cannot be read (${code})`;
+  }
+  try {
+    if (names.includes(processesFolder)) readdirSync(join(path, processesFolder));
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    return `data folder ${path}: ${join(path, processesFolder)} cannot be read (${code}): it must be a folder that this user may list`;
   }
   if (!names.includes('identity')) {
     const foreign = names.find((name) => !harmlessPattern.test(name));

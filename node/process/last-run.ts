@@ -19,15 +19,24 @@ export async function untilLastRunEnded(
 ): Promise<string | null> {
   const milliseconds = settings['stop.milliseconds'] + slackMilliseconds;
   const until = performance.now() + milliseconds;
-  for (const process of [1, ...processesWithData(dataFolder)]) {
+  for (const process of [1, ...furtherProcesses(dataFolder)]) {
     const folder = folderOfProcess(dataFolder, process);
     for (let pid = endingUser(folder); pid !== null && !isCancelled(); pid = endingUser(folder)) {
       if (performance.now() > until)
-        return `data folder ${folder}: in use by process ${pid}, which is ending but still there after ${milliseconds} ms. Check whether the disk hangs, and start the node again when that process is gone`;
+        return `data folder ${folder}: in use by process ${pid}, which is ending but still there after ${milliseconds} ms. Check whether its disk hangs or it is paused, and start the node again when that process is gone`;
       await sleep(lookMilliseconds);
     }
   }
   return null;
+}
+
+function furtherProcesses(dataFolder: string): number[] {
+  try {
+    return processesWithData(dataFolder);
+  } catch {
+    // `checkDataFolder` says why they cannot be listed.
+    return [];
+  }
 }
 
 /** Returns the id of a process that has used the folder, or is the parent of one, and will end by itself. Null: there is none. */

@@ -2,7 +2,16 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -65,6 +74,8 @@ const nodeFlags = (): string[] => [
   `--peer.port=${port + 20_000}`,
 ];
 
+const startFlags = (): string[] => ['start', '--nodes=1', `--data=${root}`, `--port=${port}`];
+
 async function healthy(httpPort = port + 10_000): Promise<boolean> {
   try {
     return (await fetch(`http://127.0.0.1:${httpPort}/health`)).ok;
@@ -124,6 +135,19 @@ describe('warren node', () => {
     last.child.kill('SIGINT');
     expect(await last.end).toBe(0);
     expect(readdirSync(join(root, 'n1')).filter((name) => name.startsWith('incarnation'))).toHaveLength(1);
+  });
+
+  it('refuses a folder whose `processes` cannot be listed with one line, as warren start does', async () => {
+    const first = warren(startFlags());
+    await untilHealthy(first);
+    first.child.kill('SIGTERM');
+    expect(await first.end).toBe(0);
+    writeFileSync(join(root, 'n1', 'processes'), '');
+    for (const flags of [nodeFlags(), startFlags()]) {
+      const run = warren(flags);
+      expect(await run.end).toBe(1);
+      expect(run.errors).toMatch(/^warren: data folder .*n1\/processes cannot be read \(ENOTDIR\).*\n$/);
+    }
   });
 
   const nobody = 65_534;
@@ -245,10 +269,20 @@ describe.skipIf(
 
   it.each(['node', 'start'])('warren %s waits for that thread, and then runs', async (command) => {
     await leave('whole node');
-    const run = warren(command === 'node' ? nodeFlags() : ['start', '--nodes=1', `--data=${root}`, `--port=${port}`]);
+    const run = warren(command === 'node' ? nodeFlags() : startFlags());
     expect(await Promise.race([run.end, sleep(1_500, 'waits')]), run.errors).toBe('waits');
     killed.stdin!.end();
     await untilHealthy(run);
+  });
+
+  it('warren start gives up after the time for a stop', async () => {
+    await leave('whole node');
+    const short = { WARREN_STOP_MILLISECONDS: '200', WARREN_HAND_OVER_MILLISECONDS: '100' };
+    Object.assign(environment, short);
+    const run = warren(startFlags());
+    for (const name of Object.keys(short)) delete environment[name];
+    expect(await run.end).toBe(1);
+    expect(run.errors).toContain(`in use by process ${killed.pid}, which is ending`);
   });
 
   it.each(['whole node', 'second process', 'parent'] as const)(
