@@ -1,6 +1,6 @@
 // The compiled `warren` command as a process: exit codes, signals, the data folder's rules, and the end of the launcher. One node, no clients.
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
@@ -52,11 +52,10 @@ afterEach(async () => {
 /** The nodes must not get the settings of the user who runs the tests. */
 const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('WARREN_')));
 
-/** `user`: the process runs as that user; only root may say so. */
-function warren(args: string[], channel: 'ipc' | 'ignore' = 'ignore', user: number | null = null): Run {
+/** `options`: another environment, or another user, which only root may choose. */
+function warren(args: string[], channel: 'ipc' | 'ignore' = 'ignore', options: SpawnOptions = {}): Run {
   const stdio = ['ignore', 'pipe', 'pipe', channel] as const;
-  const as = user === null ? {} : { uid: user, gid: user };
-  const child = spawn(process.execPath, [main, ...args], { env: environment, stdio: [...stdio], ...as });
+  const child = spawn(process.execPath, [main, ...args], { env: environment, stdio: [...stdio], ...options });
   // After `disconnect()` on this side a child never emits `close`, which otherwise comes after its output was read.
   const end = once(child, channel === 'ipc' ? 'exit' : 'close').then(([code, signal]) => signal ?? code);
   const run: Run = { child, output: '', errors: '', end };
@@ -93,6 +92,7 @@ async function untilHealthy(run: Run): Promise<void> {
     await sleep(50);
   }
 }
+const files = () => readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
 const pidFile = () => join(root, 'n1', 'pid');
 
 describe('warren node', () => {
@@ -151,6 +151,7 @@ describe('warren node', () => {
   });
 
   const nobody = 65_534;
+  const asNobody = { uid: nobody, gid: nobody };
   it.runIf(process.getuid?.() === 0)(
     'refuses the folder of another user before it changes anything, and continues once that is put right',
     async () => {
@@ -159,26 +160,25 @@ describe('warren node', () => {
       asRoot.child.kill('SIGTERM');
       expect(await asRoot.end).toBe(0);
       const folder = join(root, 'n1');
-      const files = () => readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
       const before = files();
 
-      const closed = warren(nodeFlags(), 'ignore', nobody);
+      const closed = warren(nodeFlags(), 'ignore', asNobody);
       expect(await closed.end).toBe(1);
       expect(closed.errors).toContain(`may not enter ${root}`);
       chmodSync(root, 0o755);
-      const refused = warren(nodeFlags(), 'ignore', nobody);
+      const refused = warren(nodeFlags(), 'ignore', asNobody);
       expect(await refused.end).toBe(1);
       expect(refused.errors).toContain(`user nobody, and may not read and write ${folder}, which belongs to root`);
       expect(refused.errors).toContain(`chown -R ${nobody}:${nobody} ${folder}\n`);
       // The folder is right, and a file within it is not: as after a single start as root.
       chownSync(folder, nobody, nobody);
-      const single = warren(nodeFlags(), 'ignore', nobody);
+      const single = warren(nodeFlags(), 'ignore', asNobody);
       expect(await single.end).toBe(1);
       expect(single.errors).toMatch(/n1\/(identity|incarnation-\d+|store), which belongs to root/);
       expect(files()).toEqual(before);
 
       for (const path of files()) chownSync(join(root, path), nobody, nobody);
-      const again = warren(nodeFlags(), 'ignore', nobody);
+      const again = warren(nodeFlags(), 'ignore', asNobody);
       await untilHealthy(again);
       again.child.kill('SIGTERM');
       expect(await again.end).toBe(0);
@@ -278,9 +278,7 @@ describe.skipIf(
   it('warren start gives up after the time for a stop', async () => {
     await leave('whole node');
     const short = { WARREN_STOP_MILLISECONDS: '200', WARREN_HAND_OVER_MILLISECONDS: '100' };
-    Object.assign(environment, short);
-    const run = warren(startFlags());
-    for (const name of Object.keys(short)) delete environment[name];
+    const run = warren(startFlags(), 'ignore', { env: { ...environment, ...short } });
     expect(await run.end).toBe(1);
     expect(run.errors).toContain(`in use by process ${killed.pid}, which is ending`);
   });
@@ -289,7 +287,6 @@ describe.skipIf(
     'changes nothing while the %s is there, also with other ports, and may be repeated',
     async (part) => {
       await leave(part);
-      const files = () => readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
       const before = files();
       const run = warren([
         ...nodeFlags(),
