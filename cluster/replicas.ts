@@ -17,7 +17,7 @@ import { initialConfiguration, type Restored, type SnapshotMeta } from '#raft-ts
 import { emptyReplica, forgetReplica, Group, type GroupHost } from './group/group.ts';
 import { LostGroups, lostGroupsMark } from './group/lost-groups.ts';
 import { restoreMachine } from './group/restore.ts';
-import { LogError, unknownIndex } from './log/index.ts';
+import { isLogClosed, LogError, unknownIndex } from './log/index.ts';
 import type { RecoveredGroup } from './log/types.ts';
 import { firstMarkGroup, isVolatileGroup, metadataGroup, replicasOf, volatileGroupOf } from './machine/groups.ts';
 import { type GroupKind, groupKinds } from './machine/kinds.ts';
@@ -250,7 +250,7 @@ export class Replicas {
     if (snapshot.index > 0) problem ??= await restoreMachine(log, id, machine, snapshot.index);
     this.#busy.delete(id);
     // This process is stopping.
-    if (problem instanceof LogError && problem.code === 'closed') return;
+    if (isLogClosed(problem)) return;
     this.#start(id, machine, found, Number.POSITIVE_INFINITY);
     const group = this.groups.get(id)!;
     if (problem !== null) group.halt(problem);
@@ -325,7 +325,7 @@ export class Replicas {
     };
     forget().catch((error: Error) => {
       // This process is stopping; the next one drops the replica again.
-      if (!(error instanceof LogError && error.code === 'closed')) fatal(error);
+      if (!isLogClosed(error)) fatal(error);
     });
   }
 }

@@ -7,7 +7,7 @@
 // Invariant: a replica of a group that may be forgotten never votes as if it were new. It is rebuilt like a damaged one (`rebuild.ts`), however often this node restarts.
 
 import { initialConfiguration } from '#raft-ts';
-import { LogError } from '../log/index.ts';
+import { isLogClosed } from '../log/index.ts';
 import type { Log, RecoveredGroup } from '../log/types.ts';
 import { firstMarkGroup } from '../machine/groups.ts';
 
@@ -48,7 +48,7 @@ export class LostGroups {
       .then(() => this.#log.repaired(lostGroupsMark))
       .catch((error: Error) => {
         // This process is stopping; the next one finds the mark damaged.
-        if (!(error instanceof LogError && error.code === 'closed')) this.#failed(error);
+        if (!isLogClosed(error)) this.#failed(error);
       });
   }
 }

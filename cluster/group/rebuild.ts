@@ -11,7 +11,7 @@
 // and reused, because other parts hold it.
 
 import type { SnapshotMeta } from '#raft-ts';
-import { LogError, unknownIndex } from '../log/index.ts';
+import { isLogClosed, unknownIndex } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
 import type { Machine } from '../machine/machine.ts';
@@ -104,7 +104,7 @@ export class Rebuilds {
       () => report('info', 'a replica was built anew', { group: id }),
       (error: Error) => {
         // This process is stopping; the next one detects the repaired replica again.
-        if (!(error instanceof LogError && error.code === 'closed')) fatal(error);
+        if (!isLogClosed(error)) fatal(error);
       },
     );
   }

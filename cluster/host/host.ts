@@ -422,10 +422,10 @@ export class Host {
         // If the disk has no room for the rewritten files, compaction is retried later: nothing depends on it.
         this.#log.compact(live).catch((error: NodeJS.ErrnoException) => {
           if (isWithoutRoom(error)) this.#events.log('warn', 'no room to rewrite log files', { error: error.message });
-          else this.#events.fatal(error);
+          else this.#log.onFatal(error);
         });
       },
-      (error: Error) => this.#events.fatal(error),
+      (error: Error) => this.#log.onFatal(error),
     );
   }
 }

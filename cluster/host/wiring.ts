@@ -4,6 +4,7 @@
 // Invariant: a part calls the functions given to it only once all parts exist, or they use only parts made before it.
 
 import { LeaderBatches } from '../leading/leader-batches.ts';
+import { isLogClosed } from '../log/index.ts';
 import type { MemberRecord } from '../machine/metadata-types.ts';
 import { LeftClusterError, type ReportEvent } from '../options.ts';
 import { NodeMap } from '../peers/node-map.ts';
@@ -63,7 +64,9 @@ export function createParts(context: HostContext, host: PartsHost): Parts {
   parts.streams = createStreams(wiring);
   parts.firstStreamGroup = createFirstStreamGroup(wiring);
   log.onDamage = wiring.damaged;
-  log.onFatal = wiring.fatal;
+  log.onFatal = (error) => {
+    if (!isLogClosed(error)) wiring.fatal(error);
+  };
   log.onPressure = (group) => {
     const replica = parts.replicas.groups.get(group);
     if (replica === undefined) return;

@@ -44,6 +44,9 @@ export function isDamage(error: unknown): boolean {
   return code === ('corrupt' satisfies LogErrorCode) || code === 'EIO';
 }
 
+/** True for the error of work that a stop of the node has overtaken. */
+export const isLogClosed = (error: unknown): boolean => error instanceof LogError && error.code === 'closed';
+
 /** Checks an internal invariant: a failure is a bug in the log or its caller. */
 export function assert(condition: boolean, what: string): asserts condition {
   if (!condition) throw new Error(`log invariant broken: ${what}`);

@@ -20,7 +20,7 @@ import { Store } from './store.ts';
 import type { Log, LogOptions, RecoveredGroup } from './types.ts';
 import { removeIfPresent } from './whole-files.ts';
 
-export { isDamage, LogError, type LogErrorCode } from './errors.ts';
+export { isDamage, isLogClosed, LogError, type LogErrorCode } from './errors.ts';
 export type * from './types.ts';
 export { unknownIndex } from './types.ts';
 

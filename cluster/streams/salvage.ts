@@ -9,7 +9,7 @@
 // State owned: whose turn it is. One replica salvages at a time, because a range is in memory while it is copied.
 
 import type { Group } from '../group/group.ts';
-import { LogError } from '../log/index.ts';
+import { isLogClosed } from '../log/index.ts';
 import type { Log, LogEntry } from '../log/types.ts';
 import { nextTurn } from '../log/whole-files.ts';
 import type { ClosedRecords } from '../machine/streams/open-range.ts';
@@ -91,6 +91,6 @@ function isNeeded({ number, range }: ClosedRecords, coming: StreamsRestoring): b
 
 /** A log that cannot be read or applied halts its replica, as it would have without the snapshot. A closed log means that the process stops. */
 function haltFor(group: Group, error: Error): never {
-  if (!(error instanceof LogError && error.code === 'closed')) group.halt(error);
+  if (!isLogClosed(error)) group.halt(error);
   throw error;
 }
