@@ -24,6 +24,8 @@ export interface LocalClusterOptions {
   readonly nodes?: number;
   /** Settings of every node, by their keys: `{ 'node.dead.milliseconds': '3000' }`. */
   readonly settings?: Readonly<Record<string, string>>;
+  /** `stop` does not reject because of internal errors: the caller looks at them itself. */
+  readonly allowsInternalErrors?: boolean;
   /** Keeps the folder after `stop`. */
   readonly keep?: boolean;
   /** Three ports for each node: AMQP, HTTP, peers. Default: free ones. */
@@ -61,6 +63,7 @@ export class LocalCluster {
   readonly folder: string;
   readonly #nodes: LocalNode[];
   readonly #keep: boolean;
+  readonly #allowsInternalErrors: boolean;
   readonly #common: Readonly<Record<string, string>>;
   readonly #launchOf: ((node: LocalNode) => Launch) | undefined;
   readonly #program: Program;
@@ -88,6 +91,7 @@ export class LocalCluster {
   private constructor(ports: readonly number[], options: LocalClusterOptions) {
     this.folder = mkdtempSync(join(tmpdir(), 'warren-chaos-'));
     this.#keep = options.keep ?? false;
+    this.#allowsInternalErrors = options.allowsInternalErrors ?? false;
     const count = ports.length / 3;
     const members = Array.from({ length: count }, (_, i) => `${i + 1}=n${i + 1}@127.0.0.1:${ports[3 * i + 2]}`);
     this.#common = {
@@ -166,12 +170,22 @@ export class LocalCluster {
 
   /**
    * Sends SIGTERM, then SIGKILL to processes that do not end, and deletes the folder. SIGKILL at once is only for nodes with one process: the processes
-   * of a killed parent stop cleanly, and write into the folder meanwhile.
+   * of a killed parent stop cleanly, and write into the folder meanwhile. Rejects if a node has logged an internal error.
    */
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     await Promise.all(this.nodes.map((node) => (signal === 'SIGTERM' ? node.stop() : node.kill())));
     process.off('exit', this.#onExit);
+    const errors = this.#allowsInternalErrors ? [] : this.internalErrors();
     if (!this.#keep) rmSync(this.folder, { recursive: true, force: true });
+    if (errors.length > 0) throw new Error(errors.join('\n'));
+  }
+
+  /** Returns the first entry of each node's log about an exception that the node has survived. */
+  internalErrors(): string[] {
+    return this.nodes.flatMap((node) => {
+      const [entry] = /^.*"msg":"internal error".*$/m.exec(node.output(Number.POSITIVE_INFINITY)) ?? [];
+      return entry === undefined ? [] : [`${node.name} had an internal error: ${entry}`];
+    });
   }
 
   #killAll(): void {

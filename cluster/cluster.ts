@@ -252,6 +252,8 @@ export interface Cluster extends Streams {
   readonly isBusy: boolean;
   setFeed(feed: Feed): void;
   pipe(shard: number): Pipe;
+  /** Rises whenever a pipe is asked for. Code during which it stays the same has sent no command. */
+  readonly pipeUses: number;
   /**
    * Calls `done` once every node that may route has the present state of `metadata`, which is mostly at once. False if that takes longer than the
    * deadline.
@@ -494,6 +496,9 @@ class NodeCluster implements Cluster {
   }
   pipe(shard: number): Pipe {
     return this.#host.origin.pipe(shard);
+  }
+  get pipeUses(): number {
+    return this.#host.origin.pipeUses;
   }
   changeMetadata(command: MetadataCommand, reply: CommandReply): void {
     const change = (one: MetadataCommand, answer: CommandReply) => this.#host.origin.change(one, answer);

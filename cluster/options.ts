@@ -77,6 +77,8 @@ export type ReportEvent = (
   details: Record<string, unknown>,
 ) => void;
 
+export type ReportFailure = (work: string, error: unknown, details: Record<string, unknown>) => void;
+
 /** This node has left the cluster for good. Passed to `fatal`. */
 export class LeftClusterError extends Error {
   readonly code = 'left';
@@ -87,6 +89,8 @@ export interface HostEvents {
   log: ReportEvent;
   /** The process must end: the disk failed, or this node must not be part of the cluster. */
   fatal(error: Error): void;
+  /** An unexpected error has stopped background work, such as `compaction`. Nothing is half done, and the node goes on. */
+  failed: ReportFailure;
   /**
    * For observers within the process, which must not change anything: called with the replicas once they are recovered. The map follows later
    * changes.

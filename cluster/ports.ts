@@ -49,6 +49,12 @@ export function isWithoutRoom(error: unknown): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT';
 }
 
+/** True for the errors of a disk that takes no more writes. */
+export function isDiskFailure(error: unknown): boolean {
+  const code = (error as NodeJS.ErrnoException | null)?.code;
+  return code === 'EIO' || code === 'EROFS';
+}
+
 /** The subject of a certificate that a trusted authority has signed. */
 export interface CertifiedName {
   /** The full name, the most specific part first: `CN=client,O=shop`. */

@@ -7,14 +7,12 @@
 //   stop        doors for connections stop accepting, and close after the node has given its leaderships to others; then the others close
 //
 // `access/operations.ts` says who may do what through every door. Doors reach queues by `broker/api.ts` alone. Its settings are a table of
-// `settings/index.ts`.
+// `settings/index.ts`. An exception in a door ends its request or connection (`bulkhead/`).
 
-import type { Clock, ListenAddress, OsNet, Random } from '../cluster/index.ts';
+import type { ListenAddress, OsNet, Random } from '../cluster/index.ts';
 import type { OperationName } from './access/operations.ts';
-import type { BrokerApi } from './broker/api.ts';
 import type { HttpSources } from './http/sources.ts';
-import type { Listener } from './listener/listener.ts';
-import type { ListenerLog } from './listener/protocol.ts';
+import type { Listener, ListenerNode } from './listener/listener.ts';
 import type { ListenPort } from './process/listen-check.ts';
 import type { Settings } from './settings/index.ts';
 import type { LoginCounts } from './statistics/counts.ts';
@@ -54,13 +52,10 @@ export interface ConnectionDoor extends WithPorts {
 }
 
 /** What a door for connections gets of the node. */
-export interface ServingNode {
+export interface ServingNode extends ListenerNode {
   /** The host by which other nodes find this one. */
   readonly host: string;
-  readonly broker: BrokerApi;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: ListenerLog;
 }
 
 export interface OpenDoor {

@@ -38,6 +38,7 @@ type ZoneName =
   | 'amqp server'
   | 'amqp'
   | 'kafka'
+  | 'bulkhead'
   | 'cli'
   | 'migration'
   | 'pages'
@@ -71,6 +72,7 @@ const inNode: readonly ZoneName[] = [
   'records',
   'api',
   'codec',
+  'bulkhead',
   'listener',
   'door',
   'amqp server',
@@ -164,10 +166,18 @@ const zones: readonly Zone[] = [
     globals: 'pure',
   },
   {
+    name: 'bulkhead',
+    files: /^node\/bulkhead\//,
+    imports: ['bulkhead', 'errors'],
+    types: ['api'],
+    modules: 'none',
+    globals: 'pure',
+  },
+  {
     name: 'listener',
     files: /^node\/listener\//,
-    imports: ['listener', 'message', 'errors'],
-    types: ['cluster/index'],
+    imports: ['listener', 'bulkhead', 'message', 'errors'],
+    types: ['api', 'cluster/index'],
     modules: 'none',
     globals: 'ports',
   },
@@ -199,7 +209,7 @@ const zones: readonly Zone[] = [
   {
     name: 'kafka',
     files: /^node\/kafka\//,
-    imports: ['kafka', 'api', 'listener', 'message', 'records', 'errors', 'plain'],
+    imports: ['kafka', 'api', 'bulkhead', 'listener', 'message', 'records', 'errors', 'plain'],
     types: ['cluster/index'],
     modules: 'computing',
     globals: 'ports',
@@ -225,7 +235,18 @@ const zones: readonly Zone[] = [
   {
     name: 'http',
     files: /^node\/http\//,
-    imports: ['http', 'broker', 'api', 'message', 'errors', 'operations', 'plain', 'process', 'cluster/index'],
+    imports: [
+      'http',
+      'broker',
+      'api',
+      'bulkhead',
+      'message',
+      'errors',
+      'operations',
+      'plain',
+      'process',
+      'cluster/index',
+    ],
     types: ['listener'],
     modules: 'all',
     globals: 'all',

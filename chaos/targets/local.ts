@@ -127,6 +127,7 @@ class LocalTarget implements Target {
       ports: own,
       settings: { ...ownSettings, ...options.settings },
       keep: options.keep ?? false,
+      allowsInternalErrors: true,
       settingsOf: (by) => ({
         'cluster.nodes': numbers.map((of) => addressOf(by, of)).join(','),
         'node.zone': zoneOf(by),
@@ -214,6 +215,8 @@ class LocalTarget implements Target {
       for (const { node, disk } of expected) if (!node.isRunning && !endsProcess(disk)) this.#startNode(node);
       const healthy = await Promise.all(expected.map(({ node }) => askHealth(node.http)));
       const missing = expected.filter((_, i) => !healthy[i]);
+      const errors = missing.length === 0 ? this.#cluster!.internalErrors() : [];
+      if (errors.length > 0) throw new Error(errors.join('\n'));
       if (missing.length === 0) return;
       if (performance.now() > deadline) {
         const names = missing.map(({ node, isPaused }) => `${node.name}${isPaused ? ' (paused)' : ''}`);

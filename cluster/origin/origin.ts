@@ -49,6 +49,8 @@ export interface OriginContext {
 export class LocalOrigin {
   /** Time from a batch's first publish to its confirm. */
   readonly confirmTimes = new TimeHistogram();
+  /** Calls of `pipe`. */
+  pipeUses = 0;
   readonly #context: OriginContext;
   /** Each pipe is made at its first use. */
   readonly #pipes = new Map<number, Pipe>();
@@ -103,6 +105,7 @@ export class LocalOrigin {
 
   /** The pipe to a group, which need not have a replica here. */
   pipe(group: number): Pipe {
+    this.pipeUses++;
     return this.#pipes.get(group) ?? this.#newPipe(group);
   }
 

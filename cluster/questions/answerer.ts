@@ -4,7 +4,7 @@
 // Invariants: a question is passed to its function once, however often its frame arrives; everything stored is bounded. A question beyond a bound is
 // dropped, and repeated a little later.
 
-import type { QuestionOptions, ReportEvent } from '../options.ts';
+import type { QuestionOptions, ReportEvent, ReportFailure } from '../options.ts';
 import type { Clock } from '../ports.ts';
 import type { Lane } from '../transport-types.ts';
 import { type Ask, encodePiece, type Next, type Outcome, type QuestionId } from './question-wire.ts';
@@ -16,6 +16,7 @@ export interface AnswererContext {
   readonly limits: QuestionOptions;
   readonly clock: Pick<Clock, 'now'>;
   readonly report: ReportEvent;
+  readonly failed: ReportFailure;
   post(node: number, lane: Lane, pieces: readonly Uint8Array[]): boolean;
 }
 
@@ -52,7 +53,7 @@ export class Answerer {
   }
 
   async answer(name: string, body: Buffer): Promise<Answer> {
-    const { limits, report } = this.#context;
+    const { limits, report, failed } = this.#context;
     const answer = this.#functions.get(name);
     if (answer === undefined) return { outcome: 'unknown', bytes: nothing };
     try {
@@ -62,7 +63,7 @@ export class Answerer {
       report('warn', 'answer over the limit', { question: name, bytes: bytes.length });
       return { outcome: 'tooLarge', bytes: nothing };
     } catch (error) {
-      report('error', 'question failed', { question: name, error: String(error) });
+      failed('questions', error, { question: name });
       return { outcome: 'failed', bytes: nothing };
     }
   }

@@ -6,7 +6,7 @@
 // State owned: none; `asker.ts` and `answerer.ts` have it. This node answers its own questions through the same conversion to JSON, so that all
 // answers look the same.
 
-import type { QuestionOptions, ReportEvent } from '../options.ts';
+import type { QuestionOptions, ReportEvent, ReportFailure } from '../options.ts';
 import type { Peers } from '../peers/peers.ts';
 import { FrameKind } from '../peers/wire.ts';
 import type { Clock } from '../ports.ts';
@@ -35,6 +35,7 @@ export interface QuestionsContext {
   readonly clock: Clock;
   readonly peers: Peers;
   readonly report: ReportEvent;
+  readonly failed: ReportFailure;
   /** False, for tests: frames of questions are not understood. */
   readonly isOn: boolean;
   /** The first node on the way to a node; 0 if there is no way. */

@@ -5,7 +5,7 @@
 // The machine has the steps of each range (`../machine/streams/compaction.ts`). A range takes the place of others once all replicas that answer have copied
 // it, and a majority has. So nothing depends on how this code reads and writes records.
 //
-// State owned: the pass under way, one at a time, and since when offered ranges wait for their copies. A pass that ends early has only removed what later
+// State owned: the running pass, one at a time, pauses after failures, and since when offered ranges wait for their copies. A pass that ends early has only removed what later
 // records replace; another one begins anew.
 
 import type { Group } from '../group/group.ts';
@@ -14,14 +14,15 @@ import type { CompactionCommand } from '../machine/streams/compaction.ts';
 import { endOf, type FoundPart } from '../machine/streams/ranges.ts';
 import { offsetsOf } from '../machine/streams/record-batch.ts';
 import type { Stream } from '../machine/streams/stream.ts';
-import type { CompactionLimits, ReportEvent } from '../options.ts';
-import { type Clock, isWithoutRoom } from '../ports.ts';
+import type { CompactionLimits, ReportEvent, ReportFailure } from '../options.ts';
+import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import type { StreamRecord } from './api.ts';
 import type { StreamReplica } from './keeper.ts';
 import { LatestKeys } from './latest-keys.ts';
 import type { KeyedRecord, RecordFormat } from './record-format.ts';
 import { Rewriter } from './rewriter.ts';
 import type { Segments } from './segments.ts';
+import { Setbacks } from './setbacks.ts';
 
 export interface CompactorContext {
   readonly limits: CompactionLimits;
@@ -32,6 +33,7 @@ export interface CompactorContext {
   /** True if all voters that answer have all records up to this entry, and a majority has. */
   areCopied(group: Group, index: number): boolean;
   readonly report: ReportEvent;
+  readonly failed: ReportFailure;
   fatal(error: Error): void;
 }
 
@@ -56,12 +58,15 @@ export class Compactor {
   readonly #context: CompactorContext;
   /** By group: the offered range, and until when its copies are awaited. */
   readonly #offers = new Map<number, { readonly number: number; readonly until: number }>();
+  /** By the uid of the stream. */
+  readonly #setbacks: Setbacks;
   #isBusy = false;
   #isStopped = false;
   #nextLook = 0;
 
   constructor(context: CompactorContext) {
     this.#context = context;
+    this.#setbacks = new Setbacks(context.clock);
   }
 
   stop(): void {
@@ -71,21 +76,29 @@ export class Compactor {
   /** Called every now and then. `led`: replicas of streams that lead their groups. */
   drive(led: readonly StreamReplica[]): void {
     for (const replica of led) this.#settle(replica);
-    const { clock, limits, report, fatal } = this.#context;
+    const { clock, limits } = this.#context;
     if (this.#isBusy || this.#isStopped || clock.now() < this.#nextLook) return;
     this.#nextLook = clock.now() + limits.lookMilliseconds;
     const pass = this.#choose(led);
     if (pass === null) return;
     this.#isBusy = true;
     this.#run(pass)
-      .catch((error: Error) => {
-        if (this.#isStopped || error instanceof Interrupted) return;
-        if (isWithoutRoom(error)) report('warn', 'no room to compact streams', { error: error.message });
-        else fatal(error);
-      })
+      .then(
+        () => this.#setbacks.succeeded(`${pass.uid}`),
+        (error: Error) => this.#failed(pass, error),
+      )
       .finally(() => {
         this.#isBusy = false;
       });
+  }
+
+  #failed({ replica, uid }: Pass, error: Error): void {
+    if (this.#isStopped || error instanceof Interrupted) return;
+    const { report, failed, fatal } = this.#context;
+    if (isWithoutRoom(error)) return report('warn', 'no room to compact streams', { error: error.message });
+    if (isDiskFailure(error)) return fatal(error);
+    this.#setbacks.failed(`${uid}`);
+    failed('compaction', error, { group: replica.group.id, stream: uid });
   }
 
   /** An offered range counts once it is copied, whichever leader has written it. If that takes too long, its only copy may be lost. */
@@ -115,7 +128,7 @@ export class Compactor {
       const now = replica.group.stamp();
       for (const stream of replica.machine.streams()) {
         const dirty = this.#dirtyBytes(replica, stream, now);
-        if (dirty <= most) continue;
+        if (dirty <= most || this.#setbacks.isPaused(`${stream.uid}`)) continue;
         most = dirty;
         best = { replica, term: replica.group.raft.term, uid: stream.uid };
       }

@@ -4,7 +4,7 @@
 //   missing (a new replica, one that was behind, a damaged file) → copied from another replica, checked by the state's checksums; without one: lost
 //   without records → removed          mostly removed records → rewritten
 //
-// State owned: the task under way, one at a time for all groups, and which segments were rewritten. All is found again from state and files.
+// State owned: the running task, one at a time for all groups, pauses after failures, and which segments were rewritten. All is found again from state and files.
 //
 // Invariant: the log forgets a range only after `copied`, which follows the segment's sync.
 
@@ -13,13 +13,14 @@ import { isDamage, LogError } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
 import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
-import type { ReportEvent } from '../options.ts';
-import { type Clock, isWithoutRoom } from '../ports.ts';
+import type { ReportEvent, ReportFailure } from '../options.ts';
+import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import { readEntries, writeRange } from './copier.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
 import { PartSum } from './part-sum.ts';
 import { type BlockRow, checkBlock, readBlock, SegmentError, type SegmentId } from './segment-format.ts';
 import type { Segments } from './segments.ts';
+import { Setbacks } from './setbacks.ts';
 
 export interface StreamReplica {
   readonly group: Group;
@@ -46,22 +47,30 @@ export interface KeeperContext {
   /** Bytes of another node's segment; null: it does not have it, or does not answer. */
   fetchBytes(node: number, group: number, range: number, at: number, length: number): Promise<Buffer | null>;
   damaged(group: number, error: Error): void;
+  readonly failed: ReportFailure;
   fatal(error: Error): void;
 }
 
 const pieceBytes = 1024 * 1024;
-/** Pause after a task that failed. */
+/** Pause of the search for segments to encrypt, while none can be rewritten. */
 const restMilliseconds = 1_000;
 /** A segment is rewritten once less than this part of it is left. */
 const leftMin = 0.5;
 
-type Task = () => Promise<void>;
+type Work = 'copying' | 'repair' | 'removal' | 'rewriting' | 'scrub';
+
+interface Task {
+  readonly work: Work;
+  /** Null: the task finds its segment itself. */
+  readonly segment: SegmentId | null;
+  run(): Promise<unknown>;
+}
 
 export class Keeper {
   readonly #context: KeeperContext;
   #isBusy = false;
   #isStopped = false;
-  #restUntil = 0;
+  readonly #setbacks: Setbacks;
   /** No segment is rewritten because of encryption before this time. */
   #rewriteFrom = 0;
   #isScrubbing = false;
@@ -73,6 +82,7 @@ export class Keeper {
 
   constructor(context: KeeperContext) {
     this.#context = context;
+    this.#setbacks = new Setbacks(context.clock);
   }
 
   stop(): void {
@@ -113,7 +123,7 @@ export class Keeper {
   /** Reads one segment after the other, so that damage is found while other replicas are sound. */
   scrub(): void {
     const { segments, scrubBytesPerSecond, clock } = this.#context;
-    if (this.#isScrubbing || this.#isStopped || scrubBytesPerSecond === 0) return;
+    if (this.#isScrubbing || this.#isStopped || scrubBytesPerSecond === 0 || !this.#mayDo('scrub', null)) return;
     const all = [...segments.groups()].flatMap((group) =>
       Array.from(segments.ranges(group), (range) => ({ group, range })),
     );
@@ -131,50 +141,67 @@ export class Keeper {
       // The process is stopping, or the disk should be left to others.
       if (this.#isStopped) throw new Unavailable('stopped');
     };
-    segments
-      .scrub(next, paced)
-      .catch((error: Error) => this.#failed(error))
-      .finally(() => {
-        this.#isScrubbing = false;
-      });
+    this.#run({ work: 'scrub', segment: null, run: () => segments.scrub(next, paced) }, () => {
+      this.#isScrubbing = false;
+    });
   }
 
   /** Does the next task, and those after it. Called every now and then, and whenever there may be one. */
   drive(): void {
-    if (this.#isBusy || this.#isStopped || this.#context.clock.now() < this.#restUntil) return;
+    if (this.#isBusy || this.#isStopped) return;
     const task = this.#next();
     if (task === null) return;
     this.#isBusy = true;
-    task().then(
+    this.#run(task, () => {
+      this.#isBusy = false;
+      this.drive();
+    });
+  }
+
+  #run(task: Task, done: () => void): void {
+    task.run().then(
       () => {
-        this.#isBusy = false;
-        this.drive();
+        this.#setbacks.succeeded(nameOf(task.work, task.segment));
+        done();
       },
       (error: Error) => {
-        this.#isBusy = false;
-        this.#restUntil = this.#context.clock.now() + restMilliseconds;
-        this.#failed(error);
+        this.#failed(task, error);
+        done();
       },
     );
   }
 
-  #failed(error: Error): void {
+  /** A full disk pauses all work of a kind, so that removals can make room. An unexpected error pauses the work on its segment. */
+  #failed({ work, segment }: Task, error: Error): void {
     if (this.#isStopped) return;
-    if (error instanceof LogError || error instanceof Unavailable) return;
-    if (isWithoutRoom(error)) this.#context.report('warn', 'no room to copy streams', { error: error.message });
-    else this.#context.fatal(error);
+    const { report, failed, fatal } = this.#context;
+    if (isWithoutRoom(error)) report('warn', 'no room to copy streams', { error: error.message });
+    if (error instanceof LogError || error instanceof Unavailable || isWithoutRoom(error))
+      return this.#setbacks.postponed(work);
+    this.#setbacks.failed(nameOf(work, segment));
+    if (isDiskFailure(error)) fatal(error);
+    else failed(work, error, { ...segment });
+  }
+
+  #mayDo(work: Work, segment: SegmentId | null): boolean {
+    return !this.#setbacks.isPaused(work) && !this.#setbacks.isPaused(nameOf(work, segment));
   }
 
   #next(): Task | null {
     const replicas = this.#context.replicas();
-    for (const replica of replicas) if (replica.machine.closed.length > 0) return () => this.#copy(replica);
+    for (const replica of replicas) {
+      const [closed] = replica.machine.closed;
+      const segment = closed && { group: replica.group.id, range: closed.number };
+      if (segment !== undefined && this.#mayDo('copying', segment))
+        return { work: 'copying', segment, run: () => this.#copy(replica) };
+    }
     const { clock, holders } = this.#context;
     for (const { group, machine } of replicas)
       for (const id of this.#lacking(group.id, machine)) {
-        if (!this.#missing.mayTry(id, clock.now())) continue;
+        if (!this.#missing.mayTry(id, clock.now()) || !this.#mayDo('repair', id)) continue;
         const others = holders(group.id);
         if (others === null) break;
-        return () => this.#repair(id, machine, others);
+        return { work: 'repair', segment: id, run: () => this.#repair(id, machine, others) };
       }
     return this.#obsolete(replicas) ?? this.#sparse(replicas) ?? this.#outdated();
   }
@@ -276,9 +303,12 @@ export class Keeper {
     for (const group of segments.groups())
       for (const range of segments.ranges(group)) {
         const id = { group, range };
-        if (!segments.isRead(id) && isOver(id)) return () => segments.remove(id);
+        if (!segments.isRead(id) && isOver(id) && this.#mayDo('removal', id))
+          return { work: 'removal', segment: id, run: () => segments.remove(id) };
       }
-    for (const id of segments.setAside()) if (isOver(id)) return () => segments.removeSetAside(id);
+    for (const id of segments.setAside())
+      if (isOver(id) && this.#mayDo('removal', id))
+        return { work: 'removal', segment: id, run: () => segments.removeSetAside(id) };
     return null;
   }
 
@@ -287,16 +317,18 @@ export class Keeper {
     const { segments } = this.#context;
     for (const { group, machine } of replicas)
       for (const range of machine.ranges.values()) {
-        if (range.live === range.length || !segments.has({ group: group.id, range: range.number })) continue;
+        const segment = { group: group.id, range: range.number };
+        if (range.live === range.length || !segments.has(segment)) continue;
         const name = `${group.id}/${range.number}`;
         const parts = machine.neededParts(range);
         const left = bytesOf(parts.values());
         const before = this.#rewritten.get(name) ?? range.bytes.reduce((sum, bytes) => sum + bytes, 0);
-        if (left >= leftMin * before) continue;
-        return async () => {
+        if (left >= leftMin * before || !this.#mayDo('rewriting', segment)) continue;
+        const run = async () => {
           await this.#rewrite(group.id, range.number, parts);
           this.#rewritten.set(name, left);
         };
+        return { work: 'rewriting', segment, run };
       }
     return null;
   }
@@ -304,8 +336,8 @@ export class Keeper {
   /** A segment from before encryption was turned on, or off. All of them are written again, each followed by a pause for its bytes. */
   #outdated(): Task | null {
     const { segments, clock, repairBytesPerSecond } = this.#context;
-    if (segments.outdatedFiles === 0 || clock.now() < this.#rewriteFrom) return null;
-    return async () => {
+    if (segments.outdatedFiles === 0 || clock.now() < this.#rewriteFrom || !this.#mayDo('rewriting', null)) return null;
+    const run = async () => {
       const partsOf = ({ group, range }: SegmentId) => {
         const machine = this.#machineOf(group);
         const found = machine?.ranges.get(range);
@@ -323,6 +355,7 @@ export class Keeper {
       this.#rewritten.set(`${id.group}/${id.range}`, bytes);
       this.#rewriteFrom = clock.now() + (1000 * bytes) / repairBytesPerSecond;
     };
+    return { work: 'rewriting', segment: null, run };
   }
 
   async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
@@ -339,6 +372,8 @@ export class Keeper {
     });
   }
 }
+
+const nameOf = (work: Work, segment: SegmentId | null): string => `${work} ${segment?.group}/${segment?.range}`;
 
 const bytesOf = (parts: Iterable<RangePart>): number => {
   let sum = 0;

@@ -44,7 +44,7 @@ export interface StreamServiceContext {
   readonly reader: Pick<LocalReaderContext, 'log' | 'readMessages' | 'damaged'> & Pick<SalvageContext, 'log'>;
   readonly asker: Pick<AskerContext, 'sources' | 'send'>;
   readonly answerer: Pick<AnswererContext, 'send' | 'bufferedBytes'>;
-  readonly keeper: Pick<KeeperContext, 'report' | 'fatal' | 'isForeign' | 'holders'>;
+  readonly keeper: Pick<KeeperContext, 'report' | 'failed' | 'fatal' | 'isForeign' | 'holders'>;
   /** Null: no stream is compacted. */
   readonly format: RecordFormat | null;
   /** An empty machine for this group. */
@@ -124,7 +124,7 @@ export class StreamService implements Streams {
     });
     const { format, batches } = context;
     const areCopied = (group: Group, index: number) => this.#wholeness.areCopied(group, index);
-    const { report, fatal } = keeper;
+    const { report, failed, fatal } = keeper;
     this.#compactor =
       format === null
         ? null
@@ -136,6 +136,7 @@ export class StreamService implements Streams {
             batches,
             areCopied,
             report,
+            failed,
             fatal,
           });
     const createMachine = (group: number) => context.createMachine(group) as StreamMachine;

@@ -39,7 +39,6 @@ type Stage = 'header' | 'start' | 'authenticating' | 'tune' | 'open' | 'running'
 /** What all connections of a server share. */
 export interface AmqpService {
   readonly options: AmqpOptions;
-  readonly broker: BrokerApi;
   readonly counters: Counters;
   readonly assembly: Assembly;
   /** Returns an unpredictable name of letters, digits, - and _. */
@@ -102,10 +101,10 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   #bytesSinceRest = 0;
 
   constructor(service: AmqpService, host: SocketHost) {
-    const { options, broker } = service;
+    const { options } = service;
     this.#service = service;
     this.#options = options;
-    this.#broker = broker;
+    this.#broker = host.broker;
     this.#host = host;
     this.writer = new FrameWriter(() => host.wake());
     this.#reader = new FrameReader(options.handshakeFrameMax - frameOverheadBytes, this);
@@ -490,14 +489,15 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     if (this.#stage === 'closing' || this.#stage === 'closed') return;
     if (this.#stage === 'header') return this.#setStage('closed', cause);
     this.#leave();
-    this.#send({
-      kind: 'connection.close',
-      replyCode: error.replyCode,
-      replyText: error.message,
-      classId: method >>> 16,
-      methodId: method & 0xffff,
-    });
+    this.#send(closeMethod(error, method));
     this.#setStage('closing', cause);
+  }
+
+  lastWords(error: BrokerError): Buffer | null {
+    if (this.#stage === 'header') return null;
+    const writer = new FrameWriter(() => {});
+    writer.method(0, closeMethod(error, 0));
+    return Buffer.concat(writer.take());
   }
 
   /** Answers the client once its messages are back in their queues and its exclusive queues are deleted, because the client may check that next. */
@@ -558,6 +558,14 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     this.fail(new BrokerError('unexpected-frame', text), 0);
   }
 }
+
+const closeMethod = ({ replyCode, message }: BrokerError, method: MethodId): Method => ({
+  kind: 'connection.close',
+  replyCode,
+  replyText: message,
+  classId: method >>> 16,
+  methodId: method & 0xffff,
+});
 
 /** A whole connection.close-ok frame on channel 0. */
 const closeOkFrame = Buffer.from([FrameType.method, 0, 0, 0, 0, 0, 4, 0, 10, 0, 51, 0xce]);

@@ -44,9 +44,9 @@ export const amqpDoor: ConnectionDoor = {
     { ...readPort(settings, 'amqp.port', 'amqp.host'), protocol: 'amqp', hasTls: false },
     { ...readPort(settings, 'amqp.tls.port', 'amqp.tls.host', 'amqp.host'), protocol: 'amqp', hasTls: true },
   ],
-  async open(settings, { broker, log, ...ports }) {
+  async open(settings, node) {
     const { createAmqpServer } = await import('./server.ts');
-    return createAmqpServer(amqpOptions(settings), ports, broker, log);
+    return createAmqpServer(amqpOptions(settings), node);
   },
 };
 

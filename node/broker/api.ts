@@ -73,6 +73,8 @@ export interface ScramProof {
 export interface BrokerApi {
   /** Where consumer groups of Kafka's clients are kept. */
   readonly consumerGroups: GroupStore;
+  /** Rises before a call changes what clients share: the commands for the cluster, and the tables of sessions and consumers. */
+  readonly changes: number;
   /**
    * `password` null: none is needed, as a certificate has proven the identity. The remote address decides whether a loopback-only user may log in.
    * The reason of a refusal is for the log, not for the client. `isStaleEnough`: the users that this node knew last decide, if the metadata has no
@@ -119,6 +121,8 @@ export interface SessionEvents {
   unblocked(): void;
   /** The connection must end with 320, because the node stops or was fenced. The session sends connection.close and closes. */
   shutdown(error: BrokerError): void;
+  /** Runs work for this session outside of the door's calls, and treats an exception like one of a call. The bulkhead adds this. */
+  attempt?(work: () => void): void;
 }
 
 export interface BrokerSession {

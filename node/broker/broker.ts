@@ -82,6 +82,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   #accessVersion = -1;
   #nextConsumer = 1;
   #nextConnection = 1;
+  #sessionsOpened = 0;
 
   constructor(
     cluster: Cluster,
@@ -108,6 +109,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   }
 
   // -- BrokerApi ----------------------------------------------------------------------------------------------------------------
+
+  get changes(): number {
+    return this.cluster.pipeUses + this.#nextConsumer + this.#sessionsOpened;
+  }
 
   login(
     user: string,
@@ -174,6 +179,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     const { user, grant } = info.principal;
     if (grant !== undefined && grant.expiresAt <= this.clock.wall())
       return { ok: false, error: new BrokerError('not-allowed', `the token of user '${user}' has expired`) };
+    this.#sessionsOpened++;
     this.#sessions.add(session);
     this.#countSession(session, 1);
     session.followExpiry();

@@ -135,6 +135,8 @@ export interface SessionContext {
   ownsQueues: boolean;
   /** Holds an operation that needs the metadata, while the gate is shut. */
   hold(operation: Held): void;
+  /** Runs work on what clients have sent or stored, outside of a call of the door: an exception ends this session, and not the process. */
+  attempt(work: () => void): void;
   /** Milliseconds until the limits of the user and the virtual host allow the next publish; 0: now. */
   readonly waitMilliseconds: number;
   /** Counts what the client publishes against the limits. Beyond them the session pauses; a request by HTTP gets the error. */

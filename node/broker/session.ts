@@ -250,8 +250,13 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   /** Holds an operation that needs the metadata, while the gate is shut. */
   hold(operation: Held): void {
-    this.gate.hold(operation);
+    this.gate.hold({ ...operation, run: () => this.attempt(operation.run) });
     if (!this.#paused && !this.#closed) this.#pause();
+  }
+
+  attempt(work: () => void): void {
+    if (this.events.attempt === undefined) work();
+    else this.events.attempt(work);
   }
 
   freshAgain(): void {

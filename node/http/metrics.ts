@@ -31,6 +31,11 @@ export function renderMetrics(
     writeQueues(out, cluster);
     writeStreams(out, cluster);
   }
+  out.counter(
+    'warren_internal_errors_total',
+    'Unexpected errors that ended a request or connection, or paused background work. The log has each one.',
+    [[{}, measures.internalErrors]],
+  );
   if (clients !== null) writeClients(out, clients);
   if (measures.statistics) {
     writeFindings(out, measures.statistics);

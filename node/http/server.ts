@@ -6,6 +6,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { ListenAddress, OsNet } from '../../cluster/index.ts';
+import { internalError } from '../bulkhead/bulkhead.ts';
 import type { DoorPort, OpenDoor } from '../door.ts';
 import { matcherOf } from '../hosts.ts';
 import { healthOf } from '../process/status.ts';
@@ -15,8 +16,9 @@ import { noteForwarded } from './client-address.ts';
 import { metricsPaths } from './metrics-answers.ts';
 import { answerPlain, reply, replyStarting } from './plain-routes.ts';
 import type { HttpSources } from './sources.ts';
+import { SqsError } from './sqs/errors.ts';
 import { isSqsRequest } from './sqs/protocol.ts';
-import { answerStarting } from './sqs/starting.ts';
+import { answerError, answerStarting } from './sqs/unserved.ts';
 import { Ui, type UiOptions } from './ui/ui.ts';
 
 export interface HttpOptions {
@@ -34,7 +36,8 @@ export interface HttpOptions {
 /** A client has this long to send the headers of a request. */
 const headersMilliseconds = 10_000;
 
-type Handler = (request: IncomingMessage, response: ServerResponse) => void;
+/** Throws and rejects only with errors of Warren itself. */
+type Handler = (request: IncomingMessage, response: ServerResponse) => Promise<void> | void;
 
 export class HttpServer implements OpenDoor {
   readonly protocol = 'http';
@@ -58,8 +61,8 @@ export class HttpServer implements OpenDoor {
       http: all,
       'http/prometheus': (request, response) => {
         const [path = ''] = (request.url ?? '/').split('?');
-        if (metricsPaths.includes(path)) all(request, response);
-        else reply(response, 404, { error: 'not-found', paths: metricsPaths });
+        if (metricsPaths.includes(path)) return all(request, response);
+        reply(response, 404, { error: 'not-found', paths: metricsPaths });
       },
       'http/sqs': (request, response) => answerSqs(request, response, sources),
     };
@@ -76,7 +79,14 @@ export class HttpServer implements OpenDoor {
   async listen(address: ListenAddress, net: OsNet, { protocol, hasTls }: DoorPort): Promise<number> {
     const { connectionsMax, idleMilliseconds, requestMilliseconds } = this.#options;
     const limits = { requestTimeout: requestMilliseconds, headersTimeout: headersMilliseconds };
-    const handle = this.#behindProxies(this.#handlers[protocol]!);
+    const handler = this.#behindProxies(this.#handlers[protocol]!);
+    const handle = async (request: IncomingMessage, response: ServerResponse) => {
+      try {
+        await handler(request, response);
+      } catch (error) {
+        this.#fail(request, response, protocol, error);
+      }
+    };
     const server = hasTls ? createSecureServer(limits, handle) : createServer(limits, handle);
     server.keepAliveTimeout = idleMilliseconds;
     server.maxConnections = connectionsMax;
@@ -91,8 +101,21 @@ export class HttpServer implements OpenDoor {
     const isProxy = matcherOf(proxies);
     return (request, response) => {
       noteForwarded(request, isProxy);
-      handle(request, response);
+      return handle(request, response);
     };
+  }
+
+  /** Ends a request whose handler has thrown. The connection ends too, because a part of the body may be unread. */
+  #fail(request: IncomingMessage, response: ServerResponse, protocol: string, error: unknown): void {
+    const [path, query] = splitUrl(request);
+    this.#sources.failed(path, error);
+    // An answer that ends in the usual way would pass for a whole one.
+    if (response.headersSent) return void response.destroy();
+    const { detail } = internalError();
+    if (protocol === 'http/sqs' || isSqsRequest(request, query))
+      return answerError(request, response, new SqsError('InternalFailure', detail));
+    response.setHeader('connection', 'close');
+    reply(response, 500, { error: 'internal-error', reason: detail });
   }
 
   async close(): Promise<void> {
@@ -107,41 +130,33 @@ function closeServer(server: Server): Promise<void> {
   });
 }
 
-function answer(request: IncomingMessage, response: ServerResponse, sources: HttpSources, ui: Ui): void {
-  const url = request.url ?? '/';
+function splitUrl({ url = '/' }: IncomingMessage): [path: string, query: string] {
   const queryAt = url.indexOf('?');
-  const path = queryAt < 0 ? url : url.slice(0, queryAt);
-  const query = queryAt < 0 ? '' : url.slice(queryAt + 1);
+  return queryAt < 0 ? [url, ''] : [url.slice(0, queryAt), url.slice(queryAt + 1)];
+}
+
+function answer(
+  request: IncomingMessage,
+  response: ServerResponse,
+  sources: HttpSources,
+  ui: Ui,
+): Promise<void> | void {
+  const [path, query] = splitUrl(request);
   if (isSqsRequest(request, query)) return answerSqs(request, response, sources);
-  if (path.startsWith('/api/')) return manage(request, response, path, query, sources);
-  if (ui.isFor(request, path))
-    return void ui.answer(request, response, path, query).catch((error) => fail(response, path, error, sources));
+  if (path.startsWith('/api/')) {
+    const management = sources.management();
+    return management === null
+      ? replyStarting(response)
+      : management.answer(request, response, path, new URLSearchParams(query));
+  }
+  if (ui.isFor(request, path)) return ui.answer(request, response, path, query);
   const hasBody =
     request.headers['transfer-encoding'] !== undefined || Number(request.headers['content-length'] ?? 0) > 0;
   if (hasBody) response.setHeader('connection', 'close');
-  answerPlain(request, response, path, query, sources).catch((error) => fail(response, path, error, sources));
+  return answerPlain(request, response, path, query, sources);
 }
 
-function answerSqs(request: IncomingMessage, response: ServerResponse, sources: HttpSources): void {
+function answerSqs(request: IncomingMessage, response: ServerResponse, sources: HttpSources): Promise<void> | void {
   const sqs = sources.sqs();
-  if (sqs === null) return answerStarting(request, response);
-  sqs.answer(request, response).catch((error) => fail(response, 'SQS', error, sources));
-}
-
-function manage(
-  request: IncomingMessage,
-  response: ServerResponse,
-  path: string,
-  query: string,
-  sources: HttpSources,
-): void {
-  const management = sources.management();
-  if (management === null) return replyStarting(response);
-  const answered = management.answer(request, response, path, new URLSearchParams(query));
-  answered.catch((error) => fail(response, path, error, sources));
-}
-
-function fail(response: ServerResponse, path: string, error: unknown, sources: HttpSources): void {
-  sources.failed(path, error);
-  if (!response.headersSent) reply(response, 500, { error: 'internal-error' });
+  return sqs === null ? answerStarting(request, response) : sqs.answer(request, response);
 }

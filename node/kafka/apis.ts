@@ -26,6 +26,7 @@ import {
   describeLogDirs,
   incrementalAlterConfigs,
 } from './messages/topics.ts';
+import * as refuse from './refusals.ts';
 import {
   answerAlterConfigs,
   answerDescribeAcls,
@@ -52,42 +53,44 @@ import { answerCluster, answerMetadata } from './requests/metadata.ts';
 import { answerDeleteRecords, answerListOffsets } from './requests/offsets.ts';
 import { answerInitProducerId, answerProduce } from './requests/producing.ts';
 
-/** An operation and its handler. */
+/** An operation, its handler, and its answer if the handler fails. */
 export interface Served<Q = never, A = unknown> {
   readonly api: Api<Q, A>;
   readonly handle: HandlerOf<Api<Q, A>>;
+  readonly refuse: refuse.RefuserOf<Api<Q, A>>;
 }
 
-const served = <Q, A>(api: Api<Q, A>, handle: HandlerOf<Api<Q, A>>): Served => ({ api, handle }) as unknown as Served;
+const served = <Q, A>(api: Api<Q, A>, handle: HandlerOf<Api<Q, A>>, refuser: refuse.RefuserOf<Api<Q, A>>): Served =>
+  ({ api, handle, refuse: refuser }) as unknown as Served;
 
 /** Requests of clients that have logged in, by Kafka's names. */
 export const operations = {
-  Produce: served(produce, answerProduce),
-  Fetch: served(fetchRecords, answerFetch),
-  ListOffsets: served(listOffsets, answerListOffsets),
-  Metadata: served(metadata, answerMetadata),
-  OffsetCommit: served(offsetCommit, answerOffsetCommit),
-  OffsetFetch: served(offsetFetch, answerOffsetFetch),
-  FindCoordinator: served(findCoordinator, answerCoordinator),
-  JoinGroup: served(joinGroup, answerJoinGroup),
-  Heartbeat: served(heartbeat, answerHeartbeat),
-  LeaveGroup: served(leaveGroup, answerLeaveGroup),
-  SyncGroup: served(syncGroup, answerSyncGroup),
-  DescribeGroups: served(describeGroups, answerDescribeGroups),
-  ListGroups: served(listGroups, answerListGroups),
-  CreateTopics: served(createTopics, answerCreateTopics),
-  DeleteTopics: served(deleteTopics, answerDeleteTopics),
-  DeleteRecords: served(deleteRecords, answerDeleteRecords),
-  InitProducerId: served(initProducerId, answerInitProducerId),
-  DescribeAcls: served(describeAcls, answerDescribeAcls),
-  DescribeConfigs: served(describeConfigs, answerDescribeConfigs),
-  AlterConfigs: served(alterConfigs, answerAlterConfigs),
-  DescribeLogDirs: served(describeLogDirs, answerDescribeLogDirs),
-  CreatePartitions: served(createPartitions, answerCreatePartitions),
-  DeleteGroups: served(deleteGroups, answerDeleteGroups),
-  OffsetDelete: served(offsetDelete, answerOffsetDelete),
-  IncrementalAlterConfigs: served(incrementalAlterConfigs, answerIncrementalAlterConfigs),
-  DescribeCluster: served(describeCluster, answerCluster),
+  Produce: served(produce, answerProduce, refuse.produce),
+  Fetch: served(fetchRecords, answerFetch, refuse.fetchRecords),
+  ListOffsets: served(listOffsets, answerListOffsets, refuse.listOffsets),
+  Metadata: served(metadata, answerMetadata, refuse.metadata),
+  OffsetCommit: served(offsetCommit, answerOffsetCommit, refuse.offsetCommit),
+  OffsetFetch: served(offsetFetch, answerOffsetFetch, refuse.offsetFetch),
+  FindCoordinator: served(findCoordinator, answerCoordinator, refuse.findCoordinator),
+  JoinGroup: served(joinGroup, answerJoinGroup, refuse.joinGroup),
+  Heartbeat: served(heartbeat, answerHeartbeat, refuse.heartbeat),
+  LeaveGroup: served(leaveGroup, answerLeaveGroup, refuse.leaveGroup),
+  SyncGroup: served(syncGroup, answerSyncGroup, refuse.syncGroup),
+  DescribeGroups: served(describeGroups, answerDescribeGroups, refuse.describeGroups),
+  ListGroups: served(listGroups, answerListGroups, refuse.listGroups),
+  CreateTopics: served(createTopics, answerCreateTopics, refuse.createTopics),
+  DeleteTopics: served(deleteTopics, answerDeleteTopics, refuse.deleteTopics),
+  DeleteRecords: served(deleteRecords, answerDeleteRecords, refuse.deleteRecords),
+  InitProducerId: served(initProducerId, answerInitProducerId, refuse.initProducerId),
+  DescribeAcls: served(describeAcls, answerDescribeAcls, refuse.describeAcls),
+  DescribeConfigs: served(describeConfigs, answerDescribeConfigs, refuse.configs),
+  AlterConfigs: served(alterConfigs, answerAlterConfigs, refuse.configs),
+  DescribeLogDirs: served(describeLogDirs, answerDescribeLogDirs, refuse.describeLogDirs),
+  CreatePartitions: served(createPartitions, answerCreatePartitions, refuse.createPartitions),
+  DeleteGroups: served(deleteGroups, answerDeleteGroups, refuse.deleteGroups),
+  OffsetDelete: served(offsetDelete, answerOffsetDelete, refuse.offsetDelete),
+  IncrementalAlterConfigs: served(incrementalAlterConfigs, answerIncrementalAlterConfigs, refuse.configs),
+  DescribeCluster: served(describeCluster, answerCluster, refuse.describeCluster),
 } as const;
 
 export const operationsByKey: ReadonlyMap<number, Served> = new Map(

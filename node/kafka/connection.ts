@@ -8,14 +8,15 @@
 
 import type { Timer } from '../../cluster/index.ts';
 import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Reply } from '../broker/api.ts';
+import { internalError } from '../bulkhead/bulkhead.ts';
 import { BrokerError } from '../errors.ts';
 import { isLoopbackHost, placeOf } from '../hosts.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
 import type { Counters } from '../listener/counters.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
-import { operationsByKey } from './apis.ts';
+import { operationsByKey, type Served } from './apis.ts';
 import { type DoorName, EndConnection, type KafkaClient, type KafkaOptions } from './client.ts';
-import { ErrorCode } from './errors.ts';
+import { codeOf, ErrorCode } from './errors.ts';
 import { Frames } from './frames.ts';
 import type { Coordinator } from './groups/coordinator.ts';
 import { beginExchange, type Exchange, type Login, logInGuest, mechanismsFor } from './login.ts';
@@ -47,7 +48,6 @@ export interface KafkaService {
   readonly coordinator: Coordinator;
   readonly counters: Counters;
   readonly assembly: Assembly;
-  readonly broker: BrokerApi;
   /** Returns a text that nobody can guess. */
   unique(): string;
   /** Addresses that the log has reported. */
@@ -97,10 +97,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #channel: BrokerChannel | null = null;
   readonly #goneTasks = new Set<() => void>();
 
-  constructor(
-    { options, coordinator, counters, assembly, broker, unique, wall, unreachable }: KafkaService,
-    host: SocketHost,
-  ) {
+  constructor({ options, coordinator, counters, assembly, unique, wall, unreachable }: KafkaService, host: SocketHost) {
     this.options = options;
     this.coordinator = coordinator;
     this.counters = counters;
@@ -110,7 +107,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     this.#unreachable = unreachable;
     const isOutside = host.localAddress.endsWith(`:${options.outsidePort}`);
     this.door = host.hasTls ? 'kafkas' : isOutside ? 'kafka/outside' : 'kafka';
-    this.#broker = broker;
+    this.#broker = host.broker;
     this.#host = host;
   }
 
@@ -218,9 +215,15 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
 
   #take(frame: Buffer): void {
     if (this.#isBare && this.#session === null) return this.#takeToken(frame, null);
-    try {
+    this.#endIfMalformed(() => {
       const head = this.#readHead(frame);
       if (head !== null) this.#dispatch(head);
+    });
+  }
+
+  #endIfMalformed(read: () => void): void {
+    try {
+      read();
     } catch (error) {
       if (!(error instanceof Malformed)) throw error;
       this.#end(`a malformed request: ${error.message}`);
@@ -260,29 +263,42 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       default:
         if (this.#session !== null) return this.#run(head);
         if (this.#exchange !== null) return this.#end('a request before the login');
-        this.#logInGuest(() => this.#run(head));
+        this.#logInGuest(() => this.#endIfMalformed(() => this.#run(head)));
     }
   }
 
   #run(head: Head): void {
-    const { api, handle } = operationsByKey.get(head.key)!;
-    const request = api.request.read(head.reader);
+    const served = operationsByKey.get(head.key)!;
+    const request = served.api.request.read(head.reader);
     const pending: Pending = { isProduce: head.key === produce.key, bytes: head.bytes, answer: null };
     this.#pending.push(pending);
-    void this.#answerLater(pending, head, api, async () => handle(this as KafkaClient, request, head.version));
+    this.#answer(head, served, request).then(
+      (answer) => this.#host.attempt(() => this.#answered(pending, answer)),
+      (error: unknown) => this.#host.attempt(() => this.#failed(pending, head, served, request, error)),
+    );
   }
 
-  /** A rejection other than `EndConnection` is a bug, and ends the node. */
-  async #answerLater(pending: Pending, head: Head, api: Api<never>, answer: () => Promise<unknown>): Promise<void> {
-    try {
-      const value = await answer();
-      pending.answer = value === null ? [] : this.#encode(head, api, value);
-    } catch (error) {
-      if (error instanceof EndConnection) return this.#end(error.message);
-      // The session has ended meanwhile, and with it what the request was about.
-      if (this.life === 'closed' && error instanceof BrokerError) return;
-      throw error;
+  async #answer(head: Head, { api, handle }: Served, request: never): Promise<readonly Buffer[]> {
+    const value = await handle(this as KafkaClient, request, head.version);
+    return value === null ? [] : this.#encode(head, api, value);
+  }
+
+  /** The handler has thrown, or its answer cannot be written. Only this request fails, if its answer has a place for an error. */
+  #failed(pending: Pending, head: Head, { api, refuse }: Served, request: never, thrown: unknown): void {
+    if (thrown instanceof EndConnection) return this.#end(thrown.message);
+    if (!(thrown instanceof BrokerError)) {
+      this.#host.requestFailed(thrown);
+      const { group } = request as { readonly group?: string };
+      if (group !== undefined) this.coordinator.reload(this.vhost, group);
     }
+    const error = thrown instanceof BrokerError ? thrown : internalError();
+    const value = refuse(request, { error: codeOf(error), message: error.detail });
+    if (value === null) this.#end(`a request that has failed: ${error.detail}`);
+    else this.#answered(pending, this.#encode(head, api, value));
+  }
+
+  #answered(pending: Pending, answer: readonly Buffer[]): void {
+    pending.answer = answer;
     if (this.life === 'closed') return;
     while (this.#pending.length > 0 && this.#pending[0]!.answer !== null) this.#send(this.#pending.shift()!.answer!);
     if (this.life === 'closing' && this.#pending.length === 0) this.#setLife('closed');
@@ -434,6 +450,10 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     this.lost(error);
   }
 
+  /** The protocol has errors in answers only. */
+  lastWords(): null {
+    return null;
+  }
   flush(): void {}
   heartbeat(): void {}
   drained(): void {

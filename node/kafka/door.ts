@@ -60,7 +60,7 @@ export const kafkaDoor: ConnectionDoor = {
     ],
   },
   ports: portsOf,
-  async open(settings, { broker, clock, random, log, host }) {
+  async open(settings, node) {
     const { createKafkaServer } = await import('./server.ts');
     const options = {
       connectionsMax: settings['kafka.connections.max'],
@@ -79,9 +79,9 @@ export const kafkaDoor: ConnectionDoor = {
         membersMax: settings['kafka.group.members.max'],
         delayMilliseconds: settings['kafka.group.delay.milliseconds'],
       },
-      addresses: ownAddresses(portsOf(settings), host),
+      addresses: ownAddresses(portsOf(settings), node.host),
       outsidePort: settings['kafka.outside.address'] === '' ? 0 : settings['kafka.outside.port'],
     };
-    return createKafkaServer(options, { clock, random }, broker, log);
+    return createKafkaServer(options, node);
   },
 };

@@ -3,6 +3,7 @@
 import type { BrokerError } from '../errors.ts';
 
 export const ErrorCode = {
+  unknownServerError: -1,
   none: 0,
   offsetOutOfRange: 1,
   corruptMessage: 2,
@@ -62,6 +63,8 @@ export function codeOf({ code }: BrokerError): ErrorCode {
       return ErrorCode.topicAuthorizationFailed;
     case 'precondition-failed':
       return ErrorCode.invalidRequest;
+    case 'internal-error':
+      return ErrorCode.unknownServerError;
     default:
       return ErrorCode.requestTimedOut;
   }

@@ -4,9 +4,12 @@
 // State owned: the socket, timers, the reasons why reading is paused, the bytes that wait for the socket, and whether the socket takes any.
 // Invariants: at most one flush is scheduled. Buffers given to the socket are never changed. Deliveries wait while `socketBufferBytesMax` is reached;
 // reading pauses only when as many replies wait beyond that (a slow consumer's acks are always read, or it could never continue). A peer whose socket
-// is not read does not count as silent.
+// is not read does not count as silent. The protocol's code runs within the connection's compartment (`bulkhead/`).
 
 import type { CertifiedName, Clock, Connection as Socket, Timer } from '../../cluster/index.ts';
+import type { BrokerApi } from '../broker/api.ts';
+import { type Bulkhead, Compartment, internalError } from '../bulkhead/bulkhead.ts';
+import { GuardedBroker } from '../bulkhead/guarded-broker.ts';
 import { type BrokerError, refusedLogin } from '../errors.ts';
 import type { Counters } from './counters.ts';
 import type {
@@ -22,7 +25,10 @@ import type {
 
 /** What a client's socket needs of its listener. */
 export interface ClientSocketHost {
+  readonly protocol: string;
   readonly options: ListenerOptions;
+  readonly broker: BrokerApi;
+  readonly bulkhead: Bulkhead;
   readonly clock: Clock;
   readonly log: ListenerLog;
   readonly counters: Counters;
@@ -66,6 +72,8 @@ export class ClientSocket implements SocketHost {
   #sentBytes = 0;
   readonly #host: ClientSocketHost;
   readonly #socket: Socket;
+  readonly #compartment: Compartment;
+  readonly #guarded: GuardedBroker;
   readonly #connection: ProtocolConnection;
   /** Until running: the handshake timeout. From closing on: the timeout for the client's answer, or for its close of the socket. */
   #deadline: Timer | null = null;
@@ -101,15 +109,26 @@ export class ClientSocket implements SocketHost {
     this.#connectedAt = host.clock.wall();
     this.#host = host;
     this.#socket = socket;
+    const abortSoon = () => host.clock.soon(() => this.#abort());
+    this.#compartment = new Compartment(
+      host.bulkhead,
+      host.protocol,
+      { remoteAddress: socket.remoteAddress },
+      abortSoon,
+    );
+    this.#guarded = new GuardedBroker(host.broker, this.#compartment);
     this.#connection = host.open(this);
     this.#connection.output.room = host.options.socketBufferBytesMax;
     this.#handshakeMilliseconds = host.options.handshakeMilliseconds;
     this.resumeHandshake();
-    socket.onData = (chunk) => this.#received(chunk);
-    socket.onDrain = () => this.#drained();
+    socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
+    socket.onDrain = () => this.attempt(() => this.#drained());
     socket.onClose = (error) => this.#closed(error);
   }
 
+  get broker(): BrokerApi {
+    return this.#guarded.api;
+  }
   get remoteAddress(): string {
     return this.#socket.remoteAddress;
   }
@@ -143,17 +162,42 @@ export class ClientSocket implements SocketHost {
   /** Asks the client to disconnect; the socket is closed within `closeMilliseconds`. */
   close(error: BrokerError): void {
     const { life } = this.#connection;
-    this.#connection.shutdown(error);
-    // The client has closed the connection and got its answer: close the socket.
-    if (life === 'closed') {
+    this.attempt(() => {
+      this.#connection.shutdown(error);
+      // The client has closed the connection and got its answer: close the socket.
+      if (life !== 'closed') return;
       this.#flush();
       this.#endSocket();
-    }
+    });
   }
 
   /** Closes the socket without a goodbye. */
   destroy(): void {
-    this.#connection.lost(null);
+    this.attempt(() => this.#connection.lost(null));
+    this.#endSocket();
+  }
+
+  // ---- exceptions
+
+  attempt(task: () => void): void {
+    this.#compartment.run(task);
+  }
+
+  requestFailed(error: unknown): void {
+    this.#compartment.report(error);
+  }
+
+  /** Ends a connection whose code has thrown. Its waiting output is dropped: a frame may be half written, and a confirm wrong without the ones before. */
+  #abort(): void {
+    const error = internalError();
+    try {
+      const bytes = this.#socketOpen ? this.#connection.lastWords(error) : null;
+      if (bytes !== null) this.#socket.write([bytes]);
+      this.#connection.lost(error);
+    } catch (further) {
+      this.#compartment.report(further);
+    }
+    this.#guarded.closeSessions();
     this.#endSocket();
   }
 
@@ -182,7 +226,7 @@ export class ClientSocket implements SocketHost {
   }
 
   after(milliseconds: number, task: () => void): Timer {
-    return this.#host.clock.after(milliseconds, task);
+    return this.#host.clock.after(milliseconds, () => this.attempt(task));
   }
 
   warn(details: object, message: string): void {
@@ -204,7 +248,7 @@ export class ClientSocket implements SocketHost {
   wake(): void {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
-    this.#host.clock.soon(() => this.#flush());
+    this.#host.clock.soon(() => this.attempt(() => this.#flush()));
   }
 
   #flush(): void {
@@ -212,6 +256,7 @@ export class ClientSocket implements SocketHost {
     if (!this.#socketOpen) return;
     const { output } = this.#connection;
     this.#connection.flush();
+    if (this.#compartment.hasFailed) return;
     if (output.bytes > 0) {
       if (!output.hasRoom || this.isStuffed) this.#wasFull = true;
       const replyBytes = output.bytes - output.deliveryBytes;
@@ -275,7 +320,7 @@ export class ClientSocket implements SocketHost {
   }
 
   #scheduleTick(): void {
-    this.#heartbeat = this.#host.clock.after(this.#tickMilliseconds, () => this.#tick());
+    this.#heartbeat = this.after(this.#tickMilliseconds, () => this.#tick());
   }
 
   #tick(): void {
@@ -342,7 +387,7 @@ export class ClientSocket implements SocketHost {
         return;
       case 'closing':
         this.#cancelDeadline();
-        this.#deadline = this.#host.clock.after(this.#host.options.closeMilliseconds, () => this.#closeTimedOut());
+        this.#deadline = this.after(this.#host.options.closeMilliseconds, () => this.#closeTimedOut());
         if (this.#paused.size > 0) this.#socket.resume();
         return;
       case 'closed':
@@ -363,7 +408,7 @@ export class ClientSocket implements SocketHost {
       this.#host.log.debug({ remoteAddress: this.remoteAddress, error: error.message }, 'socket failed');
     this.#socketOpen = false;
     this.#stopTimers();
-    this.#connection.lost(null);
+    this.attempt(() => this.#connection.lost(null));
     this.#host.ended(this);
   }
 

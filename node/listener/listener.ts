@@ -3,6 +3,8 @@
 // State owned: listening sockets and clients. Invariant: every accepted socket is in `#clients` until its `onClose`.
 
 import type { Clock, ListenAddress, Net, Connection as Socket } from '../../cluster/index.ts';
+import type { BrokerApi } from '../broker/api.ts';
+import type { Bulkhead } from '../bulkhead/bulkhead.ts';
 import { BrokerError } from '../errors.ts';
 import { ClientSocket, type ClientSocketHost } from './client-socket.ts';
 import type { Counters } from './counters.ts';
@@ -25,6 +27,14 @@ export interface ListenerMeasures {
   readonly counters: Counters;
 }
 
+/** What a listener needs of its node. */
+export interface ListenerNode {
+  readonly broker: BrokerApi;
+  readonly bulkhead: Bulkhead;
+  readonly clock: Clock;
+  readonly log: ListenerLog;
+}
+
 type Listening = Awaited<ReturnType<Net['listen']>>;
 
 const plain = { hasTls: false };
@@ -32,6 +42,8 @@ const plain = { hasTls: false };
 export class Listener implements ClientSocketHost {
   readonly protocol: string;
   readonly options: ListenerOptions;
+  readonly broker: BrokerApi;
+  readonly bulkhead: Bulkhead;
   readonly clock: Clock;
   readonly log: ListenerLog;
   readonly counters: Counters;
@@ -46,13 +58,14 @@ export class Listener implements ClientSocketHost {
   constructor(
     protocol: string,
     options: ListenerOptions,
-    clock: Clock,
+    { broker, bulkhead, clock, log }: ListenerNode,
     counters: Counters,
-    log: ListenerLog,
     open: OpenProtocol,
   ) {
     this.protocol = protocol;
     this.options = options;
+    this.broker = broker;
+    this.bulkhead = bulkhead;
     this.clock = clock;
     this.counters = counters;
     this.log = log;

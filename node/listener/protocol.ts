@@ -3,6 +3,7 @@
 //   socket ──► ClientSocket (limits, deadlines, heartbeats, backpressure) ──► ProtocolConnection (bytes into calls of the broker, and back)
 
 import type { Arguments, CertifiedName, Timer } from '../../cluster/index.ts';
+import type { BrokerApi } from '../broker/api.ts';
 import type { BrokerError } from '../errors.ts';
 
 /** The stage of a client's connection. `closing`: one side has closed it, and an answer is missing. */
@@ -106,10 +107,17 @@ export interface ProtocolConnection {
   answerClose(): void;
   /** The socket has closed, or must be closed. */
   lost(error: BrokerError | null): void;
+  /**
+   * An exception has left the connection's state unknown: returns the bytes that tell the client, or null if the protocol has none. They replace the
+   * waiting output. `lost` follows.
+   */
+  lastWords(error: BrokerError): Buffer | null;
 }
 
 /** What a protocol needs of its socket. */
 export interface SocketHost {
+  /** The broker for this connection, behind the bulkhead. */
+  readonly broker: BrokerApi;
   readonly remoteAddress: string;
   readonly localAddress: string;
   /** The client uses TLS. */
@@ -122,6 +130,10 @@ export interface SocketHost {
   readonly isRead: boolean;
   after(milliseconds: number, task: () => void): Timer;
   warn(details: object, message: string): void;
+  /** Reports an exception that has ended one request, for a protocol that goes on with the next one. */
+  requestFailed(error: unknown): void;
+  /** Runs the protocol's code from a promise or another place that the socket and the broker do not see. An exception ends the connection. */
+  attempt(task: () => void): void;
   /** Asks for a `flush` at the end of the turn. */
   wake(): void;
   setPaused(reason: PauseReason, paused: boolean): void;

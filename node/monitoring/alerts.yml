@@ -85,6 +85,11 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} does not respond for up to {{ $value | humanizeDuration }} at a time, because its machine is overloaded"
+      - alert: WarrenInternalErrors
+        expr: increase(warren_internal_errors_total[15m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} has met unexpected errors: search its log for 'internal error'"
       - alert: WarrenPublishesUnroutable
         expr: increase(warren_publishes_unroutable_total[5m]) > 0
         for: 5m

@@ -16,7 +16,7 @@ import type { Key, Settings } from '../settings/index.ts';
 import type { LoginCounts } from '../statistics/counts.ts';
 import { holdPort, listenAddresses } from './listen-check.ts';
 import { ProxyFront } from './proxy-front.ts';
-import { readTls, watchTls } from './tls.ts';
+import { type FileWatch, readTls, watchTls } from './tls.ts';
 
 interface Opened<D extends Door, O extends OpenDoor> {
   readonly door: D;
@@ -36,7 +36,8 @@ export class OpenDoors {
   readonly #own: { readonly plain: OsNet; secure: OsNet | null };
   /** Reads what load balancers tell; null: there are none. */
   readonly #front: ProxyFront | null;
-  #stopWatching: () => void = () => {};
+  /** Null: no port has TLS. */
+  #tlsFiles: FileWatch | null = null;
   readonly #forRequests: Opened<RequestDoor, OpenDoor>[] = [];
   readonly #forConnections: Opened<ConnectionDoor, Listener>[] = [];
   /** Configured hosts that this machine does not have, and that the log has already reported. */
@@ -83,7 +84,7 @@ export class OpenDoors {
       const shared = createNet({ tls: tls.identity, listen: this.#listenShared, front: this.#front });
       const own = createNet({ tls: tls.identity, front: this.#front });
       [this.#shared.secure, this.#own.secure] = [shared, own];
-      this.#stopWatching = watchTls(this.#settings, this.#log, (identity) => {
+      this.#tlsFiles = watchTls(this.#settings, this.#log, (identity) => {
         for (const net of [shared, own]) net.identify(identity);
       });
     }
@@ -174,7 +175,7 @@ export class OpenDoors {
 
   /** Closes the doors for requests, too. */
   async close(): Promise<void> {
-    this.#stopWatching();
+    this.#tlsFiles?.stop();
     for (const key of [...this.#held.keys()]) this.#release(key);
     await Promise.all(this.#forRequests.splice(0).map(({ open }) => open.close()));
   }
@@ -182,6 +183,10 @@ export class OpenDoors {
   /** Every address where clients can reach this node. */
   get endpoints(): readonly Endpoint[] {
     return [...this.#forConnections, ...this.#forRequests].flatMap(({ endpoints }) => endpoints);
+  }
+
+  get hasRefusedTlsFiles(): boolean {
+    return this.#tlsFiles?.isRefused === true;
   }
 
   get listeners(): readonly Listener[] {

@@ -29,6 +29,8 @@ import { answerPeeks } from '../broker/peek.ts';
 import { SharedClients } from '../broker/shared-clients.ts';
 import { answerReaderSums } from '../broker/streams/reader-sums.ts';
 import { answerGroups } from '../broker/topics/group-questions.ts';
+import type { Bulkhead } from '../bulkhead/bulkhead.ts';
+import { guardSessions } from '../bulkhead/guarded-broker.ts';
 import { isLoopbackHost } from '../hosts.ts';
 import type { ProcessMetricsText } from '../http/joined-metrics.ts';
 import { accessKeyRoutes } from '../http/management/access-key-routes.ts';
@@ -71,11 +73,12 @@ const hiddenHint = ({ address, peerListen }: NodeConfig): string =>
     ? ''
     : `. This node listens for them on ${peerListen.host} alone, and not on ${address.host}: peer.host = 0.0.0.0 changes that`;
 
-export const createParts: CreateParts = (context, doors) => new Parts(context, doors);
+export const createParts: CreateParts = (context, doors, bulkhead) => new Parts(context, doors, bulkhead);
 
 class Parts implements NodeParts {
   readonly #context: NodeContext;
   readonly #doors: OpenDoors;
+  readonly #bulkhead: Bulkhead;
   #cluster: Awaited<ReturnType<typeof openCluster>> | null = null;
   #broker: Broker | null = null;
   #access: HttpAccess | null = null;
@@ -94,9 +97,10 @@ class Parts implements NodeParts {
   #joining: Joining | null = null;
   readonly #process = new ProcessWatch();
 
-  constructor(context: NodeContext, doors: OpenDoors) {
+  constructor(context: NodeContext, doors: OpenDoors, bulkhead: Bulkhead) {
     this.#context = context;
     this.#doors = doors;
+    this.#bulkhead = bulkhead;
     const { config, folder } = context;
     this.#peerNet = openPeerNet(config.settings, config.name, context.log);
     this.#ports = createPorts(join(folder.path, storeFolder), this.#peerNet?.net);
@@ -191,7 +195,7 @@ class Parts implements NodeParts {
   async open(): Promise<void> {
     const { config, folder, log, fatal } = this.#context;
     const { settings } = config;
-    const ports = this.#ports;
+    const [ports, bulkhead] = [this.#ports, this.#bulkhead];
     const isRescue = settings['cluster.rescue'] === 'accept-loss';
     if (isRescue) folder.rescue();
     const cluster = await openCluster(
@@ -220,7 +224,11 @@ class Parts implements NodeParts {
         recordFormat: createRecordFormat(settings['kafka.unpacked.bytes.max']),
       },
       ports,
-      { log: (level, event, details) => log[level](details, event), fatal },
+      {
+        log: (level, event, details) => log[level](details, event),
+        fatal,
+        failed: (work, error, details) => bulkhead.caught(work, error, details),
+      },
     );
     folder.begin();
     this.#cluster = cluster;
@@ -262,7 +270,8 @@ class Parts implements NodeParts {
     broker.rates.answerOthers();
     this.#broker = broker;
     const { clock, random } = ports;
-    await this.#doors.openForConnections({ host: config.address.host, broker, clock, random, log });
+    await this.#doors.openForConnections({ host: config.address.host, broker, bulkhead, clock, random, log });
+    const forRequests = guardSessions(broker, bulkhead, 'http');
     const { product, version } = defaultAmqpOptions;
     const limits = {
       bodyBytesMax: settings['http.body.bytes.max'],
@@ -296,12 +305,14 @@ class Parts implements NodeParts {
       audit?.note,
     );
     this.#access = { authentication, changes };
-    const statistics = createStatistics(cluster, clock, broker, this.#doors, settings, version, () =>
-      this.#ownProcesses(),
-    );
+    const statistics = createStatistics(cluster, clock, broker, this.#doors, settings, version, {
+      bulkhead,
+      processes: () => this.#ownProcesses(),
+      refusedFiles: () => this.#refusedFiles(),
+    });
     this.#statistics = statistics;
     const managementOptions = { ...limits, product, version };
-    const publishers = new SharedClients(broker, cluster, ports.clock, {
+    const publishers = new SharedClients(forRequests, cluster, ports.clock, {
       waitMilliseconds: settings['publish.deadline.milliseconds'],
     });
     const publishLimits = {
@@ -311,7 +322,7 @@ class Parts implements NodeParts {
     };
     this.#management = new Management(
       cluster,
-      broker,
+      forRequests,
       managementOptions,
       changes,
       statistics.cluster,
@@ -391,6 +402,7 @@ class Parts implements NodeParts {
         : { ...this.#doors.measures(), consumers: broker.consumerCount, unroutable: broker.unroutable };
     return {
       process: this.#process.read(),
+      internalErrors: this.#bulkhead.count,
       cluster: cluster === null ? null : { ...cluster.measures(), status: cluster.status() },
       clients,
       statistics: this.#statistics?.node ?? null,
@@ -439,6 +451,14 @@ class Parts implements NodeParts {
     return { node: parent.node, wanted: parent.wanted(), others: parent.others(), alone: this.alone() };
   }
 
+  #refusedFiles(): string[] {
+    return [
+      ...(this.#doors.hasRefusedTlsFiles ? ['tls.*'] : []),
+      ...(this.#peerNet?.files.isRefused === true ? ['peer.tls.*'] : []),
+      ...(this.#definitions?.isRefused === true ? ['definitions.file'] : []),
+    ];
+  }
+
   alone(): string | null {
     const { metadata } = this.#cluster!;
     if (!isInForce('processes', metadata.machineVersion))
@@ -463,7 +483,7 @@ class Parts implements NodeParts {
     this.#definitions?.stop();
     this.#statistics?.node.stop();
     this.#passwords?.stop();
-    this.#peerNet?.stop();
+    this.#peerNet?.files.stop();
     await this.#cluster?.stop();
     await this.#audit?.close();
     this.#process.stop();

@@ -5,7 +5,7 @@ import { createPeerNet, type PeerNet, type PeerTls } from '../../cluster/index.t
 import type { ListenerLog } from '../listener/protocol.ts';
 import type { Settings } from '../settings/index.ts';
 import { toPem } from './certificates.ts';
-import { readIdentityFiles, watchFiles } from './tls.ts';
+import { type FileWatch, readIdentityFiles, watchFiles } from './tls.ts';
 
 const peerFiles = {
   certificate: 'peer.tls.certificate.file',
@@ -47,21 +47,21 @@ export function peerCertificate(settings: Settings, name: string): Buffer | null
   return read === null || typeof read === 'string' ? null : read.certificate;
 }
 
-/** Returns how this node connects to the others, and a function that ends the look at its files. Null: without TLS. */
+/** Returns how this node connects to the others, and the watch over its files. Null: without TLS. */
 export function openPeerNet(
   settings: Settings,
   name: string,
   log: Pick<ListenerLog, 'info' | 'warn'>,
-): { readonly net: PeerNet; readonly stop: () => void } | null {
+): { readonly net: PeerNet; readonly files: FileWatch } | null {
   const tls = readPeerTls(settings, name);
   if (typeof tls === 'string') throw new Error(tls);
   if (tls === null) return null;
   const net = createPeerNet(tls);
-  const stop = watchFiles(settings, peerFiles, log, () => {
+  const files = watchFiles(settings, peerFiles, log, () => {
     const changed = readPeerTls(settings, name);
     if (typeof changed === 'string') return changed;
     if (changed !== null) net.identify(changed);
     return null;
   });
-  return { net, stop };
+  return { net, files };
 }

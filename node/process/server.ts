@@ -8,6 +8,7 @@
 // the start; only the first call has an effect.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Bulkhead } from '../bulkhead/bulkhead.ts';
 import type { DoorPort } from '../door.ts';
 import { doors } from '../doors.ts';
 import type { ProcessMetricsText } from '../http/joined-metrics.ts';
@@ -79,13 +80,13 @@ export interface NodeContext {
   readonly folder: DataFolder;
   readonly log: Log;
   /** The process must end, for example because its disk failed. Does not return to useful work. */
-  readonly fatal: (error: Error) => void;
+  readonly fatal: (error: unknown) => void;
   /** The parent of the node's several processes, of which this is one. Absent or null: this process is the whole node. */
   readonly parent?: ParentLink | null;
 }
 
 /** Creates the parts of a node. `doors`: the doors for requests, which are open. */
-export type CreateParts = (context: NodeContext, doors: OpenDoors) => NodeParts;
+export type CreateParts = (context: NodeContext, doors: OpenDoors, bulkhead: Bulkhead) => NodeParts;
 
 export interface NodeServer {
   readonly phase: Phase;
@@ -112,6 +113,7 @@ class Server implements NodeServer {
   readonly #createParts: CreateParts;
   #phase: Phase = 'starting';
   readonly #doors: OpenDoors;
+  readonly #bulkhead: Bulkhead;
   #parts: NodeParts | null = null;
   // The pending start. `stop` waits for it before it stops the parts; it does not wait for joining, which may take forever.
   #opening: Promise<void> | null = null;
@@ -126,6 +128,7 @@ class Server implements NodeServer {
     const { settings, ports } = context.config;
     const optional = ports.filter(({ isOptional = false }) => isOptional).map(({ key }) => key);
     this.#doors = new OpenDoors(doors, settings, context.log, optional, context.parent?.listen);
+    this.#bulkhead = new Bulkhead({ log: context.log, wall: Date.now, fatal: context.fatal });
     this.#createParts = createParts;
     const { parent = null, config } = context;
     if (parent === null) return;
@@ -144,7 +147,7 @@ class Server implements NodeServer {
     this.#opening = this.#doors.openForRequests(this.#sources());
     await this.#opening;
     if (this.#isStopping()) return;
-    const parts = this.#createParts(this.#context, this.#doors);
+    const parts = this.#createParts(this.#context, this.#doors, this.#bulkhead);
     this.#parts = parts;
     await parts.form();
     if (this.#isStopping()) return;
@@ -207,7 +210,6 @@ class Server implements NodeServer {
 
   /** What the doors for requests tell and change. */
   #sources(): HttpSources {
-    const { log } = this.#context;
     return {
       phase: () => this.#phase,
       status: () => (this.#opened ? (this.#parts?.status() ?? null) : null),
@@ -223,7 +225,7 @@ class Server implements NodeServer {
       metricsOfOthers: async (path, query) => (this.#opened ? this.#parts!.metricsOfOthers(path, query) : []),
       others: () => this.#context.parent?.others() ?? [],
       formingWith: () => this.#parts?.formingWith() ?? null,
-      failed: (path, error) => log.error({ path, err: error }, 'an HTTP request failed'),
+      failed: (path, error) => this.#bulkhead.caught('http', error, { path }),
     };
   }
 

@@ -135,12 +135,18 @@ export function clientCertificate(settings: Settings): Buffer | null {
 
 const lookMilliseconds = 10_000;
 
-/** Calls `changed` with the new content whenever a file is replaced and all are valid. Returns a function that stops this. */
+export interface FileWatch {
+  /** The files are invalid or unreadable at present, and the node keeps their earlier content. */
+  readonly isRefused: boolean;
+  stop(): void;
+}
+
+/** Calls `changed` with the new content whenever a file is replaced and all are valid. */
 export function watchTls(
   settings: Settings,
   log: Pick<ListenerLog, 'info' | 'warn'>,
   changed: (tls: TlsIdentity) => void,
-): () => void {
+): FileWatch {
   return watchFiles(settings, clientFiles, log, () => {
     const read = readTls(settings);
     if (!read.ok) return read.error;
@@ -149,31 +155,47 @@ export function watchTls(
   });
 }
 
-/** Calls `take` whenever a file is replaced. It returns why the new files are invalid, or null. Returns a function that stops this. */
+/** Calls `take` whenever a file is replaced. It returns why the new files are invalid, or null. */
 export function watchFiles(
   settings: Settings,
   keys: FileKeys,
   log: Pick<ListenerLog, 'info' | 'warn'>,
   take: () => string | null,
-): () => void {
+): FileWatch {
   const paths = [keys.certificate, keys.key, keys.authorities, keys.revoked].map((key) => settings[key]);
-  const state = () =>
-    paths
-      .map((file) => {
-        const stats = file === '' ? undefined : statSync(file, { throwIfNoEntry: false });
-        return stats === undefined ? '' : `${stats.ino} ${stats.mtimeMs} ${stats.size}`;
-      })
-      .join();
-  let known = state();
+  let known = paths.map(stateOf).join();
+  let problem: string | null = null;
   const look = () => {
-    const now = state();
-    if (now === known) return;
+    const now = paths.map(stateOf).join();
+    // A file may become readable without a change of its own.
+    if (now === known && problem === null) return;
+    const before = now === known ? problem : null;
     known = now;
-    const problem = take();
+    try {
+      problem = take();
+    } catch (error) {
+      problem = (error as Error).message;
+    }
     if (problem === null) log.info({ files: paths }, 'the changed TLS files are used for new connections');
-    else log.warn({ problem }, 'the changed TLS files are invalid; the node keeps the old ones');
+    else if (problem !== before)
+      log.warn({ problem }, 'the changed TLS files are invalid; the node keeps the old ones');
   };
-  const timer = setInterval(look, lookMilliseconds);
-  timer.unref();
-  return () => clearInterval(timer);
+  const timer = setInterval(look, lookMilliseconds).unref();
+  return {
+    get isRefused() {
+      return problem !== null;
+    },
+    stop: () => clearInterval(timer),
+  };
+}
+
+/** Returns a text that changes with the file. */
+function stateOf(path: string): string {
+  if (path === '') return '';
+  try {
+    const { ino, mtimeMs, size } = statSync(path);
+    return `${ino} ${mtimeMs} ${size}`;
+  } catch (error) {
+    return String((error as NodeJS.ErrnoException).code);
+  }
 }

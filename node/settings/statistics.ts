@@ -15,6 +15,12 @@ export const statisticsSettings = {
     1_000_000,
     'partitions whose consumer groups /metrics shows with their lag, those furthest behind; each is a series',
   ),
+  'findings.error.milliseconds': integer(
+    3_600_000,
+    100,
+    30 * 86_400_000,
+    'an internal error is listed as a finding for this time',
+  ),
   'findings.queue.milliseconds': integer(
     30_000,
     100,

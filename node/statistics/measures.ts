@@ -17,6 +17,8 @@ import type { NodeStatistics } from './node-statistics.ts';
 
 export interface Measures {
   readonly process: ProcessMeasures;
+  /** Exceptions that the bulkhead has caught. */
+  readonly internalErrors: number;
   /** Null before the data folder is open. */
   readonly cluster: (ClusterMeasures & { readonly status: ClusterStatus }) | null;
   /** Null before the data folder is open. */

@@ -18,6 +18,7 @@ import {
 import type { StreamLag } from '../broker/streams/reader-sums.ts';
 import type { Sums, Tallies } from '../broker/tallies.ts';
 import type { GroupLag } from '../broker/topics/group-lags.ts';
+import type { Bulkhead } from '../bulkhead/bulkhead.ts';
 import { Turns } from '../http/management/turns.ts';
 import type { ClientSocket } from '../listener/client-socket.ts';
 import type { Endpoint, ListenerMeasures } from '../listener/listener.ts';
@@ -41,6 +42,7 @@ import {
 import { Depths, samplesKept } from './depths.ts';
 import { GroupWatch } from './group-watch.ts';
 import { Histories } from './histories.ts';
+import { errorConditions, fileConditions } from './own-conditions.ts';
 import { type OwnProcesses, processConditions } from './process-conditions.ts';
 import { ResourceWatch } from './resources.ts';
 import { Returning } from './returning.ts';
@@ -52,6 +54,8 @@ export interface StatisticsOptions {
   readonly queueMilliseconds: number;
   /** Consumer groups that are fewer records behind are no finding. */
   readonly queueMessages: number;
+  /** How long an internal error is a finding. */
+  readonly errorMilliseconds: number;
   /** Partitions of consumer groups that metrics show. */
   readonly seriesMax: number;
   /** Queues whose samples are kept for charts. */
@@ -67,6 +71,7 @@ export interface StatisticsOptions {
 export interface StatisticsSources {
   readonly cluster: Cluster;
   readonly clock: Clock;
+  readonly bulkhead: Bulkhead;
   readonly tallies: Tallies;
   readonly connections: () => ListenerMeasures;
   readonly clients: () => Iterable<Pick<ClientSocket, 'facts'>>;
@@ -82,6 +87,8 @@ export interface StatisticsSources {
   readonly logins: () => Readonly<Record<string, LoginCounts>>;
   /** The processes of this node. Null: this one is the whole node. */
   readonly processes: () => OwnProcesses | null;
+  /** The settings whose files have changed and were refused. */
+  readonly refusedFiles: () => readonly string[];
 }
 
 /** Number of queues between two looks at the clock. */
@@ -124,7 +131,7 @@ export class NodeStatistics {
   }
 
   start(): void {
-    void this.#resources.refresh();
+    this.#resources.refresh().catch(this.#failed);
     this.#samples.push(this.#sampleAt(this.#slot()));
     this.#schedule();
   }
@@ -163,14 +170,16 @@ export class NodeStatistics {
 
   /** The present problems that this node finds, without those of queues. */
   findings(status = this.#sources.cluster.status()): readonly Finding[] {
-    const { cluster, clock } = this.#sources;
+    const { cluster, clock, bulkhead } = this.#sources;
     const now = clock.wall();
     const certificate = certificateConditions(nodeOfProcess(status.name), this.certificateEnds, now);
     const ofPeers = certificateConditions(nodeOfProcess(status.name), this.#sources.peerCertificateEnds(), now, true);
     const processes = this.#sources.processes();
     const ofProcesses = processes === null ? [] : processConditions(processes);
+    const errors = errorConditions(status.name, bulkhead.errors, now - this.#options.errorMilliseconds);
+    const files = fileConditions(nodeOfProcess(status.name), this.#sources.refusedFiles());
     this.#conditions.update(
-      [...conditionsOf(status, cluster.isFresh), ...certificate, ...ofPeers, ...ofProcesses],
+      [...conditionsOf(status, cluster.isFresh), ...certificate, ...ofPeers, ...ofProcesses, ...errors, ...files],
       now,
     );
     return this.#conditions.all;
@@ -222,12 +231,13 @@ export class NodeStatistics {
     const { intervalMilliseconds } = this.#options;
     const wait = intervalMilliseconds - (clock.wall() % intervalMilliseconds);
     this.#timer = clock.after(Math.max(wait, intervalMilliseconds / 10), () => {
-      this.#take().then(
-        () => this.#schedule(),
-        () => this.#schedule(),
-      );
+      this.#take()
+        .catch(this.#failed)
+        .finally(() => this.#schedule());
     });
   }
+
+  readonly #failed = (error: unknown): void => this.#sources.bulkhead.caught('statistics', error);
 
   #slot(): number {
     const { intervalMilliseconds } = this.#options;
@@ -244,8 +254,8 @@ export class NodeStatistics {
     this.#returning.sample(changed, clock.wall(), seconds);
     this.#changes.push({ sample: tallies.samples, sums: changed });
     if (this.#changes.length > samplesKept) this.#changes.shift();
-    void this.#resources.refresh();
-    void this.groups.sample(this.#sources.groupLags(), clock.wall());
+    this.#resources.refresh().catch(this.#failed);
+    this.groups.sample(this.#sources.groupLags(), clock.wall()).catch(this.#failed);
     this.findings();
     await this.depths.walk(tallies.samples, seconds);
     if (this.#samples.at(-1)?.time !== time) this.#samples.push(this.#sampleAt(time));

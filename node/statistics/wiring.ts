@@ -10,8 +10,7 @@ import { clientCertificate, watchExpiry } from '../process/tls.ts';
 import type { Settings } from '../settings/index.ts';
 import { readVersion } from '../version.ts';
 import { ClusterStatistics } from './cluster-statistics.ts';
-import { NodeStatistics } from './node-statistics.ts';
-import type { OwnProcesses } from './process-conditions.ts';
+import { NodeStatistics, type StatisticsSources } from './node-statistics.ts';
 
 export interface Statistics {
   readonly node: NodeStatistics;
@@ -25,7 +24,7 @@ export function createStatistics(
   doors: Pick<OpenDoors, 'clients' | 'connectionsMax' | 'endpoints' | 'logins' | 'measures'>,
   settings: Settings,
   rabbitmqVersion: string,
-  processes: () => OwnProcesses | null = () => null,
+  own: Pick<StatisticsSources, 'bulkhead' | 'processes' | 'refusedFiles'>,
 ): Statistics {
   const node = new NodeStatistics(
     {
@@ -41,12 +40,13 @@ export function createStatistics(
       certificateEnds: watchExpiry(() => clientCertificate(settings)),
       peerCertificateEnds: watchExpiry(() => peerCertificate(settings, cluster.status().name)),
       logins: () => doors.logins,
-      processes,
+      ...own,
     },
     {
       intervalMilliseconds: settings['statistics.interval.milliseconds'],
       queueMilliseconds: settings['findings.queue.milliseconds'],
       queueMessages: settings['findings.queue.messages'],
+      errorMilliseconds: settings['findings.error.milliseconds'],
       seriesMax: settings['statistics.lags.max'],
       historiesMax: settings['statistics.histories.max'],
       turnMilliseconds: settings['http.turn.milliseconds'],

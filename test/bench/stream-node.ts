@@ -88,6 +88,9 @@ async function open(folder: string, port: number): Promise<Cluster> {
       log: (level, event, details) => {
         if (level === 'warn' || level === 'error') console.error(event, details);
       },
+      failed: (_work, error) => {
+        throw error;
+      },
       fatal: (error) => {
         throw error;
       },

@@ -38,7 +38,7 @@ beforeAll(async () => {
   const opened = openDataFolder(read.config);
   if (!opened.ok) throw new Error(opened.error);
   const log = await createLog(read.config.settings, 'n1');
-  const fatal = (error: Error) => {
+  const fatal = (error: unknown) => {
     throw error;
   };
   node = createNodeServer({ config: read.config, folder: opened.folder, log, fatal }, createParts);

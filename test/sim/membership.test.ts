@@ -1,6 +1,7 @@
 // Members of the simulated cluster join and leave by the production code, and the world follows: machines, replicas, the nodes that clients may use.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { unexpected } from '../support/bulkhead.ts';
 import { planOf } from './plan.ts';
 import { Trace } from './trace.ts';
 import { World } from './world.ts';
@@ -16,6 +17,7 @@ describe('members of the simulated cluster', () => {
     const { limits, versions } = planOf({ seed: 5, profile: 'membership', nodes: 3 });
     const watcher = {
       logged: () => {},
+      failed: (_node: number, error: unknown) => unexpected(error),
       exited: (node: number, error: Error) => exits.push(`${node}: ${error.message}`),
     };
     world = new World({ seed: 5, nodes: 3, limits, versions, trace: new Trace(), watcher });

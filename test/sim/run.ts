@@ -100,6 +100,7 @@ class Run {
       watcher: {
         logged: (node, event, details) => this.#logged(node, event, details),
         exited: (node, error) => this.#exited(node, error),
+        failed: (node, error) => this.#failed(node, error),
       },
     });
     this.#faults = createFaults({
@@ -375,6 +376,12 @@ class Run {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== undefined && (diskErrors.includes(code) || this.#damaged.has(node))) return;
     this.#pendingError ??= new ViolationError('exit', `node ${node} ended itself: ${error.stack}`);
+  }
+
+  /** A door or background work has thrown, and the node goes on. */
+  #failed(node: number, error: unknown): void {
+    const text = `node ${node} had an internal error: ${(error as Error).stack}`;
+    this.#pendingError ??= error instanceof InvariantError ? error : new ViolationError('internal error', text);
   }
 
   #violation(thrown: unknown): Violation {

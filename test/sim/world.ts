@@ -33,6 +33,7 @@ import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import { createRecordFormat } from '../../node/records/keyed.ts';
 import { History } from '../history.ts';
+import { strictBulkhead } from '../support/bulkhead.ts';
 import { createMemoryClock } from '../support/memory-clock.ts';
 import { createMemoryDisk, type MemoryDisk } from '../support/memory-disk.ts';
 import { createMemoryNetwork } from '../support/memory-net.ts';
@@ -72,6 +73,7 @@ export interface WorldOptions {
 export interface Watcher {
   logged(node: number, event: string, details: Readonly<Record<string, unknown>>): void;
   exited(node: number, error: Error): void;
+  failed(node: number, error: unknown): void;
 }
 
 const clusterName = 'simulated';
@@ -375,9 +377,13 @@ export class World implements FaultTarget, ClientWorld {
     const ports = this.#ports(machine);
     if (!machine.isMember) await this.#join(machine, ports);
     if (machine.process !== process) return;
+    const bulkhead = strictBulkhead((error) => {
+      if (machine.process === process) this.#options.watcher.failed(machine.node, error);
+    });
     const cluster = await openCluster(this.#clusterOptions(machine), ports, {
       log: (level, event, details) => this.#logged(machine.node, level, event, details),
       fatal: (error) => this.#exited(machine, process, error),
+      failed: (work, error, details) => bulkhead.caught(work, error, details),
       opened: (replicas, log) => {
         process.replicas = replicas;
         if (machine.process === process) this.invariants.opened(machine.node, replicas, log);
@@ -403,7 +409,7 @@ export class World implements FaultTarget, ClientWorld {
       lockedMilliseconds: 500,
     });
     const log = { debug: () => {}, info: () => {}, warn: () => {} };
-    process.amqp = createAmqpServer({}, ports, broker, log);
+    process.amqp = createAmqpServer({}, { ...ports, broker, bulkhead, log });
     process.broker = broker;
     await cluster.start();
     if (machine.process !== process) return;

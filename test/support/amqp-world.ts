@@ -4,9 +4,10 @@ import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import type { Method } from '../../node/amqp/methods.ts';
 import type { Arguments } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
+import type { Bulkhead } from '../../node/bulkhead/bulkhead.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
-import { type Client, type Harness, publishFrames, serve } from '../node/amqp/harness.ts';
+import { type Client, type Harness, publishFrames, quietLog, serve } from '../node/amqp/harness.ts';
 import { createBroker } from './broker-client.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 
@@ -27,13 +28,19 @@ export class AmqpWorld {
   }
 
   /** Starts a cluster. `machineVersions`: those that the nodes know; undefined: all. */
-  static async start(nodes: number, seed: number, machineVersions?: MachineVersions): Promise<AmqpWorld> {
+  static async start(
+    nodes: number,
+    seed: number,
+    machineVersions?: MachineVersions,
+    bulkhead?: Bulkhead,
+  ): Promise<AmqpWorld> {
     const cluster = new MemoryCluster(nodes, seed);
     cluster.machineVersions = machineVersions;
     cluster.properties = { readHeaders, withDeath };
     await cluster.start();
     const servers: Harness<Broker>[] = [];
-    for (let node = 1; node <= nodes; node++) servers.push(await serve(createBroker(cluster.node(node), cluster)));
+    for (let node = 1; node <= nodes; node++)
+      servers.push(await serve(createBroker(cluster.node(node), cluster), {}, quietLog, bulkhead));
     return new AmqpWorld(cluster, servers);
   }
 

@@ -10,6 +10,7 @@ import { Changes } from '../../node/access/changes.ts';
 import { Entrance } from '../../node/access/entrance.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
+import { guardSessions } from '../../node/bulkhead/guarded-broker.ts';
 import { accessKeyRoutes } from '../../node/http/management/access-key-routes.ts';
 import { Authentication } from '../../node/http/management/authentication.ts';
 import { Management } from '../../node/http/management/management.ts';
@@ -21,6 +22,7 @@ import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import { quietLog } from '../node/amqp/harness.ts';
 import { createBroker } from './broker-client.ts';
+import { strictBulkhead, unexpected } from './bulkhead.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { type AccessKeyPair, signRequest } from './sign-request.ts';
 
@@ -147,8 +149,8 @@ export class HttpWorld {
 
   async #serve(node: number, publishLimits: PublishLimits): Promise<void> {
     const row = this.cluster.node(node);
-    const broker = createBroker(row, this.cluster);
-    this.brokers.push(broker);
+    this.brokers.push(createBroker(row, this.cluster));
+    const broker = guardSessions(this.brokers.at(-1)!, strictBulkhead(), 'http');
     const publishers = new SharedClients(broker, row.cluster, this.cluster.clock, {
       waitMilliseconds: 2000,
     });
@@ -168,7 +170,10 @@ export class HttpWorld {
       const answered = isSqsRequest(request, search.slice(1))
         ? sqs!.answer(request, response)
         : management.answer(request, response, pathname, searchParams);
-      answered.catch((error) => response.destroy(error));
+      answered.catch((error) => {
+        unexpected(error);
+        response.destroy();
+      });
     });
     this.#servers.push(server);
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -13,6 +13,7 @@ import { MessageReader } from '../../node/kafka/wire/reader.ts';
 import { MessageWriter } from '../../node/kafka/wire/writer.ts';
 import type { Listener } from '../../node/listener/listener.ts';
 import { createBroker } from './broker-client.ts';
+import { strictBulkhead } from './bulkhead.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 
 const listening = {
@@ -46,6 +47,7 @@ export class KafkaWorld {
     seed: number,
     given: Partial<KafkaOptions> = {},
     logins?: Logins,
+    bulkhead = strictBulkhead(),
   ): Promise<KafkaWorld> {
     const world = new KafkaWorld(nodes, seed);
     await world.cluster.start();
@@ -67,7 +69,7 @@ export class KafkaWorld {
         ...given,
       };
       const ports = { clock: createClock(), random: createRandom() };
-      const listener = createKafkaServer({ ...listening, ...options }, ports, broker, log);
+      const listener = createKafkaServer({ ...listening, ...options }, { ...ports, broker, bulkhead, log });
       world.listeners.push(listener);
       world.brokers.push(broker);
       world.ports.push(await listener.listen({ host: '127.0.0.1', port: 0 }, createNet()));

@@ -47,8 +47,8 @@ export const lineDoor: ConnectionDoor = {
     const names = { key: 'lines.port' as Key, hostKey: 'lines.host' as Key };
     return [{ ...names, hosts, port, protocol: 'lines', hasTls: false }];
   },
-  async open(_settings, { broker, clock, log }) {
-    return new Listener('lines', limits, clock, new Counters(), log, (host) => new LineConnection(broker, host));
+  async open(_settings, node) {
+    return new Listener('lines', limits, node, new Counters(), (host) => new LineConnection(host));
   },
 };
 
@@ -112,8 +112,8 @@ export class LineConnection implements ProtocolConnection {
   readonly #leases = new Map<number, { consumer: number; leaseOrdinal: number }>();
   #delivered = 0;
 
-  constructor(broker: BrokerApi, host: SocketHost) {
-    this.#broker = broker;
+  constructor(host: SocketHost) {
+    this.#broker = host.broker;
     this.#host = host;
     this.output = new Lines(() => host.wake());
   }
@@ -220,6 +220,9 @@ export class LineConnection implements ProtocolConnection {
     this.#channel?.deliveriesResumed();
   }
   answerClose(): void {}
+  lastWords(error: BrokerError): Buffer {
+    return Buffer.from(`error ${error.message}\n`);
+  }
   shutdown(error: BrokerError): void {
     this.output.line(`error ${error.message}`);
     this.lost(error);

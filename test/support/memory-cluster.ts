@@ -14,7 +14,9 @@ import {
 import type { GroupKinds } from '../../cluster/machine/kinds.ts';
 import type { NewLease, QueueStatus } from '../../cluster/machine/machine.ts';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
+import type { ReportFailure } from '../../cluster/options.ts';
 import type { Clock, Ports } from '../../cluster/ports.ts';
+import { unexpected } from './bulkhead.ts';
 import { createMemoryClock } from './memory-clock.ts';
 import { createMemoryDisk, type MemoryDisk } from './memory-disk.ts';
 import { createMemoryNetwork } from './memory-net.ts';
@@ -210,6 +212,9 @@ export class MemoryCluster {
     return row;
   }
 
+  /** Gets the failures of background work. */
+  onFailed: ReportFailure = (_work, error) => unexpected(error);
+
   node(node: number): MemoryNode {
     return this.nodes[node - 1]!;
   }
@@ -223,6 +228,7 @@ export class MemoryCluster {
     let opened = false;
     const opening = openCluster(this.#options(row), ports, {
       log: (_level, event, details) => row.logs.push({ event, details }),
+      failed: (...failure) => this.onFailed(...failure),
       fatal: (error) => {
         row.fatal = error;
       },

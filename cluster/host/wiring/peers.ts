@@ -109,6 +109,7 @@ export function createQuestions({ context, parts, report }: Wiring): Questions {
     clock: ports.clock,
     peers: parts.peers,
     report,
+    failed: context.events.failed,
     isOn: options.answersQuestions ?? true,
     via: (other) => parts.mail.via(other),
     post: (to, lane, kind, pieces) => parts.mail.post(to, lane, kind, pieces),

@@ -48,6 +48,7 @@ export function createStreams(wiring: Wiring): StreamService {
     },
     keeper: {
       report,
+      failed: context.events.failed,
       fatal,
       holders: (group) => {
         if (options.isRescue === true) return [];

@@ -8,11 +8,18 @@
 //
 // Invariants: offsets ascend, and each record is delivered once. One read or wait is pending at most.
 
-import type { LostRecords, MessageView, QueueRecord, StreamRecord, StreamStart } from '../../../cluster/index.ts';
+import type {
+  LostRecords,
+  MessageView,
+  QueueRecord,
+  StreamPiece,
+  StreamRecord,
+  StreamStart,
+} from '../../../cluster/index.ts';
 import type { BrokerError } from '../../errors.ts';
 import { withStreamOffset } from '../../message/stream-offset.ts';
 import type { ChannelEvents } from '../api.ts';
-import type { BrokerContext } from '../context.ts';
+import type { BrokerContext, SessionContext } from '../context.ts';
 import { hasHiddenHeaders, shownMessage } from '../hidden-headers.ts';
 import type { ConsumerTally } from '../tallies.ts';
 import { passes, type StreamFilter } from './filter.ts';
@@ -42,6 +49,7 @@ export class StreamReader {
   readonly queue: QueueRecord;
   readonly tally: ConsumerTally;
   readonly #broker: BrokerContext;
+  readonly #session: SessionContext;
   readonly #events: ChannelEvents;
   readonly #terms: ReaderTerms;
   /** Called when there are further records, or the stream was deleted (`isGone`). */
@@ -63,11 +71,13 @@ export class StreamReader {
   /** Why the reader cannot go on: its next records are lost. */
   lost: BrokerError | null = null;
 
-  constructor(broker: BrokerContext, events: ChannelEvents, terms: ReaderTerms, goOn: () => void) {
+  constructor(session: SessionContext, events: ChannelEvents, terms: ReaderTerms, goOn: () => void) {
+    const { broker } = session;
     this.number = broker.newConsumerNumber();
     this.queue = terms.queue;
     this.tally = broker.tallies.newConsumer(terms.queue.uid, false);
     this.#broker = broker;
+    this.#session = session;
     this.#events = events;
     this.#terms = terms;
     this.#from = terms.from;
@@ -153,23 +163,28 @@ export class StreamReader {
     this.#broker.cluster.readStream(shard, uid, this.#from, this.#pieceBytes, isWanted, (found) => {
       if (this.#isOver) return;
       if (found?.lostFrom !== undefined) return this.#skip(found);
-      const { unpackedBytesMax } = this.#broker.options;
-      const piece = found === null ? null : singles(found, this.#from, this.queue.name, unpackedBytesMax);
-      if (piece !== null && piece.records.length === 0) return this.#wait(piece.next);
-      this.#isReading = false;
-      if (piece === null) this.isGone = true;
-      else {
-        this.#from = piece.next;
-        this.#records = piece.records;
-        this.#at = 0;
-        // Retention may have removed records in between.
-        this.#next = piece.records[0]!.offset;
-        this.#measure(piece.records);
-      }
-      if (!isInCall) this.#goOn();
+      this.#session.attempt(() => this.#take(found));
+      if (!isInCall && !this.#isReading) this.#goOn();
     });
     isInCall = false;
     return this.#at < this.#records.length;
+  }
+
+  /** `found` null: the stream was deleted. */
+  #take(found: StreamPiece | null): void {
+    const { unpackedBytesMax } = this.#broker.options;
+    const piece = found === null ? null : singles(found, this.#from, this.queue.name, unpackedBytesMax);
+    if (piece !== null && piece.records.length === 0) return this.#wait(piece.next);
+    this.#isReading = false;
+    if (piece === null) this.isGone = true;
+    else {
+      this.#from = piece.next;
+      this.#records = piece.records;
+      this.#at = 0;
+      // Retention may have removed records in between.
+      this.#next = piece.records[0]!.offset;
+      this.#measure(piece.records);
+    }
   }
 
   #skip(found: LostRecords): void {

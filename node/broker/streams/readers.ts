@@ -66,7 +66,7 @@ export class StreamReaders {
       const { start, filter, name } = wanted;
       const skipTo = typeof start === 'number' ? start : 0;
       const terms = { queue, from: placeOf(wanted, status), skipTo, prefetch: request.prefetch, filter, name };
-      const reader = new StreamReader(this.#broker, this.#events, terms, () => this.pump());
+      const reader = new StreamReader(this.#session, this.#events, terms, () => this.pump());
       this.#readers.set(reader.number, reader);
       streamReaders.add(reader);
       reply({ ok: true, value: { consumer: reader.number, timeoutMilliseconds: 0 } });
@@ -129,6 +129,10 @@ export class StreamReaders {
   /** Delivers records as far as the clients take them, over several turns if there are many. */
   pump(): void {
     if (this.#isPaused || this.#rest !== null || this.#isClosed) return;
+    this.#session.attempt(() => this.#deliver());
+  }
+
+  #deliver(): void {
     const { clock } = this.#broker;
     const began = clock.now();
     let left = recordsPerTurnMax;

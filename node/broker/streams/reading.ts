@@ -1,6 +1,6 @@
 // Reads records of a stream for a single request, and waits for the next one if there is none yet. Stateless.
 
-import { isStream, type QueueRecord, type StreamStart, type Timer } from '../../../cluster/index.ts';
+import { isStream, type QueueRecord, type StreamAnswer, type StreamStart, type Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { ReadRecord, ReadRecords, ReadRequest, Reply } from '../api.ts';
@@ -39,36 +39,31 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
 
   const read = (queue: QueueRecord, from: StreamStart) => {
     const bytesMax = Math.min(pieceBytesMax, request.bytesMax - bytes);
-    cluster.readStream(
-      queue.shard,
-      queue.uid,
-      from,
-      bytesMax,
-      () => !isOver,
-      (whole) => {
-        if (whole === null) return fail(new BrokerError('not-found', `queue '${queue.name}' was deleted`));
-        // The client first gets what comes before the lost records.
-        if (whole.lostFrom !== undefined)
-          return found.length > 0 ? answer(whole.lostFrom) : fail(recordsLost(queue, whole));
-        const piece = singles(whole, from, queue.name, options.unpackedBytesMax);
-        for (const { offset, time, message } of piece.records) {
-          found.push({ offset, time, message: shownMessage(message) });
-          bytes += bodyBytesOf(message);
-          if (found.length === request.count || bytes >= request.bytesMax) return answer(offset + 1);
-        }
-        if (piece.records.length > 0) return read(queue, piece.next);
-        if (found.length > 0 || request.waitMilliseconds === 0) return answer(piece.next);
-        if (!isWaiting) {
-          isWaiting = true;
-          timer?.cancel();
-          timer = clock.after(request.waitMilliseconds, () => answer(piece.next));
-        }
-        stopWaiting = cluster.awaitStream(queue.shard, queue.uid, piece.next, () => {
-          stopWaiting = null;
-          if (!isOver) read(queue, piece.next);
-        });
-      },
-    );
+    const taken = (whole: StreamAnswer) => session.attempt(() => take(queue, from, whole));
+    cluster.readStream(queue.shard, queue.uid, from, bytesMax, () => !isOver, taken);
+  };
+  const take = (queue: QueueRecord, from: StreamStart, whole: StreamAnswer) => {
+    if (whole === null) return fail(new BrokerError('not-found', `queue '${queue.name}' was deleted`));
+    // The client first gets what comes before the lost records.
+    if (whole.lostFrom !== undefined)
+      return found.length > 0 ? answer(whole.lostFrom) : fail(recordsLost(queue, whole));
+    const piece = singles(whole, from, queue.name, options.unpackedBytesMax);
+    for (const { offset, time, message } of piece.records) {
+      found.push({ offset, time, message: shownMessage(message) });
+      bytes += bodyBytesOf(message);
+      if (found.length === request.count || bytes >= request.bytesMax) return answer(offset + 1);
+    }
+    if (piece.records.length > 0) return read(queue, piece.next);
+    if (found.length > 0 || request.waitMilliseconds === 0) return answer(piece.next);
+    if (!isWaiting) {
+      isWaiting = true;
+      timer?.cancel();
+      timer = clock.after(request.waitMilliseconds, () => answer(piece.next));
+    }
+    stopWaiting = cluster.awaitStream(queue.shard, queue.uid, piece.next, () => {
+      stopWaiting = null;
+      if (!isOver) read(queue, piece.next);
+    });
   };
 
   whenFresh<ReadRecords>(session, end, () => {

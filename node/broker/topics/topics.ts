@@ -172,9 +172,13 @@ export class SessionTopics implements BrokerTopics {
     const { cluster } = this.#session.broker;
     let left = partitions.length;
     let isDone = true;
-    for (const { uid } of partitions) {
-      const declared = cluster.metadata.queueByUid(uid)?.arguments ?? {};
-      cluster.changeMetadata({ kind: 'configureQueue', uid, arguments: argumentsOf(declared) }, (result) => {
+    // All commands are made before the first one is sent, because `argumentsOf` is the door's code.
+    const changes = partitions.map(({ uid }) => ({
+      uid,
+      arguments: argumentsOf(cluster.metadata.queueByUid(uid)?.arguments ?? {}),
+    }));
+    for (const change of changes) {
+      cluster.changeMetadata({ kind: 'configureQueue', ...change }, (result) => {
         isDone &&= result !== null;
         if (--left === 0) reply(isDone ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() });
       });

@@ -63,6 +63,8 @@ export class DefinitionsFile {
   readonly #context: Context;
   readonly #options: DefinitionsFileOptions;
   #seen = '';
+  /** The present file was not imported. */
+  isRefused = false;
   /** True if the last import failed because the cluster could not change its metadata. The next look tries again. */
   #isPending = false;
   #isStopped = false;
@@ -140,8 +142,11 @@ export class DefinitionsFile {
   /** Never rejects: the cluster has data to serve. */
   async #takeChanged(): Promise<void> {
     const { path, log } = this.#options;
-    const keep = (problem: string) =>
+    const keep = (problem: string) => {
+      this.isRefused = true;
       log.warn({ path, problem }, 'the file of definitions.file was not taken: the cluster keeps what it has');
+    };
+    this.isRefused = false;
     this.#isPending = !this.#hasTenants;
     if (this.#isPending) return;
     try {

@@ -92,6 +92,8 @@ export function toSqsError(error: SqsError | BrokerError): SqsError {
     case 'resource-error':
     case 'connection-forced':
       return new SqsError('ServiceUnavailable', error.detail);
+    case 'internal-error':
+      return new SqsError('InternalFailure', error.detail);
     default:
       return invalid(error.detail);
   }

@@ -128,17 +128,26 @@ export class Live {
 
   #tick(): void {
     for (const stream of this.#streams) {
-      const viewer = stream.watcher.viewer();
-      if (viewer === null) {
-        stream.response.end('event: signed-out\ndata: {}\n\n');
+      try {
+        this.#follow(stream);
+      } catch (error) {
+        this.#sources.failed(stream.paths.join(' '), error);
+        stream.response.destroy();
         this.#close(stream);
-        continue;
       }
-      // An empty comment shows both sides that the connection still works.
-      if (!stream.response.writableNeedDrain) stream.response.write(':\n\n');
-      if (viewer.version !== stream.version) this.#show(stream, viewer);
     }
     for (const view of this.#views.values()) this.#read(view);
+  }
+
+  #follow(stream: Stream): void {
+    const viewer = stream.watcher.viewer();
+    if (viewer === null) {
+      stream.response.end('event: signed-out\ndata: {}\n\n');
+      return this.#close(stream);
+    }
+    // An empty comment shows both sides that the connection still works.
+    if (!stream.response.writableNeedDrain) stream.response.write(':\n\n');
+    if (viewer.version !== stream.version) this.#show(stream, viewer);
   }
 
   #read(view: View): void {
@@ -147,14 +156,12 @@ export class Live {
     const { path, principal } = view;
     this.#sources
       .read(principal, path)
-      .then(
-        ({ status, json }) => {
-          view.event = `data: {"path":${JSON.stringify(path)},"status":${status},"body":${json}}\n\n`;
-          view.readAt = performance.now();
-          for (const stream of view.streams) this.#send(stream, view);
-        },
-        (error: unknown) => this.#sources.failed(path, error),
-      )
+      .then(({ status, json }) => {
+        view.event = `data: {"path":${JSON.stringify(path)},"status":${status},"body":${json}}\n\n`;
+        view.readAt = performance.now();
+        for (const stream of view.streams) this.#send(stream, view);
+      })
+      .catch((error: unknown) => this.#sources.failed(path, error))
       .finally(() => {
         view.isReading = false;
       });

@@ -31,9 +31,12 @@ export interface CoordinatorContext {
   readonly limits: GroupLimits;
   /** Returns a text that no other node and no other call returns. */
   unique(): string;
+  /** Reports an exception outside of a request. */
+  failed(error: unknown, group: string): void;
 }
 
 interface Held {
+  readonly name: string;
   readonly slot: GroupSlot;
   readonly term: number;
   readonly group: Group;
@@ -99,6 +102,8 @@ export class Coordinator implements LiveGroups {
   #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Group {
     const { store, clock, limits, unique } = this.#context;
     const save = (generation: number, members: string | null) =>
+      this.#contained(slot.vhost, name, send(generation, members), false);
+    const send = (generation: number, members: string | null) =>
       new Promise<boolean>((resolve) => {
         const { version } = held;
         held.version = store.nextVersion(version, term);
@@ -113,7 +118,7 @@ export class Coordinator implements LiveGroups {
       });
     const context = { limits, save, now: () => clock.now(), newId: (client: string) => `${client}-${unique()}` };
     const group = new Group(context, stored?.generation ?? -1, stored?.members ?? null);
-    const held: Held = { slot, term, group, version: stored?.version ?? 0, isClaimed: false, pending: 0 };
+    const held: Held = { name, slot, term, group, version: stored?.version ?? 0, isClaimed: false, pending: 0 };
     this.#groups.set(keyOf(slot.vhost, name), held);
     return group;
   }
@@ -144,20 +149,40 @@ export class Coordinator implements LiveGroups {
     return new Promise((resolve) => this.#context.store.change(slot, command, resolve));
   }
 
-  /** The group in memory is not what is stored: the next request loads it again. */
-  #forget(vhost: string, name: string, term: number): void {
+  /** The group in memory is not what is stored, or may be half-changed: the next request loads it again. */
+  reload(vhost: string, name: string): void {
     const held = this.#groups.get(keyOf(vhost, name));
-    if (held?.term !== term) return;
     this.#groups.delete(keyOf(vhost, name));
-    held.group.dissolve();
+    held?.group.dissolve();
+  }
+
+  #forget(vhost: string, name: string, term: number): void {
+    if (this.#groups.get(keyOf(vhost, name))?.term === term) this.reload(vhost, name);
+  }
+
+  #failed(vhost: string, name: string, error: unknown): void {
+    this.#context.failed(error, name);
+    this.reload(vhost, name);
+  }
+
+  /** For work outside of requests: an exception gives `substitute`. */
+  #contained<T>(vhost: string, name: string, work: Promise<T>, substitute: NoInfer<T>): Promise<T> {
+    return work.catch((error: unknown) => {
+      this.#failed(vhost, name, error);
+      return substitute;
+    });
   }
 
   #tick(): void {
     const { store, clock } = this.#context;
-    for (const [key, { slot, term, group, pending }] of this.#groups) {
+    for (const [key, { name, slot, term, group, pending }] of this.#groups) {
       const isCurrent = store.termOf(slot) === term;
-      if (isCurrent) group.tick();
-      else group.dissolve();
+      try {
+        if (isCurrent) group.tick();
+        else group.dissolve();
+      } catch (error) {
+        this.#failed(slot.vhost, name, error);
+      }
       if (!isCurrent || (group.isIdle && pending === 0)) this.#groups.delete(key);
     }
     if (clock.now() >= this.#nextSweep) this.#sweep();
@@ -177,15 +202,20 @@ export class Coordinator implements LiveGroups {
   }
 
   describe(vhost: string, name: string, reply: (group: LiveGroup | null) => void): void {
-    void this.find(vhost, name).then((found) => reply(typeof found === 'number' ? null : liveGroup(found.group)));
+    const described = this.find(vhost, name).then((found) =>
+      typeof found === 'number' ? null : liveGroup(found.group),
+    );
+    void this.#contained(vhost, name, described, null).then(reply);
   }
 
   setOffsets(vhost: string, name: string, offsets: CommittedOffsets, reply: (outcome: GroupOutcome) => void): void {
-    void this.#changeEmpty(vhost, name, (found) => this.commit(found, name, offsets)).then(reply);
+    const changed = this.#changeEmpty(vhost, name, (found) => this.commit(found, name, offsets));
+    void this.#contained(vhost, name, changed, 'unknown').then(reply);
   }
 
   remove(vhost: string, name: string, reply: (outcome: GroupOutcome) => void): void {
-    void this.#changeEmpty(vhost, name, (found) => this.drop(found, name, null)).then(reply);
+    const changed = this.#changeEmpty(vhost, name, (found) => this.drop(found, name, null));
+    void this.#contained(vhost, name, changed, 'unknown').then(reply);
   }
 
   async #changeEmpty(

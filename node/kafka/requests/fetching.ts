@@ -91,9 +91,12 @@ class Fetching {
       this.#isOver = true;
       this.#giveUp();
     });
-    for (const wanted of this.#wanted) if (!this.#isOver && this.#bytes < this.#bytesMax) await this.#read(wanted);
-    if (!this.#isEnough) await this.#wait();
-    stopListening();
+    try {
+      for (const wanted of this.#wanted) if (!this.#isOver && this.#bytes < this.#bytesMax) await this.#read(wanted);
+      if (!this.#isEnough) await this.#wait();
+    } finally {
+      stopListening();
+    }
     for (const { count } of this.#wanted) this.#client.counters.deliveries += count;
     return topics.map(({ name, partitions }) => ({ name, partitions: partitions.map(({ answer }) => answer) }));
   }
@@ -156,7 +159,7 @@ class Fetching {
 
   #wait(): Promise<void> {
     const { topics } = this.#client;
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const stops = new Map<Wanted, () => void>();
       const end = () => {
         this.#isOver = true;
@@ -169,16 +172,23 @@ class Fetching {
       this.#giveUp = end;
       const listen = (wanted: Wanted) => {
         const from = Math.max(wanted.request.offset, wanted.answer.next);
-        const stop = topics.wait(wanted.place, from, async () => {
-          stops.delete(wanted);
-          if (this.#isOver) return;
-          await this.#read(wanted);
-          this.#giveUp = end;
-          if (this.#isOver) return;
-          if (this.#isEnough) end();
-          else listen(wanted);
-        });
-        stops.set(wanted, stop);
+        stops.set(
+          wanted,
+          topics.wait(wanted.place, from, () => void readAgain(wanted).catch(fail)),
+        );
+      };
+      const readAgain = async (wanted: Wanted) => {
+        stops.delete(wanted);
+        if (this.#isOver) return;
+        await this.#read(wanted);
+        this.#giveUp = end;
+        if (this.#isOver) return;
+        if (this.#isEnough) end();
+        else listen(wanted);
+      };
+      const fail = (error: unknown) => {
+        reject(error);
+        end();
       };
       for (const wanted of this.#wanted) listen(wanted);
     });

@@ -6,6 +6,7 @@ import type { QuestionOptions } from '../../../cluster/options.ts';
 import type { Peers } from '../../../cluster/peers/peers.ts';
 import { decodeQuestion, type QuestionFrame } from '../../../cluster/questions/question-wire.ts';
 import { Questions } from '../../../cluster/questions/questions.ts';
+import { unexpected } from '../../support/bulkhead.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
@@ -97,6 +98,8 @@ describe('a question to all nodes', () => {
 
   test('reports nodes that do not know it, and those that fail; their log says why', async () => {
     const cluster = await started(905);
+    const failures: unknown[] = [];
+    cluster.onFailed = (...failure) => failures.push(failure);
     cluster.node(2).cluster.answer('new', () => {
       throw new Error('out of order');
     });
@@ -107,10 +110,7 @@ describe('a question to all nodes', () => {
       { node: 1, reason: 'older' },
       { node: 2, reason: 'failed' },
     ]);
-    expect(cluster.node(2).logs.at(-1)).toEqual({
-      event: 'question failed',
-      details: { question: 'new', error: 'Error: out of order' },
-    });
+    expect(failures).toEqual([['questions', new Error('out of order'), { question: 'new' }]]);
   });
 
   test('never sends a frame to a node of a release without questions', async () => {
@@ -173,6 +173,7 @@ function pair(carry: (frame: QuestionFrame) => boolean, limits: Partial<Question
       clock,
       peers: { get: () => peer, all: () => [peer] } as unknown as Peers,
       report: () => {},
+      failed: (_work, error) => unexpected(error),
       isOn: true,
       via: (to) => to,
       post: (_to, _lane, kind, pieces) => {

@@ -1,6 +1,6 @@
 // One replica that compacts a stream, with changes of the stream between any two steps of a pass.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { RecordFormat } from '../../../cluster/index.ts';
 import { OriginKind } from '../../../cluster/machine/batch.ts';
 import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
@@ -10,6 +10,7 @@ import { Compactor, type CompactorContext } from '../../../cluster/streams/compa
 import { writeRange } from '../../../cluster/streams/copier.ts';
 import type { StreamReplica } from '../../../cluster/streams/keeper.ts';
 import { Segments } from '../../../cluster/streams/segments.ts';
+import { unexpected } from '../../support/bulkhead.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 import { createMemoryDisk } from '../../support/memory-disk.ts';
 import { newMessage } from '../../support/new-message.ts';
@@ -44,6 +45,7 @@ class World {
   readonly compactor: Compactor;
   /** Called before a command of the compactor is applied. */
   meanwhile: (command: { readonly kind: string; readonly part?: unknown }) => void = () => {};
+  onFailed: CompactorContext['failed'] = (_work, error) => unexpected(error);
   readonly segments = new Segments({
     disk: createMemoryDisk().mount(),
     clock: this.clock,
@@ -77,6 +79,7 @@ class World {
       },
       areCopied: () => true,
       report() {},
+      failed: (...failure) => this.onFailed(...failure),
       fatal: (error) => expect(error).toBeNull(),
     });
     const terms = { 'x-queue-type': 'stream', 'x-compact-after': 0, 'x-tombstone-age': tombstoneMilliseconds };
@@ -194,4 +197,25 @@ it('keeps the last record of a stream, so that readers reach its end', async () 
   await world.publish('b=1');
   await world.run(4 * tombstoneMilliseconds);
   expect(await world.readAll()).toEqual(['0 a=1', '4 b=1']);
+});
+
+it('pauses the compaction of a stream whose records make it fail, and goes on with other streams', async () => {
+  const world = new World();
+  const failures: unknown[] = [];
+  world.onFailed = (work, error, details) => failures.push([work, (error as Error).message, details]);
+  const { read } = format;
+  const reading = vi.spyOn(format, 'read').mockImplementation((record) => {
+    if (record.message.payload.includes('odd')) throw new Error('an odd record');
+    return read(record);
+  });
+  await world.publish('a=1', 'a=odd and so long that this stream always comes first', 'a=3');
+  await world.publishTo(other, ['b=1', 'b=2']);
+  await world.run(20_000);
+  expect(await world.readAll(other)).toEqual(['1 b=2']);
+  expect(await world.readAll()).toHaveLength(3);
+  // After 0, 1, 3, 7 and 15 seconds.
+  expect(failures).toEqual(Array(5).fill(['compaction', 'an odd record', { group, stream: uid }]));
+  reading.mockRestore();
+  await world.run(20_000);
+  expect(await world.readAll()).toEqual(['2 a=3']);
 });

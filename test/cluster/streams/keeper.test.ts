@@ -1,7 +1,8 @@
-// How a replica gets the records that it lacks.
+// How a replica gets the records that it lacks, and what the keeper does when a task fails.
 
 import { expect, it } from 'vitest';
 import { Keeper, type KeeperContext, type StreamReplica } from '../../../cluster/streams/keeper.ts';
+import type { SegmentId } from '../../../cluster/streams/segment-format.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 
 it.each([true, false])(
@@ -34,3 +35,53 @@ it.each([true, false])(
     expect([asked, problems]).toEqual([1, []]);
   },
 );
+
+/** A keeper with a closed range in groups 3 and 4, and an obsolete segment. Writing the segment of group 3 throws. */
+function failingKeeper(error: Error) {
+  const clock = createMemoryClock();
+  const done: string[] = [];
+  const obsolete = new Set([1]);
+  const replicas = [3, 4].map((id) => {
+    const closed = [{ number: 2, from: 1, parts: new Map() }];
+    const ranges = Object.assign(new Map(), { last: 2 });
+    const machine = { closed, ranges, reserved: {}, copied: () => done.push(`copied ${id}`) && closed.pop() };
+    return { group: { id, copied() {} }, machine };
+  });
+  const segments = {
+    ...{ has: () => false, isRead: () => false, setAside: () => [], outdatedFiles: 0 },
+    ...{ groups: () => [4], ranges: () => obsolete },
+    write: async ({ group }: SegmentId) => (group === 3 ? Promise.reject(error) : undefined),
+    remove: async ({ range }: SegmentId) => obsolete.delete(range) && done.push(`removed ${range}`),
+  };
+  const log = { read: (...asked: unknown[]) => (asked[4] as (error: null, found: unknown[]) => void)(null, [{}]) };
+  const context = {
+    ...{ clock, log, segments, replicas: () => replicas },
+    report: (_level: string, text: string) => done.push(text),
+    failed: (work: string, _error: Error, { group }: SegmentId) => done.push(`${work} failed for ${group}`),
+    fatal: () => done.push('fatal'),
+  };
+  const keeper = new Keeper(context as unknown as KeeperContext);
+  return async (milliseconds: number) => {
+    for (let left = milliseconds; left > 0; left -= 100) {
+      keeper.drive();
+      await clock.run(100);
+    }
+    return done.splice(0);
+  };
+}
+
+it('a segment that cannot be written pauses its own copy, for longer each time, and no other task', async () => {
+  const run = failingKeeper(new Error('odd records'));
+  expect(await run(500)).toEqual(['copying failed for 3', 'copied 4', 'removed 1']);
+  expect(await run(10_000)).toEqual(Array(3).fill('copying failed for 3'));
+});
+
+it('obsolete segments are removed while a full disk takes no copy', async () => {
+  const run = failingKeeper(Object.assign(new Error('full'), { code: 'ENOSPC' }));
+  expect(await run(500)).toEqual(['no room to copy streams', 'removed 1']);
+});
+
+it('a disk that fails to write a segment ends the process', async () => {
+  const run = failingKeeper(Object.assign(new Error('broken'), { code: 'EIO' }));
+  expect((await run(500))[0]).toBe('fatal');
+});

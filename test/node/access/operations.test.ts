@@ -31,6 +31,7 @@ import { OpenDoors } from '../../../node/process/open-doors.ts';
 import { defaultSettings } from '../../../node/settings/config.ts';
 import { createStatistics } from '../../../node/statistics/wiring.ts';
 import { createBroker } from '../../support/broker-client.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { openHttp } from '../../support/http-door.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 import { quietLog } from '../amqp/harness.ts';
@@ -127,7 +128,11 @@ async function serve(): Promise<void> {
   const { clock } = cluster;
   const settings = defaultSettings();
   const none = new OpenDoors([], settings, quietLog);
-  const statistics = createStatistics(row.cluster, clock, broker, none, settings, '0');
+  const statistics = createStatistics(row.cluster, clock, broker, none, settings, '0', {
+    bulkhead: strictBulkhead(),
+    processes: () => null,
+    refusedFiles: () => [],
+  });
   management = new Management(row.cluster, broker, options, changes, statistics.cluster, authentication, (context) => [
     ...messageRoutes(context, clients, limits),
     ...accessKeyRoutes(context, new KeySealer('s')),

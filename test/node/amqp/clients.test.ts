@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
 import { createAmqpServer } from '../../../node/amqp/server.ts';
 import type { Listener } from '../../../node/listener/listener.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { quietLog } from './harness.ts';
 
@@ -20,7 +21,10 @@ beforeEach(async () => {
   backend = new FakeBackend();
   backend.recordPublishes = false;
   const ports = { clock: createClock(), random: createRandom() };
-  server = createAmqpServer({ closeMilliseconds: 200 }, ports, backend, quietLog);
+  server = createAmqpServer(
+    { closeMilliseconds: 200 },
+    { ...ports, broker: backend, bulkhead: strictBulkhead(), log: quietLog },
+  );
   port = await server.listen({ host: '127.0.0.1', port: 0 }, createNet());
 });
 afterEach(() => server.close());

@@ -6,6 +6,7 @@ import { encodeMethod, type Method, readMethod } from '../../../node/amqp/method
 import { type AmqpLog, type AmqpOptions, createAmqpServer } from '../../../node/amqp/server.ts';
 import type { Arguments, BrokerApi } from '../../../node/broker/api.ts';
 import type { Listener } from '../../../node/listener/listener.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { FakeBackend } from './fake-backend.ts';
 
 export class FakeClock implements Clock {
@@ -287,6 +288,7 @@ export async function serve<Backend extends BrokerApi>(
   backend: Backend,
   options: Partial<AmqpOptions> = {},
   log: AmqpLog = quietLog,
+  bulkhead = strictBulkhead(),
 ): Promise<Harness<Backend>> {
   const clock = new FakeClock();
   let accept: (socket: Connection) => void = () => {};
@@ -299,7 +301,7 @@ export async function serve<Backend extends BrokerApi>(
       throw new Error('the front-end connects to nobody');
     },
   };
-  const server = createAmqpServer(options, { clock, random: fakeRandom() }, backend, log);
+  const server = createAmqpServer(options, { clock, random: fakeRandom(), broker: backend, bulkhead, log });
   await server.listen({ host: '127.0.0.1', port: 5672 }, net);
   return {
     backend,

@@ -5,6 +5,7 @@ import type { Connection, Net, Random } from '../../../cluster/index.ts';
 import { createAmqpServer } from '../../../node/amqp/server.ts';
 import type { BrokerApi, BrokerChannel, ChannelEvents } from '../../../node/broker/api.ts';
 import { encodeShortString } from '../../../node/message/table.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { storedMessage } from './fake-backend.ts';
 import { Client, consume, FakeClock, fakeRandom, methodFrame, publishFrames, quietLog } from './harness.ts';
 
@@ -50,6 +51,7 @@ const channelBackend: BrokerChannel = {
 };
 const backend: BrokerApi = {
   consumerGroups: {} as never,
+  changes: 0,
   hasUser: {} as never,
   scramChallenge: {} as never,
   loginByProof: {} as never,
@@ -88,7 +90,10 @@ const net: Net = {
   connect: no,
 };
 const random: Random = fakeRandom();
-await createAmqpServer({}, { clock, random }, backend, quietLog).listen({ host: '', port: 0 }, net);
+await createAmqpServer({}, { clock, random, broker: backend, bulkhead: strictBulkhead(), log: quietLog }).listen(
+  { host: '', port: 0 },
+  net,
+);
 
 function connect(): Client {
   const client = new Client(clock);

@@ -6,6 +6,7 @@ import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
 import { encodeFrame, FrameType, heartbeatFrame, protocolHeader } from '../../../node/amqp/frames.ts';
 import { createAmqpServer } from '../../../node/amqp/server.ts';
 import type { Listener } from '../../../node/listener/listener.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { FakeBackend } from './fake-backend.ts';
 import {
   type Client,
@@ -118,7 +119,7 @@ describe('a real socket', () => {
   beforeEach(async () => {
     const ports = { clock: createClock(), random: createRandom() };
     const options = { heartbeatSeconds: 0, closeMilliseconds: 300, sendTimeoutMilliseconds: milliseconds };
-    server = createAmqpServer(options, ports, new FakeBackend(), log);
+    server = createAmqpServer(options, { ...ports, broker: new FakeBackend(), bulkhead: strictBulkhead(), log });
     port = await server.listen({ host: '127.0.0.1', port: 0 }, createNet());
   });
   afterEach(async () => {

@@ -18,6 +18,7 @@ import { BrokerError } from '../../../node/errors.ts';
 import type { Listener } from '../../../node/listener/listener.ts';
 import { readTls } from '../../../node/process/tls.ts';
 import { readConfig } from '../../../node/settings/config-sources.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { quietLog } from './harness.ts';
 
@@ -89,7 +90,10 @@ async function listen(
     handshakeMilliseconds,
   };
   const ports = { clock: createClock(), random: createRandom() };
-  server = createAmqpServer({ closeMilliseconds: 200, ...more }, ports, backend, quietLog);
+  server = createAmqpServer(
+    { closeMilliseconds: 200, ...more },
+    { ...ports, broker: backend, bulkhead: strictBulkhead(), log: quietLog },
+  );
   net = createNet({ tls });
   port = await server.listen({ host: '127.0.0.1', port: 0 }, net, { hasTls: true });
 }

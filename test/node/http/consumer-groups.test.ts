@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { answerGroups } from '../../../node/broker/topics/group-questions.ts';
 import { Coordinator } from '../../../node/kafka/groups/coordinator.ts';
+import { unexpected } from '../../support/bulkhead.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 
 let world: HttpWorld;
@@ -16,6 +17,7 @@ beforeAll(async () => {
     const limits = { membersMax: 10, delayMilliseconds: 0 };
     const unique = () => `${coordinators.length}`;
     const coordinator = new Coordinator({
+      failed: unexpected,
       store: broker.consumerGroups,
       clock: world.cluster.clock,
       limits,

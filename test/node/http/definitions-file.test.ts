@@ -105,6 +105,7 @@ test('a cluster with data starts whatever the file says, takes what it can, and 
       expect.stringMatching(/was not taken/),
     ]);
   }
+  expect(started.map(({ isRefused }) => isRefused)).toEqual([false, false, true, true, true]);
   rmSync(file);
   await start();
   expect(log.at(-1)?.[1]).toEqual({ path: file, problem: 'cannot be read (ENOENT)' });

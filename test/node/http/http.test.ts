@@ -15,6 +15,7 @@ import type { OpenDoors } from '../../../node/process/open-doors.ts';
 import { healthOf, type Phase, readinessOf, reasonsMax, type StatusView } from '../../../node/process/status.ts';
 import type { Finding } from '../../../node/statistics/counts.ts';
 import { type Measures, ProcessWatch } from '../../../node/statistics/measures.ts';
+import { unexpected } from '../../support/bulkhead.ts';
 import { runLine } from '../../support/command-line.ts';
 import { openHttp } from '../../support/http-door.ts';
 import { quietLog } from '../amqp/harness.ts';
@@ -266,7 +267,7 @@ describe('the HTTP port', () => {
       () => measures,
     );
     expect((await fetch(`${url}/metrics`)).status).toBe(503);
-    measures = { process: watch.read(), cluster: null, clients: null };
+    measures = { process: watch.read(), internalErrors: 0, cluster: null, clients: null };
     watch.stop();
     const answer = await fetch(`${url}/metrics`);
     expect([answer.status, answer.headers.get('content-type')]).toEqual([
@@ -389,7 +390,7 @@ describe('the HTTP port', () => {
     access: () => null,
     rebuild,
     leave,
-    failed: () => {},
+    failed: (_path: string, error: unknown) => unexpected(error),
   };
 
   it('answers Amazon SQS in its own words while the node starts, so that SDKs try again', async () => {

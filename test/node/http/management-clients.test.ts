@@ -16,6 +16,7 @@ import { Turns } from '../../../node/http/management/turns.ts';
 import type { ClientFacts, ClientSocket } from '../../../node/listener/client-socket.ts';
 import type { Listener } from '../../../node/listener/listener.ts';
 import type { ChannelFacts } from '../../../node/listener/protocol.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { FakeBackend } from '../amqp/fake-backend.ts';
 import { quietLog } from '../amqp/harness.ts';
 
@@ -98,7 +99,10 @@ describe('clients of several nodes', () => {
     clients = [];
     for (let i = 0; i < 2; i++) {
       const ports = { clock: createClock(), random: createRandom() };
-      const server = createAmqpServer({ closeMilliseconds: 200 }, ports, new FakeBackend(), quietLog);
+      const server = createAmqpServer(
+        { closeMilliseconds: 200 },
+        { ...ports, broker: new FakeBackend(), bulkhead: strictBulkhead(), log: quietLog },
+      );
       servers.push(server);
       const port = await server.listen({ host: '127.0.0.1', port: 0 }, createNet());
       const clientProperties = { connection_name: `client ${i + 1}` };

@@ -57,6 +57,7 @@ function measuresOf(node: number): Measures {
   const { server, backend } = world.server(node);
   return {
     process: watch.read(),
+    internalErrors: 0,
     cluster: { ...cluster.measures(), status: cluster.status() },
     clients: { ...server.measures(), consumers: backend.consumerCount, unroutable: backend.unroutable },
   };
@@ -212,7 +213,9 @@ describe('the output of /metrics', () => {
   });
 
   it('works before there is a cluster', () => {
-    const families = parse(renderMetrics({ process: watch.read(), cluster: null, clients: null }, false));
+    const families = parse(
+      renderMetrics({ process: watch.read(), internalErrors: 0, cluster: null, clients: null }, false),
+    );
     expect([...families.keys()]).not.toContain('warren_ready');
     expect(read(families, 'warren_healthy')).toBe(0);
     expect(read(families, 'warren_memory_bytes', '{kind="resident"}')).toBeGreaterThan(1e6);

@@ -6,6 +6,7 @@ import { renderMetrics } from '../../../node/http/metrics.ts';
 import { ProcessWatch } from '../../../node/statistics/measures.ts';
 import { NodeStatistics } from '../../../node/statistics/node-statistics.ts';
 import { AmqpWorld, declareQueue } from '../../support/amqp-world.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 
 /** Series below `rabbitmq_`, as RabbitMQ 3.10 and its reference for 4 have them on /metrics. */
 const reference = {
@@ -110,11 +111,14 @@ beforeAll(async () => {
       },
       logins: () => ({ amqp091: server.logins, http: { succeeded: 1, failed: 2 } }),
       processes: () => null,
+      bulkhead: strictBulkhead(),
+      refusedFiles: () => [],
     },
     {
       ...{ intervalMilliseconds: 1_000, historiesMax: 1, turnMilliseconds: 2, connectionsMax: 10 },
       queueMessages: 100,
       seriesMax: 100,
+      errorMilliseconds: 60_000,
       queueMilliseconds: 60_000,
       release: '0',
       rabbitmqVersion: '4',
@@ -135,6 +139,7 @@ async function seriesOf(): Promise<Map<string, number>> {
   const { server, backend } = world.server(1);
   const measures = {
     process: watch.read(),
+    internalErrors: 0,
     cluster: { ...cluster.measures(), status: cluster.status() },
     clients: { ...server.measures(), consumers: backend.consumerCount, unroutable: backend.unroutable },
     statistics,

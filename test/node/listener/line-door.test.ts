@@ -5,6 +5,7 @@ import { afterEach, expect, test } from 'vitest';
 import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
 import { defaultSettings } from '../../../node/settings/config.ts';
 import { createBroker } from '../../support/broker-client.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { lineDoor } from '../../support/line-door.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
@@ -18,7 +19,14 @@ test('a door for lines of text publishes, consumes and acknowledges', async () =
   const cluster = new MemoryCluster(1, 5);
   await cluster.start();
   const broker = createBroker(cluster.node(1), cluster);
-  const node = { host: '127.0.0.1', broker, clock: createClock(), random: createRandom(), log: quiet };
+  const node = {
+    host: '127.0.0.1',
+    broker,
+    bulkhead: strictBulkhead(),
+    clock: createClock(),
+    random: createRandom(),
+    log: quiet,
+  };
   const listener = await lineDoor.open(defaultSettings(), node);
   const port = await listener.listen({ host: '127.0.0.1', port: 0 }, createNet());
 

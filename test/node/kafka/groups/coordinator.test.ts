@@ -6,6 +6,7 @@ import { ConsumerGroups } from '../../../../cluster/machine/streams/consumer-gro
 import type { GroupOutcome, GroupSlot, GroupStore } from '../../../../node/broker/topics/groups-api.ts';
 import { ErrorCode } from '../../../../node/kafka/errors.ts';
 import { Coordinator, type Found } from '../../../../node/kafka/groups/coordinator.ts';
+import { unexpected } from '../../../support/bulkhead.ts';
 import { createMemoryClock } from '../../../support/memory-clock.ts';
 
 const slot: GroupSlot = { vhost: '/', stream: 3, group: 2 };
@@ -30,7 +31,13 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
     },
   };
   const limits = { membersMax: 10, delayMilliseconds: 0 };
-  const coordinator = new Coordinator({ store, clock: createMemoryClock(), limits, unique: () => '' });
+  const coordinator = new Coordinator({
+    store,
+    clock: createMemoryClock(),
+    limits,
+    unique: () => '',
+    failed: unexpected,
+  });
   return {
     coordinator,
     store,
