@@ -125,7 +125,7 @@ export class ByteWriter {
   }
 }
 
-/** Bytes that must be available before a step begins, unless fewer are left. Nothing read at once is larger, except after `until`. */
+/** Bytes that must be available before a step begins, unless fewer are left. Nothing read at once is larger, except after `until`: a list without a small bound checks `isTired`. */
 const reserveBytes = 2 * 1024 * 1024;
 
 export class ByteReader {
@@ -223,6 +223,20 @@ export class ByteReader {
 
   text(): string {
     return this.take(this.u32()).toString('utf8');
+  }
+
+  /** Reads a text that a client can make longer than the reserve. */
+  *longText(): Steps<string> {
+    const length = this.u32();
+    yield* this.until(length);
+    return this.take(length).toString('utf8');
+  }
+
+  /** Reads the length of a list, and waits until all its items can be read at once. */
+  *count(itemBytes: number): Steps<number> {
+    const count = this.u32();
+    yield* this.until(count * itemBytes);
+    return count;
   }
 
   /** The next `length` bytes, as a view. */

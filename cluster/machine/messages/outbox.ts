@@ -195,7 +195,7 @@ export class Outbox implements OutboxView {
     for (let count = reader.u32(); count > 0; count--) {
       const target = reader.u32();
       const [released, done, ended, rows] = [reader.u64(), reader.u64(), reader.u8() === 1, new RowFifo()];
-      const refused = new Set(withRefusals ? restoreRows(reader) : []);
+      const refused = new Set(withRefusals ? yield* restoreRows(reader) : []);
       yield* rows.restore(reader, (index, _ordinal, values) => visit(index, values));
       this.#targets.set(target, { released, done, last: released + rows.length, rows, refused, ended });
       this.debt += done - released;
@@ -272,11 +272,12 @@ export class Inbox {
     }
   }
 
-  restore(reader: ByteReader, withRefusals: boolean): void {
+  *restore(reader: ByteReader, withRefusals: boolean): Steps {
     for (let count = reader.u32(); count > 0; count--) {
       const source = reader.u32();
       const last = reader.u64();
-      const rows = withRefusals ? restoreRows(reader) : [];
+      const rows = withRefusals ? yield* restoreRows(reader) : [];
+      yield* reader.until(rows.length);
       this.#sources.set(source, { last, refused: new Map(rows.map((row) => [row, reader.u8() as Refusal])) });
     }
   }
@@ -288,4 +289,6 @@ function serialiseRows(writer: ByteWriter, rows: Iterable<number>): void {
   for (const row of sorted) writer.u64(row);
 }
 
-const restoreRows = (reader: ByteReader): number[] => Array.from({ length: reader.u32() }, () => reader.u64());
+function* restoreRows(reader: ByteReader): Steps<number[]> {
+  return Array.from({ length: yield* reader.count(8) }, () => reader.u64());
+}

@@ -190,7 +190,7 @@ export class MessageStore implements KeptLettersHost {
       if (!isKept(mark!)) this.letters.depart(mark!, 1);
       else if (wasHeld === 0) this.letters.count(mark!, bytes!);
     });
-    this.inbox.restore(reader, keepsLetters);
+    yield* this.inbox.restore(reader, keepsLetters);
     yield* this.parts.restore(reader);
   }
 

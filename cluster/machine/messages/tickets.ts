@@ -5,7 +5,7 @@
 // held for them. For the node that committed it, the ticket is like a consumer: its number is one of the node's consumers, it ends with the node's
 // pipe, and the node hears `consumerCancelled` when it is done.
 
-import type { ByteReader, ByteWriter } from '../bytes.ts';
+import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import type { PipeId } from '../machine.ts';
 
 export interface Ticket extends PipeId {
@@ -61,8 +61,9 @@ export class Tickets {
   }
 
   /** Calls `visit` for each ticket. */
-  restore(reader: ByteReader, visit: (ticket: Ticket) => void): void {
+  *restore(reader: ByteReader, visit: (ticket: Ticket) => void): Steps {
     for (let count = reader.u32(); count > 0; count--) {
+      if (reader.isTired) yield;
       const index = reader.u64();
       const [node, incarnation, number, left] = [reader.u32(), reader.u64(), reader.u32(), reader.u32()];
       const ticket = { node, incarnation, number, left };

@@ -152,8 +152,8 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
     if (reader.isTired) yield;
     yield* restoreQueue(reader, store, texts);
   }
-  for (let count = reader.u32(); count > 0; count--) store.pendingRemovals.add(reader.u32());
-  store.restoreWork(restoreUids(reader), restoreUids(reader));
+  for (const uid of yield* restoreNumbers(reader)) store.pendingRemovals.add(uid);
+  store.restoreWork(yield* restoreNumbers(reader), yield* restoreNumbers(reader));
   const { debt, messages, expiry, receivers, bounds } = store;
   yield* debt.restore(reader, messages.live);
   yield* messages.restore(reader, bounds.keepsLetters, (policy) => {
@@ -168,15 +168,13 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   expiry.now = reader.u64();
   if (bounds.keepsLetters) yield* messages.restoreHeld(reader);
   if (!bounds.hasWorkFeatures) return;
-  messages.tickets.restore(reader, ({ node, incarnation }) => store.consumers.owner(node, incarnation, null));
+  yield* messages.tickets.restore(reader, ({ node, incarnation }) => store.consumers.owner(node, incarnation, null));
   receivers.restore(reader);
   if (bounds.postpones) yield* messages.restorePostponed(reader);
 }
 
-function restoreUids(reader: ByteReader): number[] {
-  const uids: number[] = [];
-  for (let count = reader.u32(); count > 0; count--) uids.push(reader.u32());
-  return uids;
+function* restoreNumbers(reader: ByteReader): Steps<number[]> {
+  return Array.from({ length: yield* reader.count(4) }, () => reader.u32());
 }
 
 /** True if the queue is small enough to be written at once. */
@@ -282,7 +280,7 @@ function captureConsumer(sections: Sections, consumer: Consumer, bounds: StoreBo
 function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): Steps {
   const uid = reader.u32();
   const text = reader.u32();
-  if (text === texts.length) texts.push(reader.text());
+  if (text === texts.length) texts.push(yield* reader.longText());
   const flags = reader.u8();
   const autoDelete = (flags & QueueFlag.autoDelete) !== 0;
   const queue = store.create({ uid, vhost: reader.text(), name: reader.text(), autoDelete }, texts[text]!);
@@ -309,9 +307,9 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
     if (reader.isTired) yield;
     consumers.push(yield* restoreConsumer(reader, store, queue));
   }
-  for (let count = reader.u32(); count > 0; count--) queue.wait(consumers[reader.u32()]!);
+  for (let count = yield* reader.count(4); count > 0; count--) queue.wait(consumers[reader.u32()]!);
   if (!store.bounds.fillsReserves) return;
-  for (let count = reader.u32(); count > 0; count--) queue.reserve(consumers[reader.u32()]!);
+  for (let count = yield* reader.count(4); count > 0; count--) queue.reserve(consumers[reader.u32()]!);
 }
 
 function* restoreReady(reader: ByteReader, store: QueueStore, queue: Queue, isRanked: boolean): Steps {

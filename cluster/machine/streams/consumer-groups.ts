@@ -149,9 +149,9 @@ export class ConsumerGroups {
     this.#versionMin = reader.u64();
     for (let left = reader.u32(); left > 0; left--) {
       if (reader.isTired) yield;
-      const name = reader.text();
+      const name = yield* reader.longText();
       const [version, generation, changedAt] = [reader.u64(), reader.i32(), reader.u64()];
-      const members = reader.u8() === 1 ? reader.text() : null;
+      const members = reader.u8() === 1 ? yield* reader.longText() : null;
       const offsets = new Map<number, StoredOffset>();
       for (let count = reader.u32(); count > 0; count--) {
         if (reader.isTired) yield;

@@ -383,7 +383,7 @@ export class StreamMachine implements Machine {
     const pipesBytes = reader.u32();
     yield* reader.until(pipesBytes);
     state.pipes.restore(reader.take(pipesBytes));
-    state.inbox.restore(reader, true);
+    yield* state.inbox.restore(reader, true);
     state.parts.restore(reader);
     state.retention.restore(reader);
     state.rewriting.restore(reader);

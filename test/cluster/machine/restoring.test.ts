@@ -1,10 +1,13 @@
 // A state that is restored step by step, from pieces of any size.
 
 import { describe, expect, it } from 'vitest';
+import { ByteReader, ByteWriter } from '../../../cluster/machine/bytes.ts';
 import type { Machine, Restoring } from '../../../cluster/machine/machine.ts';
 import { MetadataMachine } from '../../../cluster/machine/metadata.ts';
+import { restoreInSteps } from '../../../cluster/machine/restoring.ts';
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
+import { ConsumerGroups } from '../../../cluster/machine/streams/consumer-groups.ts';
 import { Bench, bind, declareQueue, formedOf, openNode } from './metadata-support.ts';
 import { randomFrom } from './shard-random.ts';
 import { type Command, consume, create, nodeOrigin, Script } from './shard-support.ts';
@@ -99,6 +102,36 @@ describe('a shard that is restored in steps', () => {
     while (half.step());
     expect(() => half.finish()).toThrow('not complete');
     expect(bytesOf(machine).equals(before)).toBe(true);
+  });
+});
+
+describe('a text that is longer than the reserve of a reader is restored from small pieces', () => {
+  const long = 'x'.repeat(5_000_000);
+
+  it('in the arguments of a queue', () => {
+    const script = new Script();
+    script.changes(1, create(1, 1, false, { 'x-message-ttl': 5, 'x-dead-letter-routing-key': long }));
+    const bytes = bytesOf(script.machine);
+    expect(bytes.length).toBeGreaterThan(long.length);
+    const machine = new ShardMachine(3);
+    const restoring = machine.restoring();
+    feed(restoring, bytes, () => 64 * 1024);
+    restoring.finish();
+    expect(bytesOf(machine).equals(bytes)).toBe(true);
+  });
+
+  it('in the name and the members of a consumer group', () => {
+    const [groups, restored] = [new ConsumerGroups(), new ConsumerGroups()];
+    groups.apply({ kind: 'save', name: long, version: 0, next: 1, generation: 1, members: long }, 1);
+    const writer = new ByteWriter();
+    groups.serialise(writer);
+    const reader = new ByteReader(null, 1024);
+    function* steps() {
+      yield* restored.restore(reader);
+      return () => {};
+    }
+    feed(restoreInSteps(reader, steps()), Buffer.concat(writer.pieces()), () => 64 * 1024);
+    expect(restored.get(long)?.members === long).toBe(true);
   });
 });
 
