@@ -39,7 +39,9 @@ export function composeMessage(message: OutgoingMessage, user: string): PublishR
  */
 export function composeMove(stored: StoredMessage, queue: string, user: string): PublishRequest | BrokerError {
   const { properties, body } = readStored(stored);
-  const message = { exchange: '', routingKey: queue, mandatory: true, properties, body };
+  // As bytes, because fields round numbers of 64 bits, and forget the types of small ones.
+  const bytes = Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart));
+  const message = { exchange: '', routingKey: queue, mandatory: true, properties: bytes, body };
   const composed = composeMessage(message, properties.userId ?? user);
   if (composed instanceof BrokerError || composed.traits === null) return composed;
   const { wishes } = composed.traits;

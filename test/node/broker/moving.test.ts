@@ -60,6 +60,18 @@ async function bodiesIn(queue: string): Promise<string[]> {
 }
 
 describe('a move', () => {
+  test('keeps the bytes of the properties, also of a timestamp with all 64 bits', async () => {
+    for (const name of ['from', 'to']) await other.declare(name);
+    // A header `n` with the type of one byte, and the timestamp.
+    const properties = Buffer.from('2040' + '00000004016e4207' + 'ffffffffffffffff', 'hex');
+    await settled(
+      client.publish({ exchange: '', routingKey: 'from', mandatory: true, properties, body: Buffer.alloc(0) }),
+    );
+    expect(await move('from', 'to')).toBe(1);
+    const { payload, propertiesStart, bodyStart } = (await other.get('to'))!.message;
+    expect(payload.subarray(propertiesStart, bodyStart)).toEqual(properties);
+  });
+
   test.each(['near', 'far'])('keeps the order, and what was not chosen stays: to a %s queue', async (place) => {
     await declareQueues();
     const to = place === 'near' ? near : far;
