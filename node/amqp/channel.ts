@@ -19,7 +19,7 @@ import { Backlog } from './backlog.ts';
 import type { ChannelCore, ChannelHost } from './channel-host.ts';
 import { Consumers } from './consumers.ts';
 import { Content } from './content.ts';
-import { FrameType, undecodable } from './frames.ts';
+import { contentHeaderFixedBytes, FrameType, frameOverheadBytes, undecodable } from './frames.ts';
 import { type Method, type MethodId, methodId, readMethod } from './methods.ts';
 import { Publishing } from './publishing.ts';
 import { Settlements } from './settlements.ts';
@@ -324,6 +324,9 @@ export class Channel implements ChannelEvents, ChannelCore {
   }
   get room(): number {
     return this.#consumers.room;
+  }
+  get propertiesBytesMax(): number {
+    return this.#host.writer.frameBytesMax - frameOverheadBytes - contentHeaderFixedBytes;
   }
   deliver(
     consumer: number,

@@ -179,6 +179,8 @@ export interface ChannelEvents {
   readonly canDeliver: boolean;
   /** Deliveries that the channel-wide limit still allows; infinite without a limit. After it was 0, the channel calls `deliveriesResumed`. */
   readonly room: number;
+  /** The largest properties that the client can take. Messages that are converted from another format keep to it. Absent: no limit. */
+  readonly propertiesBytesMax?: number | undefined;
   /**
    * The consumer gets no further messages, because its queue was deleted. If there is a `reason`, the queue still exists, and the client can settle
    * what it has; the channel must close if the client cannot be told, or if records are lost.

@@ -209,4 +209,7 @@ class GuardedEvents implements Required<ChannelEvents> {
   get room(): number {
     return this.#events.room;
   }
+  get propertiesBytesMax(): number | undefined {
+    return this.#events.propertiesBytesMax;
+  }
 }

@@ -4,19 +4,19 @@ import type { Timer } from '../../cluster/index.ts';
 import type { BrokerChannel, Reply } from '../broker/api.ts';
 import type { BrokerTopics } from '../broker/topics/api.ts';
 import type { Counters } from '../listener/counters.ts';
+import type { BatchLimits } from '../records/batch.ts';
 import type { Coordinator } from './groups/coordinator.ts';
 import type { Api } from './messages/api.ts';
+import type { Turns } from './turns.ts';
 
 /** All clients of a port are told where the nodes have the same port. */
 export type DoorName = 'kafka' | 'kafka/outside' | 'kafkas';
 
-export interface KafkaOptions {
+export interface KafkaOptions extends BatchLimits {
   /** Largest request. */
   readonly requestBytesMax: number;
   /** Most records in one answer, except for a larger batch. */
   readonly fetchBytesMax: number;
-  /** Batches that are larger when unpacked are not looked into. */
-  readonly unpackedBytesMax: number;
   /** Partitions of topics whose client does not say how many. */
   readonly partitions: number;
   readonly createsTopics: boolean;
@@ -40,6 +40,7 @@ export interface KafkaClient {
   readonly topics: BrokerTopics;
   readonly coordinator: Coordinator;
   readonly counters: Counters;
+  readonly turns: Turns;
   readonly vhost: string;
   /** What the client calls itself, and where it is. */
   readonly clientId: string;

@@ -6,7 +6,7 @@
 //
 // State owned: the login, the broker's session, and requests without an answer.
 
-import type { Timer } from '../../cluster/index.ts';
+import type { Clock, Timer } from '../../cluster/index.ts';
 import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Reply } from '../broker/api.ts';
 import { internalError } from '../bulkhead/bulkhead.ts';
 import { BrokerError } from '../errors.ts';
@@ -24,6 +24,7 @@ import { type Api, noPause } from './messages/api.ts';
 import { apiVersions, saslAuthenticate, saslHandshake } from './messages/connecting.ts';
 import { produce } from './messages/records.ts';
 import { AnswerOutput } from './output.ts';
+import { Turns } from './turns.ts';
 import { Malformed, MessageReader } from './wire/reader.ts';
 import { MessageWriter } from './wire/writer.ts';
 
@@ -52,8 +53,7 @@ export interface KafkaService {
   unique(): string;
   /** Addresses that the log has reported. */
   readonly unreachable: Set<string>;
-  /** Milliseconds since 1970. */
-  wall(): number;
+  readonly clock: Clock;
 }
 
 /** A request without an answer, or an answer behind such a request. */
@@ -68,6 +68,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   readonly options: KafkaOptions;
   readonly coordinator: Coordinator;
   readonly counters: Counters;
+  readonly turns: Turns;
   readonly door: DoorName;
   readonly wasAnswered = false;
   life: ClientLife = 'opening';
@@ -89,7 +90,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #hasToken = false;
   readonly #unique: () => string;
   readonly #unreachable: Set<string>;
-  readonly #wall: () => number;
+  readonly #clock: Clock;
   #isLoggingIn = false;
   #giveUpLogin: () => void = () => {};
   #software: { readonly product?: string; readonly version?: string } = {};
@@ -97,13 +98,17 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #channel: BrokerChannel | null = null;
   readonly #goneTasks = new Set<() => void>();
 
-  constructor({ options, coordinator, counters, assembly, unique, wall, unreachable }: KafkaService, host: SocketHost) {
+  constructor(
+    { options, coordinator, counters, assembly, unique, clock, unreachable }: KafkaService,
+    host: SocketHost,
+  ) {
     this.options = options;
     this.coordinator = coordinator;
     this.counters = counters;
     this.#assembly = assembly;
     this.#unique = unique;
-    this.#wall = wall;
+    this.#clock = clock;
+    this.turns = new Turns(clock);
     this.#unreachable = unreachable;
     const isOutside = host.localAddress.endsWith(`:${options.outsidePort}`);
     this.door = host.hasTls ? 'kafkas' : isOutside ? 'kafka/outside' : 'kafka';
@@ -414,7 +419,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   /** Milliseconds after which the client has to log in again; 0: never. */
   #lifetimeOf(login: Login | null): number {
     const expiresAt = login?.principal.grant?.expiresAt;
-    return expiresAt === undefined ? 0 : Math.max(1, expiresAt - this.#wall());
+    return expiresAt === undefined ? 0 : Math.max(1, expiresAt - this.#clock.wall());
   }
 
   #open({ principal, vhost }: Login): BrokerError | null {

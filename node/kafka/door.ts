@@ -4,6 +4,7 @@ import type { ConnectionDoor, DoorPort } from '../door.ts';
 import { ownAddresses } from '../process/door-address.ts';
 import { readPort } from '../process/listen-check.ts';
 import type { Settings } from '../settings/index.ts';
+import { batchLimits } from '../settings/kafka.ts';
 
 const portsOf = (settings: Settings): DoorPort[] => [
   {
@@ -71,12 +72,14 @@ export const kafkaDoor: ConnectionDoor = {
       requestBytesMax: settings['kafka.request.bytes.max'],
       requestsBytesMax: settings['kafka.requests.bytes.max'],
       fetchBytesMax: settings['kafka.fetch.bytes.max'],
-      unpackedBytesMax: settings['kafka.unpacked.bytes.max'],
+      ...batchLimits(settings),
       partitions: settings['kafka.partitions'],
       createsTopics: settings['kafka.auto.create'] === 'on',
       takesTokens: settings['auth.backends'].includes('oauth2'),
       groups: {
         membersMax: settings['kafka.group.members.max'],
+        // One entry carries a command, beside others.
+        bytesMax: Math.min(settings['kafka.group.bytes.max'], settings['peer.frame.bytes.max'] / 4),
         delayMilliseconds: settings['kafka.group.delay.milliseconds'],
       },
       addresses: ownAddresses(portsOf(settings), node.host),

@@ -24,6 +24,6 @@ export function createKafkaServer(
   const assembly = new Assembly(options.requestsBytesMax, 'kafka.requests.bytes.max');
   const counters = new Counters();
   const unreachable = new Set<string>();
-  const service = { options, coordinator, counters, assembly, unique, unreachable, wall: () => clock.wall() };
+  const service = { options, coordinator, counters, assembly, unique, unreachable, clock };
   return new Listener(protocol, options, node, counters, (host) => new KafkaConnection(service, host));
 }

@@ -214,14 +214,18 @@ export function encodeTable(table: Arguments): Buffer {
   return withLength(fields);
 }
 
-/** At most 255 bytes of UTF-8, cut at a whole character. */
+/** Returns at most `bytesMax` bytes of UTF-8, cut at a whole character. */
+export function cutText(text: string, bytesMax: number): Buffer {
+  const bytes = Buffer.from(text, 'utf8');
+  if (bytes.length <= bytesMax) return bytes;
+  let end = bytesMax;
+  while ((bytes[end]! & 0xc0) === 0x80) end--;
+  return bytes.subarray(0, end);
+}
+
+/** Cuts a text after 255 bytes. */
 export function encodeShortString(string: string): Buffer {
-  let bytes = Buffer.from(string, 'utf8');
-  if (bytes.length > 255) {
-    let end = 255;
-    while ((bytes[end]! & 0xc0) === 0x80) end--;
-    bytes = bytes.subarray(0, end);
-  }
+  const bytes = cutText(string, 255);
   return Buffer.concat([Buffer.from([bytes.length]), bytes]);
 }
 

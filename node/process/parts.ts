@@ -51,6 +51,7 @@ import { Siblings } from '../processes/siblings.ts';
 import { createRecordFormat } from '../records/keyed.ts';
 import { clusterLimits, type JoinConfig, type NodeConfig, type Settings } from '../settings/config.ts';
 import { encryptionKeys } from '../settings/encryption.ts';
+import { batchLimits } from '../settings/kafka.ts';
 import { answerCheckups } from '../statistics/checkup.ts';
 import type { Finding } from '../statistics/counts.ts';
 import { type Measures, ProcessWatch } from '../statistics/measures.ts';
@@ -221,7 +222,7 @@ class Parts implements NodeParts {
         readHeaders,
         withDeath,
         withoutDeaths,
-        recordFormat: createRecordFormat(settings['kafka.unpacked.bytes.max']),
+        recordFormat: createRecordFormat(batchLimits(settings)),
       },
       ports,
       {

@@ -1,16 +1,14 @@
 // Batches of records in the format of Kafka: checks what producers send, and reads and writes records. `cluster/machine/streams/record-batch.ts` has the
-// fields of the head, and how streams keep a batch. PURE.
-//
-//   record = varint bytes after this field | i8 0 | varint time, from the batch's first | varint offset, from the batch's first | sized key | sized value
-//            varint number of headers, each a sized name and a sized value;   sized = varint bytes, −1: null
+// fields of the head, and how streams keep a batch; `record-scan.ts` has those of a record. PURE.
 //
 // Offsets and the leader's epoch lie before the checksum's range: the broker sets them, and leaves everything else as the producer sent it.
 
 import { gzipSync } from 'node:zlib';
 import { batchHeadBytes, recordsPerByteMax } from '../../cluster/index.ts';
 import { crc32c } from './crc32c.ts';
+import { RecordScan } from './record-scan.ts';
 import { type Codec, codecs, unpack } from './unpack.ts';
-import { signedBytes, VarintReader, writeSigned } from './varints.ts';
+import { add64, type Int64, int64Of, signedBytes, writeSigned } from './varints.ts';
 
 const at = {
   length: 8,
@@ -32,16 +30,37 @@ const uncounted = 12;
 
 export interface KafkaRecord {
   /** Milliseconds since 1970. */
-  readonly time: number;
+  readonly time: Int64;
   readonly key: Buffer | null;
   readonly value: Buffer | null;
   readonly headers: readonly (readonly [name: string, value: Buffer | null])[];
 }
 
-export type BatchProblem = 'corrupt' | 'old-format' | 'invalid' | 'transactional';
+/** `packing`: the records cannot be unpacked. `records`: they are not those that the head announces. `places`: their offsets do not count up from 0. */
+export type BatchProblem =
+  | 'corrupt'
+  | 'old-format'
+  | 'invalid'
+  | 'transactional'
+  | 'packing'
+  | 'too-large'
+  | 'too-many'
+  | 'records'
+  | 'places'
+  | 'time'
+  | 'keyless';
 
-/** Returns why a producer's bytes are not one whole batch that may be stored, or null. */
-export function batchProblem(bytes: Buffer): BatchProblem | null {
+export interface BatchLimits {
+  /** Bytes of a compressed batch's records. */
+  readonly unpackedBytesMax: number;
+  readonly batchRecordsMax: number;
+}
+
+/** Returns why a producer's bytes are not one whole batch that every reader can read, or null. `needsKeys`: the topic is compacted. */
+export const batchProblem = (bytes: Buffer, limits: BatchLimits, needsKeys: boolean): BatchProblem | null =>
+  headProblem(bytes) ?? recordsProblem(bytes, limits, needsKeys);
+
+function headProblem(bytes: Buffer): BatchProblem | null {
   if (bytes.length < batchHeadBytes) return 'corrupt';
   if (bytes[at.magic]! < magic) return 'old-format';
   const length = bytes.readInt32BE(at.length) + uncounted;
@@ -60,61 +79,77 @@ export function batchProblem(bytes: Buffer): BatchProblem | null {
   return isValid ? null : 'invalid';
 }
 
-/** Number of records of a batch. */
-export const recordsIn = (batch: Buffer): number => batch.readInt32BE(at.records);
+/** The head's highest time is not compared with the records, because some producers leave it out. */
+function recordsProblem(batch: Buffer, limits: BatchLimits, needsKeys: boolean): BatchProblem | null {
+  const count = recordsIn(batch);
+  if (count > limits.batchRecordsMax) return 'too-many';
+  const firstTime = timeAt(batch, at.firstTime);
+  if (typeof firstTime !== 'number' || typeof highestTimeOf(batch, 0) !== 'number') return 'time';
+  const bytes = unpack(codecOf(batch, 0), batch.subarray(batchHeadBytes), limits.unpackedBytesMax, true);
+  if (typeof bytes === 'string') return bytes === 'damaged' ? 'packing' : bytes;
+  const scan = new RecordScan(bytes);
+  for (let number = 0; number < count; number++) {
+    if (!scan.next() || !scan.isExact) return 'records';
+    if (scan.place !== number) return 'places';
+    if (typeof add64(firstTime, scan.time) !== 'number') return 'time';
+    if (needsKeys && !scan.hasKey) return 'keyless';
+  }
+  return scan.isAtEnd ? null : 'records';
+}
+
+const timeAt = (head: Buffer, start: number): Int64 => int64Of(head.readBigInt64BE(start));
+
+/** Number of records of a batch whose head begins at `start`. */
+export const recordsIn = (head: Buffer, start = 0): number => head.readInt32BE(start + at.records);
 
 const codecOf = (head: Buffer, start: number): Codec =>
   codecs[head.readInt16BE(start + at.attributes) & attribute.codec] ?? 'none';
 
 /** Highest time of a batch whose head begins at `start`. */
-export const highestTimeOf = (head: Buffer, start: number): number =>
-  Number(head.readBigInt64BE(start + at.highestTime));
+export const highestTimeOf = (head: Buffer, start: number): Int64 => timeAt(head, start + at.highestTime);
 
 /** A record and its offset, counted from that of its batch. */
 export interface PlacedRecord extends KafkaRecord {
   readonly place: number;
 }
 
-/** The records of a checked batch. `head`: its bytes from `start` on; `body`: those after the head. Null: they are damaged, or too large when unpacked. */
-export function readRecords(head: Buffer, start: number, body: Buffer, bytesMax: number): PlacedRecord[] | null {
+/** Some records of a batch: the first `count` from this place on. */
+export interface RecordChoice {
+  readonly from: number;
+  readonly count: number;
+}
+const all: RecordChoice = { from: 0, count: Number.POSITIVE_INFINITY };
+
+/**
+ * The records of a stored batch. `head`: its bytes from `start` on; `body`: those after the head. Null: any of them is damaged, or they are too large when
+ * unpacked. Only earlier releases have stored damaged ones.
+ */
+export function readRecords(
+  head: Buffer,
+  start: number,
+  body: Buffer,
+  bytesMax: number,
+  choice = all,
+): PlacedRecord[] | null {
   const bytes = unpack(codecOf(head, start), body, bytesMax);
-  if (bytes === null) return null;
-  const count = head.readInt32BE(start + at.records);
-  const firstTime = Number(head.readBigInt64BE(start + at.firstTime));
+  if (typeof bytes === 'string') return null;
+  const count = recordsIn(head, start);
+  const firstTime = timeAt(head, start + at.firstTime);
   const hasAppendTime = (head.readInt16BE(start + at.attributes) & attribute.appendTime) !== 0;
+  const appendTime = hasAppendTime ? highestTimeOf(head, start) : null;
   // Only compaction leaves gaps. Producers' own numbers count for nothing.
   const hasGaps = head.readInt32BE(start + at.lastDelta) !== count - 1;
   const records: PlacedRecord[] = [];
-  const reader = new VarintReader(bytes);
+  const scan = new RecordScan(bytes);
   for (let number = 0; number < count; number++) {
-    const record = readRecord(reader);
-    if (reader.failed) return null;
-    const time = hasAppendTime ? highestTimeOf(head, start) : firstTime + record.time;
-    records.push({ ...record, time, place: hasGaps ? record.place : number });
+    if (!scan.next()) return null;
+    const place = hasGaps ? scan.place : number;
+    if (place < choice.from || records.length >= choice.count) continue;
+    const { key, value, headers } = scan.content();
+    records.push({ time: appendTime ?? add64(firstTime, scan.time), key, value, headers, place });
   }
   return records;
 }
-
-/** The records of a checked batch that lies in one piece. Null: they are damaged, or too large when unpacked. */
-export const readBatch = (batch: Buffer, bytesMax: number): KafkaRecord[] | null =>
-  readRecords(batch, 0, batch.subarray(batchHeadBytes), bytesMax);
-
-function readRecord(outer: VarintReader): PlacedRecord {
-  const length = outer.signed();
-  const reader = new VarintReader(outer.bytes, outer.at, outer.at + length);
-  outer.take(length);
-  if (outer.failed) return noRecord;
-  reader.take(1);
-  const time = reader.signed();
-  const place = reader.signed();
-  const [key, value] = [reader.sized(), reader.sized()];
-  const headers: [string, Buffer | null][] = [];
-  for (let left = reader.signed(); left > 0 && !reader.failed; left--)
-    headers.push([reader.sized()?.toString('utf8') ?? '', reader.sized()]);
-  if (reader.failed) outer.failed = true;
-  return { time, key, value, headers, place };
-}
-const noRecord: PlacedRecord = { place: 0, time: 0, key: null, value: null, headers: [] };
 
 /**
  * Returns a batch of at least one record, uncompressed, with this first offset. `places`: the offsets of the records, counted from the first one; absent: they
@@ -126,10 +161,11 @@ export function writeBatch(
   places: readonly number[] = records.map((_, number) => number),
 ): Buffer {
   const firstTime = records[0]!.time;
+  const times = records.map(({ time }) => add64(time, -firstTime));
   const headers = records.map((record) => record.headers.map(([name, value]) => [Buffer.from(name), value] as const));
   const sizes = records.map((record, number) => {
-    const { time, key, value } = record;
-    let bytes = 1 + signedBytes(time - firstTime) + signedBytes(places[number]!) + sizedBytes(key) + sizedBytes(value);
+    const { key, value } = record;
+    let bytes = 1 + signedBytes(times[number]!) + signedBytes(places[number]!) + sizedBytes(key) + sizedBytes(value);
     bytes += signedBytes(headers[number]!.length);
     for (const [name, text] of headers[number]!) bytes += sizedBytes(name) + sizedBytes(text);
     return bytes;
@@ -141,11 +177,11 @@ export function writeBatch(
   for (const [number, { time, key, value }] of records.entries()) {
     end = writeSigned(batch, sizes[number]!, end);
     batch[end++] = 0;
-    end = writeSigned(batch, places[number]!, writeSigned(batch, time - firstTime, end));
+    end = writeSigned(batch, places[number]!, writeSigned(batch, times[number]!, end));
     end = writeSized(batch, value, writeSized(batch, key, end));
     end = writeSigned(batch, headers[number]!.length, end);
     for (const [name, text] of headers[number]!) end = writeSized(batch, text, writeSized(batch, name, end));
-    highestTime = Math.max(highestTime, time);
+    if (time > highestTime) highestTime = time;
   }
   batch.writeInt32BE(bytes - uncounted, at.length);
   batch[at.magic] = magic;

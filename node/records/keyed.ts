@@ -2,7 +2,7 @@
 
 import { batchHeadBytes, isRecordBatch, type KeyedRecord, type RecordFormat } from '../../cluster/index.ts';
 import { bodyOf } from '../message/stored.ts';
-import { isPacked, type KafkaRecord, packed, readRecords, writeBatch } from './batch.ts';
+import { type BatchLimits, isPacked, type KafkaRecord, packed, readRecords, recordsIn, writeBatch } from './batch.ts';
 import { recordOf } from './mapping.ts';
 
 interface Content {
@@ -14,12 +14,13 @@ interface Content {
 /** The format of batches that are written: the key of their message. */
 const batchKey = Buffer.from([2]);
 
-/** `bytesMax`: larger batches are not unpacked, and stay as they are. */
-export const createRecordFormat = (bytesMax: number): RecordFormat => ({
+/** Batches beyond the limits are not unpacked, and stay as they are. */
+export const createRecordFormat = ({ unpackedBytesMax, batchRecordsMax }: BatchLimits): RecordFormat => ({
   read({ offset, time, message }) {
     if (!isRecordBatch(message)) return [keyed(recordOf(message, time), offset, false)];
     const { payload, propertiesStart } = message;
-    const records = readRecords(payload, propertiesStart, bodyOf(message), bytesMax);
+    if (recordsIn(payload, propertiesStart) > batchRecordsMax) return null;
+    const records = readRecords(payload, propertiesStart, bodyOf(message), unpackedBytesMax);
     const wasPacked = isPacked(payload, propertiesStart);
     return records?.map((record) => keyed(record, offset + record.place, wasPacked)) ?? null;
   },

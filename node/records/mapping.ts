@@ -4,17 +4,25 @@
 //   value          body; without a value: empty, with the header `x-kafka-null: true`
 //   headers        headers; those with the name of a property, such as `content-type`, are that property
 //   time           property `timestamp`, in seconds, and header `timestamp_in_ms`, as RabbitMQ writes both
+//
+// Headers that a reader's frames cannot hold are left out, the largest first, and `x-kafka-problem` names them.
 
 import type { Arguments, ArgumentValue } from '../../cluster/index.ts';
 import { encodeProperties, type MessageProperties, propertyKinds, readProperties } from '../message/fields.ts';
 import { bodyOf } from '../message/stored.ts';
-import { encodeShortString } from '../message/table.ts';
+import { cutText, encodeShortString, encodeTable } from '../message/table.ts';
 import type { StoredMessage } from '../message/types.ts';
 import type { KafkaRecord } from './batch.ts';
 
 const keyHeader = 'x-kafka-key';
 const nullHeader = 'x-kafka-null';
 const timeHeader = 'timestamp_in_ms';
+/** Tells a reader what it does not get of a record. */
+export const problemHeader = 'x-kafka-problem';
+/** Bytes of the header with the offset, which a reader gets besides. */
+const offsetBytes = 29;
+/** The same with `problemHeader`. */
+const addedBytesMax = offsetBytes + 280;
 const millisecondsMax = Number.MAX_SAFE_INTEGER;
 const shortBytesMax = 255;
 
@@ -30,9 +38,14 @@ const carried = (Object.keys(propertyKinds) as (keyof typeof propertyKinds)[]).f
 const headerOf = new Map(carried.map((name) => [name, name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)]));
 const propertyOf = new Map(Array.from(headerOf, ([name, header]) => [header, name]));
 
-/** `queue`: the name of the stream, which stands for the routing key. */
-export function messageOf({ time, key, value, headers }: KafkaRecord, queue: string): StoredMessage {
-  const table: Record<string, ArgumentValue> = {};
+/** `queue`: the name of the stream, which stands for the routing key. `bytesMax`: of the properties that the reader can take. */
+export function messageOf(
+  { time, key, value, headers }: KafkaRecord,
+  queue: string,
+  bytesMax = Number.POSITIVE_INFINITY,
+): StoredMessage {
+  // Without a prototype, so that `__proto__` is a name like any other.
+  const table: Record<string, ArgumentValue> = Object.create(null);
   const properties: Record<string, string> = {};
   for (const [name, bytes] of headers) {
     const text = bytes === null ? null : textOf(bytes);
@@ -43,8 +56,8 @@ export function messageOf({ time, key, value, headers }: KafkaRecord, queue: str
   }
   if (key !== null) table[keyHeader] = textOf(key);
   if (value === null) table[nullHeader] = true;
-  const hasTime = time >= 0 && time <= millisecondsMax;
-  if (hasTime) table[timeHeader] = time;
+  const hasTime = typeof time === 'number' && time >= 0;
+  if (time >= 0) table[timeHeader] = hasTime ? time : { int64: `${time}` };
   const given: MessageProperties = {
     ...properties,
     ...(Object.keys(table).length === 0 ? {} : { headers: table }),
@@ -52,7 +65,9 @@ export function messageOf({ time, key, value, headers }: KafkaRecord, queue: str
     deliveryMode: 2,
   };
   const head = Buffer.concat([noExchange, encodeShortString(queue)]);
-  const encoded = encodeProperties(given);
+  let encoded = encodeProperties(given);
+  if (encoded.length + offsetBytes > bytesMax)
+    encoded = encodeProperties({ ...given, headers: withoutLargest(table, encoded.length + addedBytesMax - bytesMax) });
   const body = value ?? nothing;
   const payload = Buffer.concat([head, encoded, body]);
   const bodyStart = head.length + encoded.length;
@@ -61,6 +76,20 @@ export function messageOf({ time, key, value, headers }: KafkaRecord, queue: str
 }
 const noExchange = encodeShortString('');
 const nothing = Buffer.alloc(0);
+
+/** Leaves out headers until `excess` bytes are saved. */
+function withoutLargest(table: Arguments, excess: number): Arguments {
+  const fields = Object.entries(table).map((field) => ({
+    field,
+    bytes: encodeTable({ [field[0]]: field[1] }).length - 4,
+  }));
+  fields.sort((a, b) => b.bytes - a.bytes);
+  let omitted = 0;
+  for (let saved = 0; saved < excess && omitted < fields.length; omitted++) saved += fields[omitted]!.bytes;
+  const names = fields.slice(0, omitted).map(({ field: [name] }) => name);
+  const problem = `${cutText(`left out, because they exceed frame_max: ${names.join(', ')}`, shortBytesMax)}`;
+  return Object.fromEntries([...fields.slice(omitted).map(({ field }) => field), [problemHeader, problem]]);
+}
 
 /** `storedAt`: the time of a message that has none itself. */
 export function recordOf(message: StoredMessage, storedAt: number): KafkaRecord {

@@ -4,7 +4,7 @@
 //   element       tag: lowest two bits 0: literal, 1 to 3: copy with an offset of 11, 16 or 32 bits
 //   of Java       82 'SNAPPY' 00 | i32 version | i32 oldest compatible version | blocks: i32 bytes, raw block
 
-import { Unpacked } from './unpacked.ts';
+import type { Unpacked } from './unpacked.ts';
 import { VarintReader } from './varints.ts';
 
 const javaHead = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0]);
@@ -12,17 +12,16 @@ const javaHeadBytes = 16;
 /** An element of three bytes gives 64 at most: a longer claim is refused before memory is taken for it. */
 const expansionMax = 32;
 
-/** Null if the bytes are damaged, or would take more than `bytesMax`. */
-export function unpackSnappy(bytes: Buffer, bytesMax: number): Buffer | null {
-  const output = new Unpacked(bytesMax);
-  if (!bytes.subarray(0, javaHead.length).equals(javaHead)) return unpackBlock(bytes, output) ? output.bytes : null;
+/** False if the bytes are damaged, or the output has no room. */
+export function unpackSnappy(bytes: Buffer, output: Unpacked): boolean {
+  if (!bytes.subarray(0, javaHead.length).equals(javaHead)) return unpackBlock(bytes, output);
   for (let at = javaHeadBytes; at < bytes.length; ) {
-    if (at + 4 > bytes.length) return null;
+    if (at + 4 > bytes.length) return false;
     const end = at + 4 + bytes.readUInt32BE(at);
-    if (end > bytes.length || !unpackBlock(bytes.subarray(at + 4, end), output)) return null;
+    if (end > bytes.length || !unpackBlock(bytes.subarray(at + 4, end), output)) return false;
     at = end;
   }
-  return output.bytes;
+  return true;
 }
 
 function unpackBlock(bytes: Buffer, output: Unpacked): boolean {

@@ -13,6 +13,7 @@ import {
   MiB,
   type Table,
   text,
+  type Values,
 } from './spec.ts';
 
 const address = (about: string) =>
@@ -84,7 +85,19 @@ export const kafkaSettings = {
     64 * MiB,
     64 * KiB,
     1 * GiB,
-    'batches of Kafka clients that are larger when unpacked reach readers of AMQP and HTTP as they are',
+    'a compressed batch of a Kafka client that is larger when unpacked is refused',
+  ),
+  'kafka.batch.records.max': integer(
+    200_000,
+    1_000,
+    10_000_000,
+    'a batch of a Kafka client with more records is refused',
+  ),
+  'kafka.group.bytes.max': bytes(
+    4 * MiB,
+    64 * KiB,
+    16 * MiB,
+    'members and assignments of one consumer group, as they are stored; also the largest commit of offsets',
   ),
   'kafka.group.delay.milliseconds': integer(
     500,
@@ -100,3 +113,8 @@ export const kafkaSettings = {
     'whether a topic is made when a client asks for a missing one, if its user may',
   ),
 } as const satisfies Table;
+
+export const batchLimits = (settings: Values<typeof kafkaSettings>) => ({
+  unpackedBytesMax: settings['kafka.unpacked.bytes.max'],
+  batchRecordsMax: settings['kafka.batch.records.max'],
+});

@@ -33,6 +33,7 @@ import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import { createRecordFormat } from '../../node/records/keyed.ts';
 import { History } from '../history.ts';
+import { testLimits } from '../support/batches.ts';
 import { strictBulkhead } from '../support/bulkhead.ts';
 import { createMemoryClock } from '../support/memory-clock.ts';
 import { createMemoryDisk, type MemoryDisk } from '../support/memory-disk.ts';
@@ -48,7 +49,7 @@ import { Membership } from './membership.ts';
 import { slowed, stretch } from './pace.ts';
 import type { Trace } from './trace.ts';
 
-const recordFormat = createRecordFormat(1024 * 1024);
+const recordFormat = createRecordFormat(testLimits);
 
 export interface WorldOptions {
   readonly seed: number;

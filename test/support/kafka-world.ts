@@ -12,6 +12,7 @@ import { createKafkaServer } from '../../node/kafka/server.ts';
 import { MessageReader } from '../../node/kafka/wire/reader.ts';
 import { MessageWriter } from '../../node/kafka/wire/writer.ts';
 import type { Listener } from '../../node/listener/listener.ts';
+import { testLimits } from './batches.ts';
 import { createBroker } from './broker-client.ts';
 import { strictBulkhead } from './bulkhead.ts';
 import { MemoryCluster } from './memory-cluster.ts';
@@ -60,12 +61,12 @@ export class KafkaWorld {
         requestBytesMax: 4 * 1024 * 1024,
         requestsBytesMax: 16 * 1024 * 1024,
         fetchBytesMax: 1024 * 1024,
-        unpackedBytesMax: 1024 * 1024,
+        ...testLimits,
         partitions: 1,
         createsTopics: true,
         addresses: { kafka: addressOf(row.node) },
         outsidePort: 0,
-        groups: { membersMax: 10, delayMilliseconds: 0 },
+        groups: { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 },
         ...given,
       };
       const ports = { clock: createClock(), random: createRandom() };

@@ -47,7 +47,7 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     // The client first gets what comes before the lost records.
     if (whole.lostFrom !== undefined)
       return found.length > 0 ? answer(whole.lostFrom) : fail(recordsLost(queue, whole));
-    const piece = singles(whole, from, queue.name, options.unpackedBytesMax);
+    const piece = singles(whole, from, { queue: queue.name, unpackedBytesMax: options.unpackedBytesMax });
     for (const { offset, time, message } of piece.records) {
       found.push({ offset, time, message: shownMessage(message) });
       bytes += bodyBytesOf(message);

@@ -41,6 +41,8 @@ export class Appending {
   append(partition: TopicPartition, batch: Buffer, records: number, reply: (outcome: Appended) => void): void {
     const { broker } = this.#session;
     const { cluster } = broker;
+    // The batch has waited for its check, and the earlier ones have ended with their incarnation.
+    if (cluster.incarnation !== this.#session.id.incarnation) return reply({ kind: 'no-majority' });
     // Clients try again later. Pausing them would also stop the heartbeats of their consumers.
     if (cluster.alarm !== null || cluster.refusesRecords(partition.group)) return reply({ kind: 'no-room' });
     const pipe = cluster.pipe(partition.group);

@@ -16,9 +16,9 @@ export interface GroupSlot {
 
 /**
  * The outcome of a command. `outdated`: another coordinator, or another generation of members, has come since. `in-use`: the group has members. `full`: there are
- * too many groups or offsets. `unknown`: it may be stored all the same.
+ * too many groups or offsets. `too-large`: the command is. `unknown`: it may be stored all the same.
  */
-export type GroupOutcome = 'stored' | 'outdated' | 'in-use' | 'full' | 'gone' | 'unknown';
+export type GroupOutcome = 'stored' | 'outdated' | 'in-use' | 'full' | 'too-large' | 'gone' | 'unknown';
 
 /** A member of a group, and what it reads. */
 export interface GroupMember {

@@ -149,7 +149,10 @@ export class SessionTopics implements BrokerTopics {
   settings(name: string): TopicSettings {
     const { broker, vhost } = this.#session;
     const stored = broker.cluster.metadata.parameters.parameter(vhost, settingsComponent, name)?.value;
-    return typeof stored === 'object' && stored !== null ? (stored as TopicSettings) : {};
+    if (typeof stored !== 'object' || stored === null) return {};
+    // The management API and imported definitions can store any value here.
+    const given = Object.entries(stored).filter(([, value]) => typeof value !== 'object');
+    return Object.fromEntries(given.map(([key, value]) => [key, `${value}`]));
   }
 
   setSettings(name: string, settings: TopicSettings | null, done: Reply<void>): void {

@@ -125,6 +125,11 @@ function checkOutcome(outcome: GroupOutcome, name: string, vhost: string): void 
         'resource-error',
         `there is no room for offsets of consumer group '${name}': delete other groups`,
       );
+    case 'too-large':
+      throw new BrokerError(
+        'content-too-large',
+        `the offsets of consumer group '${name}' exceed kafka.group.bytes.max`,
+      );
     default:
       throw new BrokerError('unavailable', `no node coordinates consumer group '${name}' at the moment: try again`);
   }

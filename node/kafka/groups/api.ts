@@ -64,6 +64,8 @@ export interface DescribedMember extends MemberName {
 
 export interface GroupLimits {
   readonly membersMax: number;
+  /** Bytes of one command that stores members or offsets. */
+  readonly bytesMax: number;
   /** A new group waits this long for further members. */
   readonly delayMilliseconds: number;
 }

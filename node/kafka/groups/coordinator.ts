@@ -15,12 +15,15 @@ import type {
   LiveGroups,
   StoredGroup,
 } from '../../broker/topics/groups-api.ts';
+import { cutText } from '../../message/table.ts';
 import { ErrorCode } from '../errors.ts';
 import type { GroupLimits } from './api.ts';
 import { readAssignment } from './assignment.ts';
 import { Group } from './group.ts';
 
 const tickMilliseconds = 200;
+/** The id of a member begins with so much of its client's name. */
+const clientBytesMax = 255;
 /** An empty group is forgotten after this time, with its offsets; as in Kafka. */
 const emptyMilliseconds = 7 * 24 * 3600 * 1000;
 const sweepMilliseconds = 10 * 60_000;
@@ -101,22 +104,32 @@ export class Coordinator implements LiveGroups {
 
   #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Group {
     const { store, clock, limits, unique } = this.#context;
-    const save = (generation: number, members: string | null) =>
-      this.#contained(slot.vhost, name, send(generation, members), false);
-    const send = (generation: number, members: string | null) =>
-      new Promise<boolean>((resolve) => {
-        const { version } = held;
-        held.version = store.nextVersion(version, term);
-        const command = { kind: 'save', name, version, next: held.version, generation, members } as const;
-        held.isClaimed = true;
-        held.pending++;
+    const send = async (generation: number, members: string | null): Promise<ErrorCode> => {
+      const { version } = held;
+      const command = {
+        kind: 'save',
+        name,
+        version,
+        next: store.nextVersion(version, term),
+        generation,
+        members,
+      } as const;
+      if (this.#isTooLarge(command)) return ErrorCode.messageTooLarge;
+      held.version = command.next;
+      held.isClaimed = true;
+      held.pending++;
+      return new Promise((resolve) =>
         store.change(slot, command, (outcome) => {
           held.pending--;
           if (outcome !== 'stored') this.#forget(slot.vhost, name, term);
-          resolve(outcome === 'stored');
-        });
-      });
-    const context = { limits, save, now: () => clock.now(), newId: (client: string) => `${client}-${unique()}` };
+          resolve(outcome === 'stored' ? ErrorCode.none : ErrorCode.notCoordinator);
+        }),
+      );
+    };
+    const save = (generation: number, members: string | null) =>
+      this.#contained<ErrorCode>(slot.vhost, name, send(generation, members), ErrorCode.notCoordinator);
+    const newId = (client: string) => `${cutText(client, clientBytesMax)}-${unique()}`;
+    const context = { limits, save, now: () => clock.now(), newId };
     const group = new Group(context, stored?.generation ?? -1, stored?.members ?? null);
     const held: Held = { name, slot, term, group, version: stored?.version ?? 0, isClaimed: false, pending: 0 };
     this.#groups.set(keyOf(slot.vhost, name), held);
@@ -129,7 +142,8 @@ export class Coordinator implements LiveGroups {
     if (held?.group !== group) return Promise.resolve('outdated');
     // Both are stored in this order, or neither is.
     if (!held.isClaimed) void group.save();
-    return this.#change(slot, { kind: 'commit', name, version: held.version, offsets });
+    const command = { kind: 'commit', name, version: held.version, offsets } as const;
+    return !held.isClaimed || this.#isTooLarge(command) ? Promise.resolve('too-large') : this.#change(slot, command);
   }
 
   /** Drops offsets, or with `streams` null the whole group, which must be empty. */
@@ -137,12 +151,18 @@ export class Coordinator implements LiveGroups {
     const held = this.#groups.get(keyOf(slot.vhost, name));
     if (held?.group !== group) return 'outdated';
     // Otherwise a late commit of an earlier coordinator could bring the offsets back.
-    if (streams !== null && stored !== undefined && !held.isClaimed) void group.save();
+    const mustClaim = streams !== null && stored !== undefined;
+    if (mustClaim && !held.isClaimed) void group.save();
+    if (mustClaim && !held.isClaimed) return 'too-large';
     const { version } = held;
     const unchangedSince = Number.MAX_SAFE_INTEGER;
     const outcome = await this.#change(slot, { kind: 'drop', name, version, streams, unchangedSince });
     if (streams === null) this.#groups.delete(keyOf(slot.vhost, name));
     return outcome;
+  }
+
+  #isTooLarge(command: GroupCommand): boolean {
+    return Buffer.byteLength(JSON.stringify(command)) > this.#context.limits.bytesMax;
   }
 
   #change(slot: GroupSlot, command: GroupCommand): Promise<GroupOutcome> {

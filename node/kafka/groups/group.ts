@@ -31,8 +31,8 @@ export interface GroupContext {
   /** Monotonic milliseconds. */
   now(): number;
   newId(clientId: string): string;
-  /** Stores the generation and its members; null: there are none. False: this node does not coordinate the group any more. */
-  save(generation: number, members: string | null): Promise<boolean>;
+  /** Stores the generation and its members; null: there are none. Resolves with the error for the members, or `none`. */
+  save(generation: number, members: string | null): Promise<ErrorCode>;
 }
 
 interface Member extends StoredMember {
@@ -182,7 +182,7 @@ export class Group {
     if (this.phase !== 'Stable' || member.wishes !== before) return this.#awaitOthers(member, reply);
     // A leader that read its own name here would assign anew.
     const answer = { ...this.#joined(member), leader: wasLeader ? old : this.#leader, members: [] };
-    void this.save().then((isSaved) => reply(isSaved ? answer : refusedJoin(ErrorCode.notCoordinator, id)));
+    void this.save().then((error) => reply(error === ErrorCode.none ? answer : refusedJoin(error, id)));
   }
 
   #awaitOthers(member: Member, reply: (answer: Joined) => void): void {
@@ -269,13 +269,15 @@ export class Group {
     const assigned = new Map(request.assignments.map((one) => [one.member, one.assignment]));
     for (const each of this.#members.values()) each.assignment = assigned.get(each.member) ?? nothing;
     const { generation } = this;
-    void this.save().then((isSaved) => {
+    void this.save().then((error) => {
+      const isSaved = error === ErrorCode.none;
       // Somebody may have joined meanwhile.
       if (this.generation !== generation || this.phase !== 'CompletingRebalance') return;
       if (isSaved) this.phase = 'Stable';
       for (const each of this.#members.values()) {
-        each.syncing?.(isSaved ? this.#synced(each) : refusedSync(ErrorCode.notCoordinator));
+        each.syncing?.(isSaved ? this.#synced(each) : refusedSync(error));
         each.syncing = null;
+        if (!isSaved) each.assignment = nothing;
       }
     });
   }
@@ -288,7 +290,7 @@ export class Group {
   }
 
   /** Stores the group as it is. */
-  save(): Promise<boolean> {
+  save(): Promise<ErrorCode> {
     const { protocolType, protocol } = this;
     const members = [...this.#members.values()].map(
       ({ protocols: _, deadline: __, joining: ___, syncing: ____, ...stored }) => stored,

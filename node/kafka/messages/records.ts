@@ -15,6 +15,7 @@ import {
   since,
   struct,
   text,
+  time64,
 } from '../wire/types.ts';
 import { api, noPause } from './api.ts';
 
@@ -126,7 +127,7 @@ export const listOffsets = api(
       struct({
         name: text,
         partitions: array(
-          struct({ partition: int32, error: int16, time: int64, offset: int64, epoch: since(4, int32, -1) }),
+          struct({ partition: int32, error: int16, time: time64, offset: int64, epoch: since(4, int32, -1) }),
         ),
       }),
     ),

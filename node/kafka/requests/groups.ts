@@ -123,6 +123,7 @@ export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = async (client,
       let error: ErrorCode = problem;
       if (topic instanceof BrokerError) error = codeOf(topic);
       else if (place === undefined || offset < 0) error = ErrorCode.unknownTopicOrPartition;
+      else if (!Number.isSafeInteger(offset)) error = ErrorCode.offsetOutOfRange;
       else if ((note ?? '').length > noteLengthMax) error = ErrorCode.offsetMetadataTooLarge;
       else if (problem === ErrorCode.none) offsets.push([place.uid, offset, note ?? '']);
       return { partition, error };
@@ -144,6 +145,7 @@ const errorOf: Readonly<Record<GroupOutcome, ErrorCode>> = {
   outdated: ErrorCode.notCoordinator,
   'in-use': ErrorCode.nonEmptyGroup,
   full: ErrorCode.groupMaxSizeReached,
+  'too-large': ErrorCode.invalidCommitOffsetSize,
   gone: ErrorCode.groupIdNotFound,
   unknown: ErrorCode.coordinatorNotAvailable,
 };

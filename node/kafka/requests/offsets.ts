@@ -11,6 +11,7 @@ import { BrokerError } from '../../errors.ts';
 import { bodyOf } from '../../message/stored.ts';
 import { highestTimeOf, readRecords } from '../../records/batch.ts';
 import { recordOf } from '../../records/mapping.ts';
+import type { Int64 } from '../../records/varints.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
@@ -23,7 +24,7 @@ const searchedBytesMax = 64 * 1024 * 1024;
 
 interface Found {
   readonly offset: number;
-  readonly time: number;
+  readonly time: Int64;
 }
 const none: Found = { offset: -1, time: -1 };
 

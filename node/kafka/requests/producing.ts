@@ -3,19 +3,15 @@
 import type { Appended, Topic, TopicPartition } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import { sizeClass } from '../../message/sizes.ts';
-import { type BatchProblem, batchProblem, readBatch, recordsIn } from '../../records/batch.ts';
+import { type BatchProblem, batchProblem, recordsIn } from '../../records/batch.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import { type initProducerId, type produce, produceSince } from '../messages/records.ts';
+import type { Refusal } from '../refusals.ts';
 
 /** As for messages of all protocols: larger ones do not fit into the log. */
 const batchBytesMax = 16 * 1024 * 1024 - 1024;
-
-interface Refusal {
-  readonly error: ErrorCode;
-  readonly message: string;
-}
 
 const problems: Readonly<Record<BatchProblem, Refusal>> = {
   corrupt: { error: ErrorCode.corruptMessage, message: 'the batch does not match its checksum' },
@@ -25,6 +21,25 @@ const problems: Readonly<Record<BatchProblem, Refusal>> = {
   },
   invalid: { error: ErrorCode.invalidRecord, message: 'the batch contradicts itself' },
   transactional: { error: ErrorCode.transactionalIdAuthorizationFailed, message: noTransactions },
+  packing: {
+    error: ErrorCode.invalidRecord,
+    message: 'the records cannot be unpacked with the codec that their batch names',
+  },
+  'too-large': {
+    error: ErrorCode.messageTooLarge,
+    message: 'the batch is too large to unpack: send smaller batches, or raise kafka.unpacked.bytes.max',
+  },
+  'too-many': {
+    error: ErrorCode.messageTooLarge,
+    message: 'the batch has too many records: send smaller batches, or raise kafka.batch.records.max',
+  },
+  records: { error: ErrorCode.invalidRecord, message: 'the records are damaged, or not as many as their batch says' },
+  places: { error: ErrorCode.invalidRecord, message: 'the offsets of the records must count up from 0' },
+  time: {
+    error: ErrorCode.invalidTimestamp,
+    message: 'the time of a record is beyond 2^53: it must be in milliseconds since 1970',
+  },
+  keyless: { error: ErrorCode.invalidRecord, message: 'the topic is compacted, so each record needs a key' },
 };
 
 const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> = {
@@ -80,7 +95,7 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
   return null;
 };
 
-/** Begins to store the batch before it returns, so that batches keep their order. */
+/** Batches are stored in the order of the calls. */
 function store(
   client: KafkaClient,
   topic: Topic | BrokerError,
@@ -94,14 +109,11 @@ function store(
   if (records === null) return { error: ErrorCode.invalidRecord, message: 'there are no records' };
   if (records.length > batchBytesMax)
     return { error: ErrorCode.messageTooLarge, message: `a batch may have ${batchBytesMax} bytes at most` };
-  const problem = batchProblem(records);
-  if (problem !== null) return problems[problem];
-  if (client.topics.settings(topic.name)['cleanup.policy']?.includes('compact') && !haveKeys(client, records))
-    return {
-      error: ErrorCode.invalidRecord,
-      message: `topic '${topic.name}' is compacted, so each record needs a key`,
-    };
-  return append(client, partition, records);
+  const needsKeys = client.topics.settings(topic.name)['cleanup.policy']?.includes('compact') === true;
+  return client.turns.run<Refusal | { readonly offset: number }>(() => {
+    const problem = batchProblem(records, client.options, needsKeys);
+    return problem === null ? append(client, partition, records) : problems[problem];
+  });
 }
 
 function append({ topics, counters }: KafkaClient, partition: TopicPartition, batch: Buffer) {
@@ -119,9 +131,6 @@ function append({ topics, counters }: KafkaClient, partition: TopicPartition, ba
     }),
   );
 }
-
-const haveKeys = ({ options }: KafkaClient, batch: Buffer): boolean =>
-  readBatch(batch, options.unpackedBytesMax)?.every(({ key }) => key !== null) === true;
 
 export const answerInitProducerId: HandlerOf<typeof initProducerId> = ({ topics }, { transactionalId }) =>
   transactionalId === null

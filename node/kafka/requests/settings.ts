@@ -6,6 +6,7 @@
 
 import type { Arguments } from '../../broker/api.ts';
 import type { Topic, TopicSettings } from '../../broker/topics/api.ts';
+import { textBytesMax } from '../wire/types.ts';
 
 export type { TopicSettings };
 
@@ -77,6 +78,7 @@ export const changesStreams = (before: TopicSettings, after: TopicSettings): boo
 export function settingProblem(name: string, value: string): string | null {
   if (!Object.hasOwn(known, name)) return `there is no topic setting '${name}'`;
   const { kind } = known[name]!;
+  if (Buffer.byteLength(value) > textBytesMax) return `${name} may have ${textBytesMax} bytes at most`;
   if (kind === 'number' && !/^-?\d{1,19}$/.test(value)) return `${name} must be a whole number, and not '${value}'`;
   if (kind === 'boolean' && !/^(true|false)$/i.test(value)) return `${name} must be true or false, and not '${value}'`;
   const policies = value.split(',').map((policy) => policy.trim());
@@ -89,9 +91,11 @@ export function settingProblem(name: string, value: string): string | null {
 export function streamArguments(settings: TopicSettings, declared: Arguments, isOfKafka: boolean): Arguments {
   const { 'x-max-age': declaredAge, 'x-max-length-bytes': declaredBytes, ...rest } = declared;
   const { 'x-compact-after': _, 'x-tombstone-age': __, ...others } = rest;
-  const effective = (name: string) => settings[name] ?? known[name]!.usual;
+  // A wrong value has come by another door.
+  const valid = (name: string) => (settingProblem(name, settings[name] ?? '') === null ? settings[name] : undefined);
+  const effective = (name: string) => valid(name) ?? known[name]!.usual;
   /** Undefined: the declared limit counts. */
-  const limit = (name: string) => (settings[name] === undefined && !isOfKafka ? undefined : Number(effective(name)));
+  const limit = (name: string) => (valid(name) === undefined && !isOfKafka ? undefined : Number(effective(name)));
   const policy = effective('cleanup.policy');
   const compacted = policy.includes('compact')
     ? {

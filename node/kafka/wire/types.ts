@@ -4,6 +4,8 @@
 //
 // A field that a version lacks is read as its substitute, and not written.
 
+import { cutText } from '../../message/table.ts';
+import { type Int64, int64Of } from '../../records/varints.ts';
 import type { MessageReader } from './reader.ts';
 import { Malformed } from './reader.ts';
 import type { MessageWriter } from './writer.ts';
@@ -21,6 +23,11 @@ export const int32: Type<number> = { read: (reader) => reader.int32(), write: (w
 /** Offsets and times: numbers beyond 2^53 lose their last digits. */
 export const int64: Type<number> = {
   read: (reader) => Number(reader.int64()),
+  write: (writer, value) => writer.int64(BigInt(value)),
+};
+/** Times of stored records, with all their digits. */
+export const time64: Type<Int64> = {
+  read: (reader) => int64Of(reader.int64()),
   write: (writer, value) => writer.int64(BigInt(value)),
 };
 /** Ids of producers, which have 63 bits. */
@@ -51,9 +58,19 @@ const sized = (hasShortLength: boolean): Type<Buffer | null> => ({
 export const nullableBytes = sized(false);
 const shortBytes = sized(true);
 
+/** The longest text, also in flexible versions: clients fail on an answer with a longer one. */
+export const textBytesMax = 2 ** 15 - 1;
+
+/** A longer text is refused in requests, so that every name can be told to every client. In answers it is cut: an error may quote a name. */
 export const nullableText: Type<string | null> = {
-  read: (reader) => shortBytes.read(reader)?.toString('utf8') ?? null,
-  write: (writer, value) => shortBytes.write(writer, value === null ? null : Buffer.from(value)),
+  read: (reader) => {
+    const value = shortBytes.read(reader)?.toString('utf8') ?? null;
+    // Bytes that are no UTF-8 have become three each.
+    if (value !== null && Buffer.byteLength(value) > textBytesMax)
+      throw new Malformed(`a text has more than ${textBytesMax} bytes`);
+    return value;
+  },
+  write: (writer, value) => shortBytes.write(writer, value === null ? null : cutText(value, textBytesMax)),
 };
 
 /** Refuses null in requests. */

@@ -8,11 +8,12 @@ import { machineVersions } from '../../../cluster/machine/versions.ts';
 import { segmentsFolder } from '../../../cluster/streams/segments.ts';
 import { type KafkaRecord, packed, writeBatch } from '../../../node/records/batch.ts';
 import { createRecordFormat } from '../../../node/records/keyed.ts';
+import { testLimits } from '../../support/batches.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 import { newMessage } from '../../support/new-message.ts';
 
 const versions = { ...machineVersions, streams: { ...streamBounds, rangeBytesMax: 6_000 } };
-const format = createRecordFormat(1024 * 1024);
+const format = createRecordFormat(testLimits);
 const tombstoneMilliseconds = 4_000;
 
 let cluster: MemoryCluster;

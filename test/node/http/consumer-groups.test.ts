@@ -14,7 +14,7 @@ beforeAll(async () => {
   world = await HttpWorld.start(3, 7, {}, 5);
   for (const broker of world.brokers) {
     answerGroups(broker);
-    const limits = { membersMax: 10, delayMilliseconds: 0 };
+    const limits = { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 };
     const unique = () => `${coordinators.length}`;
     const coordinator = new Coordinator({
       failed: unexpected,

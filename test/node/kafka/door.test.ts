@@ -21,8 +21,9 @@ import {
   describeConfigs,
   incrementalAlterConfigs,
 } from '../../../node/kafka/messages/topics.ts';
-import { type KafkaRecord, readBatch, writeBatch } from '../../../node/records/batch.ts';
+import { type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
 import { crc32c } from '../../../node/records/crc32c.ts';
+import { readBatch, splitBatches } from '../../support/batches.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../support/kafka-world.ts';
 
@@ -60,12 +61,7 @@ const read = async (client: KafkaSpeaker, topic: string, offset: number, waitMil
   const topics = [{ name: topic, partitions: [{ partition: 0, offset, ...wanted }] }];
   const answer = await client.ask(fetchRecords, 12, { ...common, waitMilliseconds, bytesMin, topics });
   const { error, next, records } = answer!.topics[0]!.partitions[0]!;
-  const values: string[] = [];
-  for (let bytes = Buffer.concat(records); bytes.length > 0; ) {
-    const batch = bytes.subarray(0, 12 + bytes.readInt32BE(8));
-    for (const { value } of readBatch(batch, 1_000_000)!) values.push(`${value}`);
-    bytes = bytes.subarray(batch.length);
-  }
+  const values = splitBatches(records).flatMap((batch) => readBatch(batch)!.map(({ value }) => `${value}`));
   return { error, next, values };
 };
 

@@ -47,9 +47,9 @@ class Table {
   #open(): Group {
     const save = async (generation: number, members: string | null) => {
       if (this.isCoordinator) this.stored = { generation, members };
-      return this.isCoordinator;
+      return this.isCoordinator ? none : notCoordinator;
     };
-    const limits = { membersMax: 4, delayMilliseconds: this.#delay };
+    const limits = { membersMax: 4, bytesMax: 1024 * 1024, delayMilliseconds: this.#delay };
     const context = { limits, save, now: () => this.now, newId: (client: string) => `${client}-${++this.#ids}` };
     return new Group(context, this.stored.generation, this.stored.members);
   }

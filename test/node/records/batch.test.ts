@@ -2,11 +2,12 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { batchProblem, type KafkaRecord, packed, readBatch, writeBatch } from '../../../node/records/batch.ts';
+import { batchProblem, type KafkaRecord, packed, writeBatch } from '../../../node/records/batch.ts';
 import { crc32c } from '../../../node/records/crc32c.ts';
 import { messageOf, recordOf } from '../../../node/records/mapping.ts';
 import { type Codec, codecs, unpack } from '../../../node/records/unpack.ts';
 import { randomFrom } from '../../cluster/machine/shard-random.ts';
+import { readBatch, testLimits } from '../../support/batches.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 import { testSeed } from '../../support/seed.ts';
 import { batches } from './client-batches.ts';
@@ -16,7 +17,6 @@ const records: KafkaRecord[] = [
   { time: 1_699_999_999_990, key: null, value: null, headers: [['', null]] },
   { time: 1_700_000_100_000, key: Buffer.alloc(0), value: createMemoryRandom(testSeed).bytes(300), headers: [] },
 ];
-const read = (batch: Buffer, bytesMax = 1_000_000) => readBatch(batch, bytesMax);
 /** Changes a batch, and its checksum with it. */
 const changed = (change: (batch: Buffer) => void) => {
   const batch = writeBatch(records, 7);
@@ -33,23 +33,23 @@ test('CRC-32C has the check value of its standard, in one piece and in several',
 
 test('records are read as they were written', () => {
   const batch = writeBatch(records, 7);
-  expect(batchProblem(batch)).toBeNull();
+  expect(batchProblem(batch, testLimits, false)).toBeNull();
   expect(batch.readBigInt64BE(0)).toBe(7n);
-  expect(read(batch)).toEqual(records.map((record, place) => ({ ...record, place })));
+  expect(readBatch(batch)).toEqual(records.map((record, place) => ({ ...record, place })));
   const sparse = writeBatch(
     records,
     7,
     records.map((_, number) => 3 * number),
   );
   for (const one of [sparse, packed(sparse)])
-    expect(read(one)).toEqual(records.map((record, number) => ({ ...record, place: 3 * number })));
+    expect(readBatch(one)).toEqual(records.map((record, number) => ({ ...record, place: 3 * number })));
 });
 
 describe('a batch of librdkafka', () => {
   test.each(Object.entries(batches))('with %s is accepted and read', (_, text) => {
     const batch = Buffer.from(text, 'base64');
-    expect(batchProblem(batch)).toBeNull();
-    const found = read(batch)!;
+    expect(batchProblem(batch, testLimits, false)).toBeNull();
+    const found = readBatch(batch)!;
     expect(found.length).toBe(20);
     for (const [number, { key, value, headers }] of found.entries()) {
       expect([`${key}`, `${value}`]).toEqual([`key ${number}`, `value ${number} `.repeat(20)]);
@@ -71,7 +71,7 @@ test.each([
   ['invalid', changed((batch) => batch.writeInt32BE(2 ** 30 - 1, batch.writeInt32BE(2 ** 30, 57) && 23))],
   ['transactional', changed((batch) => batch.writeInt16BE(16, 21))],
 ] as const)('a batch is refused as %s', (problem, batch) => {
-  expect(batchProblem(batch)).toBe(problem);
+  expect(batchProblem(batch, testLimits, false)).toBe(problem);
 });
 
 describe('unpacking', () => {
@@ -88,7 +88,7 @@ describe('unpacking', () => {
     zstd: Buffer.from([0x28, 0xb5, 0x2f, 0xfd, 0, 0xa8, 0, 0, 0]),
   };
   test.each(Object.entries(bombs))('refuses more than the limit from %s', (codec, bytes) => {
-    expect(unpack(codec as Codec, bytes, 1_000_000)).toBeNull();
+    expect(unpack(codec as Codec, bytes, 1_000_000)).toBeTypeOf('string');
   });
 
   test('never fails on damaged bytes', () => {
@@ -100,15 +100,15 @@ describe('unpacking', () => {
         for (let flips = 1 + (round % 3); flips > 0; flips--) damaged[random(damaged.length)]! ^= 1 << (round % 8);
         const cut = damaged.subarray(0, round % 4 === 0 ? random(damaged.length) : undefined);
         const found = unpack(name as Codec, cut, 100_000);
-        expect(found === null || found.length <= 100_000, `seed ${testSeed}`).toBe(true);
+        expect(typeof found === 'string' || found.length <= 100_000, `seed ${testSeed}`).toBe(true);
       }
     }
     expect(Object.keys(batches).sort()).toEqual([...codecs].sort());
   });
 
   test('a batch with damaged records is null, and takes no more memory than its bytes allow', () => {
-    expect(read(changed((batch) => (batch[61] = 0xff)))).toBeNull();
-    expect(read(writeBatch(records, 0).subarray(0, 100))).toBeNull();
+    expect(readBatch(changed((batch) => (batch[61] = 0xff)))).toBeNull();
+    expect(readBatch(writeBatch(records, 0).subarray(0, 100))).toBeNull();
   });
 });
 

@@ -6,6 +6,7 @@
 import { noExtras, type StreamPiece } from '../../../cluster/index.ts';
 import { type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
 import { createRecordFormat } from '../../../node/records/keyed.ts';
+import { testLimits } from '../../support/batches.ts';
 import { newMessage } from '../../support/new-message.ts';
 import type { Until } from '../drain.ts';
 import type { RunningWorkload, Workload, WorkloadContext } from '../workload.ts';
@@ -14,7 +15,7 @@ const headBytes = 61;
 const readBytes = 16_384;
 const keys = 24;
 const endMilliseconds = 60_000;
-const format = createRecordFormat(1024 * 1024);
+const format = createRecordFormat(testLimits);
 
 /** Null: the record deletes its key. */
 type Value = string | null;

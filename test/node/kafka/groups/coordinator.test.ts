@@ -30,7 +30,7 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
       sent.push(() => done(groups.apply(command, 0) === ResultCode.ok ? 'stored' : 'outdated'));
     },
   };
-  const limits = { membersMax: 10, delayMilliseconds: 0 };
+  const limits = { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 };
   const coordinator = new Coordinator({
     store,
     clock: createMemoryClock(),

@@ -1,0 +1,149 @@
+// What one client of Kafka stores, others can read: names, settings, groups and batches at their limits.
+
+import { gzipSync } from 'node:zlib';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import type { ReadRecords } from '../../../node/broker/api.ts';
+import { ErrorCode } from '../../../node/kafka/errors.ts';
+import { metadata } from '../../../node/kafka/messages/connecting.ts';
+import { joinGroup, offsetCommit, syncGroup } from '../../../node/kafka/messages/groups.ts';
+import { produce } from '../../../node/kafka/messages/records.ts';
+import { describeConfigs, incrementalAlterConfigs } from '../../../node/kafka/messages/topics.ts';
+import { Turns } from '../../../node/kafka/turns.ts';
+import { rawBatch, rawRecord, wrongBatches } from '../../support/batches.ts';
+import { BrokerClient, textOf } from '../../support/broker-client.ts';
+import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../support/kafka-world.ts';
+import { createMemoryClock } from '../../support/memory-clock.ts';
+
+let world: KafkaWorld;
+beforeAll(async () => {
+  world = await KafkaWorld.start(1, 1);
+}, 60_000);
+afterAll(() => world.close());
+
+const asking = (name: string) => ({
+  ...{ topics: [{ name }], mayCreate: true },
+  ...{ asksClusterOperations: false, asksTopicOperations: false },
+});
+async function withTopic(name: string): Promise<KafkaSpeaker> {
+  const client = world.connect();
+  await client.ask(metadata, 9, asking(name));
+  return client;
+}
+async function send(client: KafkaSpeaker, name: string, ...batches: Buffer[]) {
+  const topics = [{ name, partitions: batches.map((records) => ({ partition: 0, records })) }];
+  const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 1_000, topics });
+  return answer!.topics[0]!.partitions.map(({ error, offset }) => [error, offset]);
+}
+const describe = async (client: KafkaSpeaker, name: string, keys: string[]) => {
+  const request = { resources: [{ kind: 2, name, keys }], asksSynonyms: false, asksDocumentation: false };
+  return (await client.ask(describeConfigs, 1, request))!.resources[0]!;
+};
+const alter = async (client: KafkaSpeaker, name: string, key: string, operation: number, value: string) => {
+  const request = { resources: [{ kind: 2, name, settings: [{ name: key, operation, value }] }], isTrial: false };
+  return (await client.ask(incrementalAlterConfigs, 0, request))!.resources[0]!.error;
+};
+
+test('wrong batches are refused with the errors of Kafka, and take no offsets', async () => {
+  const client = await withTopic('checked');
+  const late = rawBatch(rawRecord({}), 1, { time: 2n ** 63n - 1n });
+  expect(await send(client, 'checked', ...Object.values(wrongBatches), late, rawBatch(rawRecord({}), 1))).toEqual([
+    ...Object.values(wrongBatches).map(() => [ErrorCode.invalidRecord, -1]),
+    [ErrorCode.invalidTimestamp, -1],
+    [ErrorCode.none, 0],
+  ]);
+});
+
+test('checks that take long let other work in between, and keep their order', async () => {
+  const clock = createMemoryClock();
+  let now = 0;
+  vi.spyOn(clock, 'now').mockImplementation(() => now);
+  const turns = new Turns(clock);
+  const done: number[] = [];
+  const check = (number: number) =>
+    turns.run(() => {
+      now += 6;
+      if (done.push(number) === 3) throw new Error('the third one fails');
+    });
+  const all = Promise.allSettled([1, 2, 3, 4, 5].map(check));
+  expect(done).toEqual([1, 2]);
+  await clock.run(10);
+  expect(done).toEqual([1, 2, 3, 4, 5]);
+  expect((await all).map(({ status }) => status).indexOf('rejected')).toBe(2);
+});
+
+test('readers of other doors get all records of a large batch, in pieces', async () => {
+  const count = 25_000;
+  const records = Array.from({ length: count }, (_, place) => rawRecord({ place, value: `${place}` }));
+  const batch = rawBatch(gzipSync(Buffer.concat(records)), count, { codec: 'gzip' });
+  await send(await withTopic('many'), 'many', batch, rawBatch(rawRecord({ value: `${count}` }), 1));
+  const { connection } = new BrokerClient(world.brokers[0]!, world.cluster);
+  const request = { queue: 'many-0', from: 3, count: 2 * count, bytesMax: 2 ** 30, waitMilliseconds: 0 };
+  const found = await new Promise<ReadRecords>((resolve, reject) =>
+    connection.readRecords(request, (outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error))),
+  );
+  expect(found.records).toHaveLength(count - 2);
+  expect(
+    found.records.filter(({ offset, message }, at) => offset !== 3 + at || textOf(message) !== `${offset}`),
+  ).toEqual([]);
+});
+
+test('an error that quotes the longest name is cut to fit its answer', async () => {
+  const name = 'a'.repeat(32_760);
+  expect(await describe(world.connect(), name, [])).toMatchObject({ name, error: ErrorCode.unknownTopicOrPartition });
+});
+
+test('a name that no answer could hold ends its connection', async () => {
+  const client = world.connect();
+  const request = requestOf(metadata, 1, asking('a'.repeat(20_000)), 1);
+  // Each of these bytes is no UTF-8, and would be told as three.
+  client.send(request.fill(0xff, request.length - 20_000));
+  await client.ended;
+  expect(world.warnings.at(-1)).toContain('a text has more than 32767 bytes');
+});
+
+test('a setting cannot grow beyond what an answer holds', async () => {
+  const [client, key] = [await withTopic('growing'), 'leader.replication.throttled.replicas'];
+  const append = (letter: string) => alter(client, 'growing', key, 2, letter.repeat(20_000));
+  expect([await append('a'), await append('b')]).toEqual([ErrorCode.none, ErrorCode.invalidConfig]);
+});
+
+test('settings of any type that came by HTTP are shown as texts, and wrong ones have no effect', async () => {
+  const client = await withTopic('typed');
+  const value = { 'retention.ms': 'soon', 'retention.bytes': 5_000, 'cleanup.policy': ['compact'], 'flush.ms': null };
+  const { cluster } = world.cluster.node(1);
+  const parameter = { vhost: '/', component: 'kafka', name: 'typed', value };
+  await new Promise((resolve) => cluster.changeMetadata({ kind: 'setParameter', ...parameter }, resolve));
+  const { settings } = await describe(client, 'typed', Object.keys(value));
+  expect(settings.map((setting) => setting.value)).toEqual(['delete', '0', '5000', 'soon']);
+  expect(await send(client, 'typed', rawBatch(rawRecord({}), 1))).toEqual([[ErrorCode.none, 0]]);
+  const changing = vi.spyOn(cluster, 'changeMetadata');
+  expect(await alter(client, 'typed', 'retention.bytes', 0, '6000')).toBe(ErrorCode.none);
+  expect(changing.mock.calls[0]![0]).toMatchObject({
+    arguments: { 'x-max-age': '604800s', 'x-max-length-bytes': 6000 },
+  });
+  changing.mockRestore();
+});
+
+test('a group refuses assignments and commits that are too large to store, and goes on with smaller ones', async () => {
+  const client = await withTopic('read');
+  const named = { group: 'large', instance: 'i'.repeat(32_767) };
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
+  const terms = { session: 60_000, rebalance: 60_000, protocolType: 'consumer', protocols };
+  const { member, generation } = (await client.ask(joinGroup, 5, { ...named, member: '', ...terms }))!;
+  const sync = async (bytes: number) => {
+    const assignments = [{ member, assignment: Buffer.alloc(bytes) }];
+    const request = { ...named, member, generation, protocolType: null, protocol: null, assignments };
+    return (await client.ask(syncGroup, 3, request))!.error;
+  };
+  expect([await sync(1_000_000), await sync(100_000)]).toEqual([ErrorCode.messageTooLarge, ErrorCode.none]);
+  const commit = async (times: number, offset: number) => {
+    const partitions = Array(times).fill({ partition: 0, offset, epoch: -1, note: '\0'.repeat(4_000) });
+    const request = { ...named, member, generation, retention: -1, topics: [{ name: 'read', partitions }] };
+    return (await client.ask(offsetCommit, 7, request))!.topics[0]!.partitions[0]!.error;
+  };
+  expect([await commit(100, 1), await commit(1, 2 ** 60), await commit(1, 1)]).toEqual([
+    ErrorCode.invalidCommitOffsetSize,
+    ErrorCode.offsetOutOfRange,
+    ErrorCode.none,
+  ]);
+});

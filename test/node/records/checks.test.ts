@@ -1,0 +1,164 @@
+// What a batch must be to be stored, and that every reader can read what passes.
+
+import { gzipSync } from 'node:zlib';
+import { describe, expect, test } from 'vitest';
+import { readProperties } from '../../../node/message/fields.ts';
+import { withStreamOffset } from '../../../node/message/stream-offset.ts';
+import type { StoredMessage } from '../../../node/message/types.ts';
+import { batchProblem, type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
+import { messageOf, recordOf } from '../../../node/records/mapping.ts';
+import { unpack } from '../../../node/records/unpack.ts';
+import { int64Of } from '../../../node/records/varints.ts';
+import { xxhash32 } from '../../../node/records/xxhash32.ts';
+import {
+  rawBatch,
+  rawRecord,
+  readBatch,
+  sized,
+  testLimits,
+  threeRecords,
+  threeValues,
+  unusualBatches,
+  varint,
+  wrongBatches,
+} from '../../support/batches.ts';
+import { fc } from '../../support/fast-check.ts';
+import { batches } from './client-batches.ts';
+
+const problemOf = (batch: Buffer, needsKeys = false) => batchProblem(batch, testLimits, needsKeys);
+const valuesOf = (batch: Buffer) => readBatch(batch)?.map(({ value }) => `${value}`);
+const one = (record: Parameters<typeof rawRecord>[0], time: number | bigint = 0) =>
+  rawBatch(rawRecord(record), 1, { time });
+const latest = 2n ** 63n - 1n;
+
+/** The frame of lz4 with checksums, with one byte changed. */
+function changedLz4(at: number, bits: number): Buffer {
+  const body = Buffer.from(unusualBatches['lz4 with checksums of blocks'].subarray(61));
+  body[at]! ^= bits;
+  // The checksum of the head follows a change of the head.
+  if (at < 6) body[6] = xxhash32(body.subarray(4, 6)) >>> 8;
+  return rawBatch(body, 3, { codec: 'lz4' });
+}
+
+/** A frame of zstd with the largest window, whose blocks each repeat a byte. */
+function repeatingZstd(blocks: number, blockBytes: number): Buffer {
+  const block = (isLast: boolean) => {
+    const bytes = Buffer.alloc(4);
+    bytes.writeUIntLE(8 * blockBytes + 2 + Number(isLast), 0, 3);
+    return bytes;
+  };
+  return Buffer.concat([Buffer.from('28b52ffd00a8', 'hex'), ...Array(blocks - 1).fill(block(false)), block(true)]);
+}
+
+test.each(Object.entries(unusualBatches))('a batch with %s is accepted and read', (_, batch) => {
+  expect([problemOf(batch), valuesOf(batch)]).toEqual([null, threeValues]);
+});
+
+test.each([
+  ['packing', 'two frames of lz4', wrongBatches['two frames of lz4']],
+  ['packing', 'no gzip', wrongBatches['no gzip, though it says so']],
+  ['packing', 'a wrong checksum of the head of lz4', changedLz4(6, 1)],
+  ['packing', 'a wrong checksum of a block of lz4', changedLz4(25, 1)],
+  ['packing', 'blocks of lz4 that depend on each other', changedLz4(4, 32)],
+  ['places', 'offsets with gaps', wrongBatches['offsets 0, 100, 200']],
+  ['records', 'fewer records than it says', wrongBatches['fewer records than it says']],
+  ['records', 'more records than it says', rawBatch(threeRecords(), 2)],
+  ['records', 'spare bytes in a record', one({ headers: Buffer.of(0, 0) })],
+  ['records', 'a negative number of headers', one({ headers: varint(-1) })],
+  ['records', 'a header without a name', one({ headers: Buffer.concat([varint(1), sized(null), sized('v')]) })],
+  ['records', 'more headers than bytes', one({ headers: varint(2 ** 31 - 1) })],
+  ['records', 'a number of six bytes', one({ headers: Buffer.of(128, 128, 128, 128, 128, 0) })],
+  ['time', 'the latest time', one({}, latest)],
+  ['time', 'a record that is 2^53 ms later', one({ later: 2n ** 53n })],
+  ['too-large', 'too much gzip', rawBatch(gzipSync(Buffer.alloc(2_000_000)), 1, { codec: 'gzip' })],
+  ['too-large', 'too much zstd', rawBatch(repeatingZstd(20, 128 * 1024), 1, { codec: 'zstd' })],
+  ['too-large', 'more blocks of zstd than is cheap', rawBatch(repeatingZstd(100_000, 1), 1, { codec: 'zstd' })],
+  ['too-many', 'too many records', rawBatch(Buffer.alloc(100_000), testLimits.batchRecordsMax + 1)],
+] as const)('a batch is refused as %s for %s', (problem, _, batch) => {
+  expect(problemOf(batch)).toBe(problem);
+});
+
+test('a compacted topic takes only records with keys', () => {
+  expect([problemOf(one({ key: '' }), true), problemOf(one({}), true)]).toEqual([null, 'keyless']);
+});
+
+test('stored batches with two frames of lz4, or with wrong offsets, are read whole', () => {
+  for (const name of ['two frames of lz4', 'offsets 0, 100, 200'] as const)
+    expect(readBatch(wrongBatches[name])!.map(({ place, value }) => [place, `${value}`])).toEqual([
+      ...threeValues.entries(),
+    ]);
+});
+
+test('a frame of zstd takes the memory of its content, and not that of its window', () => {
+  expect(unpack('zstd', repeatingZstd(3, 1_000), testLimits.unpackedBytesMax)).toEqual(Buffer.alloc(3_000));
+});
+
+test('whatever passes after damage is read, and is the same after compaction has written it again', () => {
+  const sound = [
+    ...Object.values(batches).map((text) => Buffer.from(text, 'base64')),
+    ...Object.values(unusualBatches),
+  ];
+  let passed = 0;
+  const damage = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })), { minLength: 1, maxLength: 3 });
+  const property = fc.property(fc.constantFrom(...sound), damage, (source, flips) => {
+    const body = Buffer.from(source.subarray(61));
+    for (const [at, bits] of flips) body[at % body.length]! ^= bits;
+    const codec = (['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)[source[22]!]!;
+    const batch = rawBatch(body, source.readInt32BE(57), { codec });
+    if (problemOf(batch) !== null) return;
+    passed++;
+    const records = readBatch(batch)!;
+    expect(readBatch(writeBatch(records, 0))).toEqual(records);
+    for (const record of records) expect(recordOf(messageOf(record, 's'), 0).value).toEqual(record.value);
+  });
+  fc.assert(property, { numRuns: 2_000 });
+  expect(passed).toBeGreaterThan(100);
+});
+
+test('times keep all 64 bits when their records are joined in one batch', () => {
+  const edges = [-latest - 1n, -1n, 0n, 2n ** 48n, 2n ** 53n - 1n, 2n ** 53n + 1n, latest];
+  const time = fc.oneof(fc.constantFrom(...edges), fc.bigInt({ min: -latest, max: latest }));
+  const property = fc.property(fc.array(time, { minLength: 1, maxLength: 4 }), (times) => {
+    const records = times.map((each) => ({ time: int64Of(each), key: null, value: null, headers: [] }));
+    const batch = writeBatch(records, 0);
+    const raw = times.map((each, place) => rawRecord({ place, later: BigInt.asIntN(64, each - times[0]!) }));
+    expect(batch.subarray(61)).toEqual(Buffer.concat(raw));
+    expect(batch.readBigInt64BE(35)).toBe(times.reduce((a, b) => (a > b ? a : b)));
+    expect(readBatch(batch)!.map((record) => BigInt(record.time))).toEqual(times);
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+describe('a record as a message', () => {
+  const headersOf = ({ payload, propertiesStart, bodyStart }: StoredMessage) =>
+    readProperties(payload.subarray(propertiesStart, bodyStart)).headers!;
+  const withHeaders = (headers: KafkaRecord['headers']) => ({ time: 5, key: null, value: Buffer.from('v'), headers });
+
+  test('keeps a header named __proto__', () => {
+    const record = withHeaders([['__proto__', Buffer.from('x')]]);
+    expect(recordOf(messageOf(record, 's'), 0)).toEqual(record);
+  });
+
+  test('loses its largest headers if a frame cannot hold them, and names them', () => {
+    const trace = ['trace', Buffer.alloc(200_000, 'x')] as const;
+    const headers = headersOf(messageOf(withHeaders([['small', Buffer.from('1')], trace]), 's', 4_076));
+    expect({ ...headers }).toEqual({
+      small: '1',
+      timestamp_in_ms: 5,
+      'x-kafka-problem': 'left out, because they exceed frame_max: trace',
+    });
+  });
+
+  test('fits into the smallest frame with its offset, whatever its headers', () => {
+    const name = fc.oneof(
+      fc.constantFrom('content-type', 'message-id', 'type', 'app-id'),
+      fc.string({ size: 'large' }),
+    );
+    const value = fc.nat({ max: 4_200 }).chain((max) => fc.nat({ max }).map((bytes) => Buffer.alloc(bytes, 'x')));
+    const property = fc.property(fc.array(fc.tuple(name, value), { maxLength: 40 }), (headers) => {
+      const { propertiesStart, bodyStart } = withStreamOffset(messageOf(withHeaders(headers), 's', 4_076), 7);
+      expect(bodyStart - propertiesStart).toBeLessThanOrEqual(4_076);
+    });
+    fc.assert(property, { numRuns: 300 });
+  });
+});
