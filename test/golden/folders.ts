@@ -17,8 +17,11 @@ export type Files = ReadonlyMap<string, Buffer>;
 
 export const goldenFolder = (version: number): string => join(root, String(version));
 
-export function writeGolden(version: number, node: number, files: Files): void {
-  const folder = join(goldenFolder(version), `n${node}`);
+export const writeGolden = (version: number, node: number, files: Files): void =>
+  writeFolder(join(goldenFolder(version), `n${node}`), files);
+export const readGolden = (version: number, node: number): Files => readFolder(join(goldenFolder(version), `n${node}`));
+
+export function writeFolder(folder: string, files: Files): void {
   rmSync(folder, { recursive: true, force: true });
   for (const [name, bytes] of files) {
     const path = `${join(folder, name)}.gz`;
@@ -27,8 +30,7 @@ export function writeGolden(version: number, node: number, files: Files): void {
   }
 }
 
-export function readGolden(version: number, node: number): Files {
-  const folder = join(goldenFolder(version), `n${node}`);
+export function readFolder(folder: string): Files {
   return new Map(
     listFiles(folder).map((path) => [relative(folder, path).slice(0, -3), gunzipSync(readFileSync(path))]),
   );

@@ -10,6 +10,8 @@ import { packageFolder } from '../../chaos/local-cluster.ts';
 export const releasedCommit = '762140221b043e72cb214c163c610e808a40da0a';
 /** The last release, to which a node may return. */
 export const lastReleasedCommit = 'b8bff38e8a55c4b133204755e6debf7ae3ea635a';
+/** The release that has brought streams. */
+export const streamsCommit = '41482eb1c4c5e89a69e4ad244a84461eecce4d6c';
 
 /** For `describe.skipIf`: a clone without history lacks the commit, and a message says so. CI must have it. */
 export function isReleaseMissing(commit = releasedCommit): boolean {

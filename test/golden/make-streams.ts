@@ -1,0 +1,149 @@
+// Creates the golden data folders of `streams-scene.ts`, by a real node of release 41482eb:
+//
+//   npx tsc -b && node dist/test/golden/make-streams.js
+//
+// The folders are released data: create them again only to add something.
+
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { openConnection } from '../../chaos/client.ts';
+import { findCoordinator } from '../../node/kafka/messages/connecting.ts';
+import { joinGroup, offsetCommit, syncGroup } from '../../node/kafka/messages/groups.ts';
+import { produce } from '../../node/kafka/messages/records.ts';
+import { createTopics } from '../../node/kafka/messages/topics.ts';
+import { writeBatch } from '../../node/records/batch.ts';
+import { buildReleased, streamsCommit } from '../processes/released.ts';
+import { rawBatch, rawRecord, unusualBatches, wrongBatches } from '../support/batches.ts';
+import { KafkaSpeaker, requestOf } from '../support/kafka-world.ts';
+import { listFiles, writeFolder } from './folders.ts';
+import {
+  assignmentBytes,
+  clientBatches,
+  compactedState,
+  createGoldenNode,
+  fetchLines,
+  folderOf,
+  idempotent,
+  madeAt,
+  readTo,
+  timedRecords,
+  type Variant,
+  variants,
+} from './streams-scene.ts';
+
+function check(what: string, error: number): void {
+  if (error !== 0) throw new Error(`${what} came to error ${error}`);
+}
+
+/** Makes a topic that keeps its records for ever, and stores the batches. */
+async function fill(client: KafkaSpeaker, name: string, batches: readonly Buffer[], given: object = {}): Promise<void> {
+  const settings = Object.entries({ 'retention.ms': '-1', ...given }).map(([key, value]) => ({ name: key, value }));
+  const topic = { name, partitions: 1, replicas: -1, assignments: [], settings };
+  check(name, (await client.ask(createTopics, 7, { topics: [topic], timeout: 0, isTrial: false }))!.topics[0]!.error);
+  for (const records of batches) {
+    const topics = [{ name, partitions: [{ partition: 0, records }] }];
+    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
+    check(`a batch of ${name}`, answer!.topics[0]!.partitions[0]!.error);
+  }
+}
+
+const commitOf = (group: string) => ({
+  ...{ group, generation: -1, member: '', instance: null, retention: -1 },
+  topics: [{ name: 'orders', partitions: [{ partition: 0, offset: readTo, epoch: -1, note: 'so far' }] }],
+});
+
+async function useByAmqp(url: string): Promise<void> {
+  const connection = await openConnection(url, 10);
+  const channel = await connection.createConfirmChannel();
+  channel.sendToQueue('orders-0', Buffer.from('by AMQP'));
+  await channel.waitForConfirms();
+  await channel.prefetch(200);
+  let count = 0;
+  const options = { 'x-stream-offset': 'first', 'x-stream-automatic-offset-tracking': true };
+  await channel.consume('orders-0', (message) => ++count <= readTo && channel.ack(message!), {
+    consumerTag: 'reporter',
+    arguments: options,
+  });
+  await sleep(3_000);
+  await connection.close();
+}
+
+async function storeLargeGroup(client: KafkaSpeaker): Promise<void> {
+  const named = { group: 'large', instance: null };
+  const terms = { session: 1_800_000, rebalance: 60_000, protocolType: 'consumer' };
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
+  const { member, generation } = (await client.ask(joinGroup, 3, { ...named, ...terms, member: '', protocols }))!;
+  const assignments = [{ member, assignment: Buffer.alloc(assignmentBytes) }];
+  const request = { ...named, member, generation, protocolType: null, protocol: null, assignments };
+  check('the large group', (await client.ask(syncGroup, 3, request))!.error);
+  // A name of bytes that are no UTF-8 is stored three times as long.
+  const odd = requestOf(offsetCommit, 2, commitOf('?'.repeat(20_000)), 0);
+  const answered = client.frame();
+  client.send(odd.fill(0xff, odd.indexOf('???'), odd.indexOf('???') + 20_000));
+  check('the long name', (await answered)!.readInt16BE((await answered)!.length - 2));
+}
+
+async function make(variant: Variant, script: string): Promise<void> {
+  const { cluster, node, kafkaPort, environment } = await createGoldenNode(variant, madeAt, {
+    node: process.execPath,
+    script,
+  });
+  const start = async () => {
+    node.start();
+    await cluster.waitHealthy();
+    return new KafkaSpeaker(kafkaPort);
+  };
+  let client = await start();
+  const compacted = { 'cleanup.policy': 'compact' };
+  const keyed = (key: string, value: string, time: number | bigint = 1_000) =>
+    rawBatch(rawRecord({ key, value }), 1, { time });
+  // A short retention lets the group close its ranges, so that they become segments.
+  await fill(client, 'brief', [], { 'retention.ms': '1000' });
+  await fill(client, 'orders', [...clientBatches, idempotent]);
+  await fill(client, 'state', [keyed('a', '1'), keyed('b', '1'), keyed('a', '2')], compacted);
+  await useByAmqp(node.url);
+  while (`${await fetchLines(client, 'state')}` !== `${compactedState}`) await sleep(200);
+  await client.ask(findCoordinator, 0, { key: 'billing', kind: 0, keys: [] });
+  check('the commit', (await client.ask(offsetCommit, 8, commitOf('billing')))!.topics[0]!.partitions[0]!.error);
+  await node.stop();
+
+  // This release ends when it compacts `times`.
+  environment.WARREN_STREAMS_COMPACTION_MILLISECONDS = '86400000';
+  client = await start();
+  await sleep(2_000);
+  await fill(
+    client,
+    'times',
+    timedRecords.map(({ key, value, time }) => keyed(key, value, time)),
+    compacted,
+  );
+  await fill(client, 'odd', [
+    unusualBatches['zstd at level 22'],
+    ...Object.values(wrongBatches),
+    keyed('last', 'good'),
+  ]);
+  if (variant === 'plain') {
+    const headers = [['trace', Buffer.alloc(200_000, 'x')]] as const;
+    await fill(client, 'headers', [writeBatch([{ time: 1_000, key: null, value: Buffer.from('failed'), headers }], 0)]);
+    await storeLargeGroup(client);
+  }
+  await sleep(4_000);
+  // These stay in the log.
+  await fill(client, 'recent', [keyed('in', 'the log')]);
+  await node.stop();
+  writeFolder(
+    folderOf(variant),
+    new Map(listFiles(node.folder).map((path) => [relative(node.folder, path), readFileSync(path)])),
+  );
+  await cluster.stop();
+}
+
+const build = mkdtempSync(join(tmpdir(), 'warren-release-'));
+try {
+  const script = buildReleased(build, streamsCommit);
+  for (const variant of variants) await make(variant, script);
+} finally {
+  rmSync(build, { recursive: true, force: true });
+}

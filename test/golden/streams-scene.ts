@@ -1,0 +1,94 @@
+// The golden data folders with streams, as release 41482eb has written them by its own doors: `make-streams.ts` creates them,
+// `test/processes/golden-streams.test.ts` opens them. They also hold what that release accepted, and could not read again.
+
+import { join } from 'node:path';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster, type LocalNode, type Program } from '../../chaos/local-cluster.ts';
+import { shimEnvironment, shimFlags } from '../../chaos/shim/send-orders.ts';
+import { fetchRecords } from '../../node/kafka/messages/records.ts';
+import { batches } from '../node/records/client-batches.ts';
+import { rawBatch, rawRecord, readBatch, splitBatches } from '../support/batches.ts';
+import type { KafkaSpeaker } from '../support/kafka-world.ts';
+import { root } from '../support/root.ts';
+
+export const variants = ['plain', 'encrypted'] as const;
+export type Variant = (typeof variants)[number];
+export const folderOf = (variant: Variant): string => join(root, 'test/golden/streams', variant);
+
+/** Topic `orders` has these, then `idempotent`, then a message of AMQP. */
+export const clientBatches = Object.values(batches).map((text) => Buffer.from(text, 'base64'));
+export const idempotent = rawBatch(rawRecord({ value: 'once' }), 1, { producer: 77n });
+export const idempotentOffset = 20 * clientBatches.length;
+/** Group `billing` has committed this offset of `orders`, and the reader `reporter` of AMQP has acknowledged as far. */
+export const readTo = 42;
+
+/** Topic `times` is compacted, and was not yet. A later record replaces `old`. */
+export const timedRecords = [
+  { key: 'latest', value: 'kept', time: 2n ** 63n - 1n },
+  { key: 'twice', value: 'old', time: 5n },
+  { key: 'nanoseconds', value: 'kept', time: 1_700_000_000_123_456_789n },
+  { key: 'twice', value: 'new', time: -1n },
+] as const;
+
+/** The assignment of group `large`, in the plain folder only: encrypted bytes cannot be compressed. */
+export const assignmentBytes = 3_000_000;
+
+export interface GoldenNode {
+  readonly cluster: LocalCluster;
+  readonly node: LocalNode;
+  readonly kafkaPort: number;
+  /** Read at each start. */
+  readonly environment: Record<string, string>;
+}
+
+/** The node's clock when the folders were made. Groups and producers are forgotten with time, so a test sets the clock too. */
+export const madeAt = Date.UTC(2026, 0, 1);
+
+/** Prepares a single node whose clock shows `now`, without starting it. `program`: absent for this checkout. */
+export async function createGoldenNode(variant: Variant, now: number, program?: Program): Promise<GoldenNode> {
+  const [kafkaPort] = (await freePorts(1)) as [number];
+  const environment = shimEnvironment({ folder: root, disk: null, clockMilliseconds: now - Date.now(), redirects: {} });
+  const cluster = await LocalCluster.create({
+    nodes: 1,
+    ...(program === undefined ? {} : { program }),
+    launchOf: () => ({ flags: shimFlags(), environment }),
+    settingsOf: () => ({
+      ...{ 'cluster.secret': 'a-golden-secret-of-the-test', 'cluster.nodes': '', shards: '1' },
+      ...{ 'kafka.port': `${kafkaPort}`, 'kafka.group.delay.milliseconds': '0', 'audit.bytes.max': '0' },
+      ...{ 'log.file.bytes': '1MiB', 'log.spare.bytes': '0', 'log.reused.files': '0', 'log.kept.bytes': '0' },
+      ...{ 'snapshot.every.bytes': '64KiB', 'streams.groups.per.node': '1' },
+      ...{ 'streams.close.milliseconds': '1000', 'streams.compaction.milliseconds': '1000' },
+      ...(variant === 'encrypted' ? { 'encryption.key': '0123456789abcdef'.repeat(4) } : {}),
+    }),
+  });
+  return { cluster, node: cluster.nodes[0]!, kafkaPort, environment };
+}
+
+/** Returns the batches of a topic's first partition. */
+export async function fetchBatches(client: KafkaSpeaker, name: string): Promise<Buffer[]> {
+  const found: Buffer[] = [];
+  for (let offset = 0; ; ) {
+    const partitions = [{ partition: 0, offset, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 10_000_000 }];
+    const answer = await client.ask(fetchRecords, 12, {
+      ...{ replica: -1, waitMilliseconds: 0, bytesMin: 1, bytesMax: 10_000_000, isolation: 0 },
+      ...{ session: 0, sessionEpoch: -1, forgotten: [], rack: '', topics: [{ name, partitions }] },
+    });
+    const { error, records } = answer!.topics[0]!.partitions[0]!;
+    if (error !== 0) throw new Error(`topic ${name} gave error ${error} at offset ${offset}`);
+    const more = splitBatches(records);
+    if (more.length === 0) return found;
+    found.push(...more);
+    offset = Number(more.at(-1)!.readBigInt64BE(0)) + more.at(-1)!.readInt32BE(23) + 1;
+  }
+}
+
+/** Returns `OFFSET KEY=VALUE at TIME` for each record. */
+export async function fetchLines(client: KafkaSpeaker, name: string): Promise<string[]> {
+  return (await fetchBatches(client, name)).flatMap((batch) =>
+    readBatch(batch)!.map(
+      ({ place, key, value, time }) => `${Number(batch.readBigInt64BE(0)) + place} ${key}=${value} at ${time}`,
+    ),
+  );
+}
+
+export const compactedState = ['1 b=1 at 1000', '2 a=2 at 1000'];
