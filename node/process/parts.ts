@@ -23,6 +23,7 @@ import { chooseFirstUser, type FirstUser, proposeFirstUser } from '../access/fir
 import { PasswordExchange } from '../access/password-exchange.ts';
 import { sealAnew } from '../access/sealing.ts';
 import { createProviderLogin, createTokens } from '../access/tokens/create.ts';
+import type { Provider } from '../access/tokens/provider.ts';
 import { defaultAmqpOptions } from '../amqp/options.ts';
 import { Broker } from '../broker/broker.ts';
 import { answerPeeks } from '../broker/peek.ts';
@@ -88,6 +89,7 @@ class Parts implements NodeParts {
   #statistics: Statistics | null = null;
   #passwords: PasswordExchange | null = null;
   #sealer: KeySealer | null = null;
+  #provider: Provider | null = null;
   #audit: Audit | null = null;
   readonly #ports;
   readonly #peerNet: ReturnType<typeof openPeerNet>;
@@ -241,7 +243,8 @@ class Parts implements NodeParts {
       takesUsers: settings['auth.backends'].includes('internal'),
     };
     const tokens = createTokens(settings, ports.clock, log);
-    tokens?.provider.start();
+    this.#provider = tokens?.provider ?? null;
+    this.#provider?.start();
     const accounts = new Accounts({
       ...users,
       tokens,
@@ -484,6 +487,7 @@ class Parts implements NodeParts {
     this.#definitions?.stop();
     this.#statistics?.node.stop();
     this.#passwords?.stop();
+    this.#provider?.stop();
     this.#peerNet?.files.stop();
     await this.#cluster?.stop();
     await this.#audit?.close();

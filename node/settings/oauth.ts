@@ -1,6 +1,7 @@
 // Settings: logins by tokens of an OAuth 2 provider, and who else may log in. The names follow RabbitMQ's `auth_backends` and `auth_oauth2`.
 
 import { algorithms } from '../access/tokens/jwt.ts';
+import { defaultKeyTimes } from '../access/tokens/provider.ts';
 import { providerUrl } from '../access/tokens/provider-url.ts';
 import { choice, common, integer, list, path, secret, type Table, text } from './spec.ts';
 
@@ -81,6 +82,18 @@ export const oauthSettings = {
     100,
     3_600_000,
     "shortest time between two requests for the provider's keys; a login with a new key waits for the next",
+  ),
+  'oauth.keys.refresh.milliseconds': integer(
+    defaultKeyTimes.refreshMilliseconds,
+    1_000,
+    86_400_000,
+    "time after which a node fetches the provider's keys again; a withdrawn key counts until then",
+  ),
+  'oauth.keys.kept.milliseconds': integer(
+    defaultKeyTimes.keptMilliseconds,
+    0,
+    365 * 86_400_000,
+    'while the provider is down, its keys count for this time after its last answer',
   ),
   'oauth.ca.file': path('', "file with the authorities that sign the provider's certificate; default: the usual ones"),
   'oauth.client.id': common(

@@ -41,6 +41,8 @@ export function createTokens(
     },
     ownKeys: settings['oauth.signing.keys'].map(readKey).filter((key) => typeof key !== 'string'),
     intervalMilliseconds: settings['oauth.keys.interval.milliseconds'],
+    refreshMilliseconds: settings['oauth.keys.refresh.milliseconds'],
+    keptMilliseconds: settings['oauth.keys.kept.milliseconds'],
   };
   const request = (url: string) => requestJson(url, { authorityFile: settings['oauth.ca.file'] });
   const provider = new Provider(options, request, clock, log);

@@ -1,18 +1,26 @@
 // The provider that issues tokens: its addresses, and the public keys of its signatures.
 //
-//   unknown key ──► wait until the provider may be asked again ──► keys of the provider ──► known, or still unknown
+//   timer, or a token that no known key proves ──► wait until the provider may be asked again ──► keys of the provider
 //
-// The keys that are known count while the provider is down. When it answers, its keys replace them, so a key that it has withdrawn ends.
+// Each answer replaces the known keys, so a withdrawn key ends. While the provider is down they count for `keptMilliseconds`, and no longer: a node
+// that is cut off from the provider would never learn of a withdrawal.
 //
-// State owned: the keys and addresses, and the time of the last request. Invariant: one request at a time, and the next one not before
-// `intervalMilliseconds` have passed.
+// State owned: the keys and addresses, the times of the last request and answer, a timer. Invariant: one request at a time, and the next one not
+// before `intervalMilliseconds` have passed.
 
-import type { Clock } from '../../../cluster/index.ts';
+import type { Clock, Timer } from '../../../cluster/index.ts';
 import type { Log } from '../../process/log.ts';
 import { readKeySet, type TokenKey } from './jwt.ts';
 import { isProviderUrl } from './provider-url.ts';
 
-export interface ProviderOptions {
+export const defaultKeyTimes = {
+  /** Time from the end of a request to the next one, if no token causes one earlier. */
+  refreshMilliseconds: 300_000,
+  /** A request that fails this long after the last answer drops the fetched keys. */
+  keptMilliseconds: 24 * 3_600_000,
+};
+
+export interface ProviderOptions extends Readonly<Partial<typeof defaultKeyTimes>> {
   /** '': none. */
   readonly issuer: string;
   readonly discoveryPath: string;
@@ -29,18 +37,18 @@ export interface Addresses {
   readonly token: string;
 }
 
-/** Keys are fetched again after this time, so that a withdrawn one ends. */
-const ageMilliseconds = 600_000;
-
 export class Provider {
-  readonly #options: ProviderOptions;
+  readonly #options: Required<ProviderOptions>;
   readonly #request: (url: string) => Promise<unknown>;
   readonly #clock: Pick<Clock, 'now' | 'after'>;
   readonly #log: Pick<Log, 'info' | 'warn'>;
   #keys: readonly TokenKey[] = [];
   #addresses: Addresses;
   #askedAt = Number.NEGATIVE_INFINITY;
+  #answeredAt = Number.NEGATIVE_INFINITY;
   #asking: Promise<void> | null = null;
+  #refresh: Timer | null = null;
+  #isStopped = false;
   #problem: string | null = null;
   /** Why the provider has not told its addresses; null: it has, or was not asked. */
   #discoveryProblem: string | null = null;
@@ -54,16 +62,21 @@ export class Provider {
     clock: Pick<Clock, 'now' | 'after'>,
     log: Pick<Log, 'info' | 'warn'>,
   ) {
-    this.#options = options;
+    this.#options = { ...defaultKeyTimes, ...options };
     this.#request = request;
     this.#clock = clock;
     this.#log = log;
     this.#addresses = options.addresses;
   }
 
-  /** Asks for the keys now, so that the first login finds them. */
+  /** Asks for the keys now, so that the first login finds them, and then regularly. */
   start(): void {
-    if (this.#canAsk) void this.#ask();
+    void this.fetchKeys();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#refresh?.cancel();
   }
 
   /** Why there are no newer keys; null: the provider has answered. */
@@ -71,22 +84,14 @@ export class Provider {
     return this.#problem;
   }
 
-  get #canAsk(): boolean {
-    return this.#options.issuer !== '' || this.#options.addresses.keys !== '';
+  /** Returns the known keys that may have signed a token. `id` null: the token names none, so all count. */
+  keysFor(id: string | null): readonly TokenKey[] {
+    return [...this.#options.ownKeys, ...this.#keys].filter((key) => id === null || key.id === id);
   }
 
-  /** Asks for the keys if the known ones are old, and does not wait for them. Call this for each token, also for those that were checked before. */
-  refresh(): void {
-    if (this.#canAsk && this.#clock.now() - this.#askedAt > ageMilliseconds) void this.#ask();
-  }
-
-  /** Returns the keys that may have signed a token. `id` null: the token names none, so all count. */
-  async keysFor(id: string | null): Promise<readonly TokenKey[]> {
-    const find = () => [...this.#options.ownKeys, ...this.#keys].filter((key) => id === null || key.id === id);
-    const known = find();
-    if (known.length > 0 || !this.#canAsk) return known;
-    await this.#ask();
-    return find();
+  /** Resolves after the next request for the keys, even if it fails; at once if there is no provider to ask. */
+  async fetchKeys(): Promise<void> {
+    if (this.#options.issuer !== '' || this.#options.addresses.keys !== '') await this.#ask();
   }
 
   /** The provider's addresses. Rejects if they are not known, with the reason. */
@@ -106,6 +111,8 @@ export class Provider {
   #ask(): Promise<void> {
     this.#asking ??= this.#askLater().finally(() => {
       this.#asking = null;
+      this.#refresh?.cancel();
+      if (!this.#isStopped) this.#refresh = this.#clock.after(this.#options.refreshMilliseconds, () => this.start());
     });
     return this.#asking;
   }
@@ -125,12 +132,20 @@ export class Provider {
       const keys = readKeySet(await this.#request(this.#addresses.keys));
       if (keys === null) throw new Error(`${this.#addresses.keys} answers with no key set`);
       this.#keys = keys;
+      this.#answeredAt = this.#clock.now();
       this.version++;
       if (this.#problem !== null) this.#log.info({ keys: keys.length }, 'the provider of tokens answers again');
       this.#problem = null;
     } catch (error) {
       this.#problem = (error as Error).message;
-      const text = 'the keys of tokens could not be fetched: tokens with a known key still work';
+      const areKept = this.#clock.now() - this.#answeredAt < this.#options.keptMilliseconds;
+      if (!areKept && this.#keys.length > 0) {
+        this.#keys = [];
+        this.version++;
+      }
+      const text = areKept
+        ? 'the keys of tokens could not be fetched: the known keys count until oauth.keys.kept.milliseconds have passed'
+        : 'the keys of tokens could not be fetched: only those of oauth.signing.keys count until the provider answers';
       this.#log.warn({ reason: this.#problem, keys: this.#keys.length }, text);
     }
   }

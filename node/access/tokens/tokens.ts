@@ -50,7 +50,6 @@ export class Tokens {
 
   /** Returns the user that a token stands for. It may have to wait for the provider's keys. */
   async check(text: string): Promise<Outcome<Principal>> {
-    this.provider.refresh();
     const known = this.#recall(text);
     if (known !== null) return { ok: true, value: known };
     const token = readToken(text);
@@ -78,10 +77,16 @@ export class Tokens {
     // Before the provider is asked: nobody makes this node send requests for such a token.
     if (!algorithms.includes(token.algorithm)) return `tokens may not be signed with '${token.algorithm.slice(0, 20)}'`;
     const id = token.keyId ?? (defaultKey === '' ? null : defaultKey);
-    const keys = await this.provider.keysFor(id);
+    if (this.#knownKeysProblem(token, id) === null) return null;
+    // The provider may have a new key, also under an id that it has used before.
+    await this.provider.fetchKeys();
+    return this.#knownKeysProblem(token, id);
+  }
+
+  #knownKeysProblem(token: SignedToken, id: string | null): string | null {
     let problem = `its key '${id?.slice(0, 100) ?? ''}' is unknown`;
     if (this.provider.problem !== null) problem += ` (${this.provider.problem})`;
-    for (const key of keys) {
+    for (const key of this.provider.keysFor(id)) {
       const found = signatureProblem(token, key);
       if (found === null) return null;
       problem = found;

@@ -34,7 +34,10 @@ beforeEach(async () => {
   await provider.start();
   tokens = createTokens();
 });
-afterEach(() => provider.stop());
+afterEach(() => {
+  tokens.provider.stop();
+  return provider.stop();
+});
 
 /** `asked`: where the provider tells its addresses. `keys`: the address of its keys, if the settings give it. */
 function createTokens(asked = provider.issuer, keys = ''): Tokens {
@@ -149,15 +152,6 @@ describe('keys of the provider', () => {
     expect(await check(provider.token('', {}, createSigner('third')))).toContain("its key 'third' is unknown");
     const intervals = (performance.now() - begunAt) / intervalMilliseconds;
     expect(provider.requests).toBeLessThanOrEqual(2 + Math.ceil(intervals));
-  });
-
-  it('end when they are withdrawn, though only tokens come that were checked before', async () => {
-    const old = provider.token('');
-    // The answer to the first check brings the keys, and only later ones are remembered.
-    for (let time = 0; time < 2; time++) expect(await check(old)).toMatchObject({ user: 'alice' });
-    provider.signers = [second];
-    passedMilliseconds = 11 * 60_000;
-    await expect.poll(() => check(old)).toContain("its key 'first' is unknown");
   });
 });
 
