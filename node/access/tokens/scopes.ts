@@ -41,11 +41,14 @@ export const tagsOf = (scopes: readonly string[]): readonly string[] =>
 
 /** A scope list, a text with spaces between, or an object that has either for each resource server. */
 function scopesAt(value: unknown, path: readonly string[], server: string): string[] {
-  const [name, ...rest] = path;
-  if (name !== undefined) {
+  if (path.length > 0) {
     if (Array.isArray(value)) return value.flatMap((item) => scopesAt(item, path, server));
-    const isObject = typeof value === 'object' && value !== null && Object.hasOwn(value, name);
-    return isObject ? scopesAt((value as Claims)[name], rest, server) : [];
+    if (typeof value !== 'object' || value === null) return [];
+    // A dot may also belong to a name, as in `https://example.com/roles`.
+    return path.flatMap((_, at) => {
+      const name = path.slice(0, at + 1).join('.');
+      return Object.hasOwn(value, name) ? scopesAt((value as Claims)[name], path.slice(at + 1), server) : [];
+    });
   }
   if (typeof value === 'string') return value.split(' ').filter((scope) => scope !== '');
   if (Array.isArray(value)) return value.filter((scope) => typeof scope === 'string');

@@ -102,7 +102,8 @@ export class Tokens {
     if (typeof nbf === 'number' && nbf * 1000 > now + clockMilliseconds) return `it is valid from ${timeText(nbf)} on`;
     if (issuer !== '' && (typeof iss !== 'string' || withoutSlash(iss) !== withoutSlash(issuer)))
       return `its issuer is ${quoted(iss)}, not '${issuer}'`;
-    const audience: readonly unknown[] = Array.isArray(aud) ? aud : [aud];
+    // As in RabbitMQ, a text may name several audiences.
+    const audience: readonly unknown[] = Array.isArray(aud) ? aud : typeof aud === 'string' ? aud.split(' ') : [];
     if (checksAudience && !audience.includes(resourceServerId))
       return `its audience is ${quoted(aud)}, without '${resourceServerId}'`;
     return null;

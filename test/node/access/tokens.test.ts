@@ -77,6 +77,8 @@ describe('a token', () => {
       [{ iss: 'https://other.example' }, 'its issuer is "https://other.example"'],
       [{ iss: undefined }, 'its issuer is not named'],
       [{ aud: 'other' }, `its audience is "other", without '${cluster}'`],
+      [{ aud: `other ${cluster}-2` }, 'its audience is'],
+      [{ aud: [`other ${cluster}`] }, 'its audience is'],
       [{ aud: undefined }, 'its audience is not named'],
       [{ exp: now - 1 }, 'it has expired'],
       [{ exp: undefined }, 'no time of expiry'],
@@ -85,7 +87,8 @@ describe('a token', () => {
       [{ sub: undefined }, 'it names no user'],
     ];
     for (const [changes, reason] of wrong) expect(await check(provider.token('', { ...changes }))).toContain(reason);
-    expect(await check(provider.token('', { aud: cluster }))).toMatchObject({ user: 'alice' });
+    for (const aud of [cluster, `other ${cluster}`])
+      expect(await check(provider.token('', { aud }))).toMatchObject({ user: 'alice' });
   });
 
   it('is refused if it expires after it was taken', async () => {
@@ -196,6 +199,15 @@ describe('scopes', () => {
     expect(all({ scope: { [cluster]: ['read:a/b'], other: ['write:*/*'] } })).toEqual(['read:a/b']);
     expect(tagsOf(['tag:administrator', 'read:*/*'])).toEqual(['administrator']);
     expect(scopesOf({ scope: Array.from({ length: 3000 }, (_, at) => `${cluster}.read:a/${at}`) }, rules)).toBeNull();
+  });
+
+  it.each([
+    ['https://example.com/roles', { 'https://example.com/roles': ['reader'] }],
+    ['https://example.com/app.roles', { 'https://example.com/app': { roles: ['reader'] } }],
+    ['resource_access.shop.eu.roles', { resource_access: { 'shop.eu': { roles: ['reader'] } } }],
+  ])('come from %s, though names in that path have dots', (path, claims) => {
+    expect(scopesOf(claims, { ...rules, additionalKeys: [path] })).toEqual(['read:*/*']);
+    expect(scopesOf(claims, rules)).toEqual([]);
   });
 
   it('get no wildcard and no further part from a claim', () => {
