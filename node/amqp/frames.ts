@@ -68,6 +68,8 @@ export function encodeFrame(type: number, channel: number, payload: Buffer): Buf
 export class FrameReader {
   /** The largest accepted payload. */
   payloadBytesMax: number;
+  /** A method on channel 0 may have this payload, even beyond `payloadBytesMax`: a client cannot split a method with a token. */
+  secretBytesMax = 0;
   readonly #sink: FrameSink;
   #held: Buffer = Buffer.alloc(0);
   #heldBytes = 0;
@@ -158,6 +160,7 @@ export class FrameReader {
     else {
       const size = readU32(bytes, at + 3);
       if (size <= this.payloadBytesMax) return true;
+      if (size <= this.secretBytesMax && type === FrameType.method && bytes.readUInt16BE(at + 1) === 0) return true;
       this.#break(bytes, at, at, `frame too large, ${size} bytes of payload, at most ${this.payloadBytesMax}`);
     }
     return false;

@@ -13,7 +13,7 @@ export interface AmqpOptions {
   readonly closeMilliseconds: number;
   /** A connection is closed when its socket takes none of the waiting bytes for this time. 0: never. */
   readonly sendTimeoutMilliseconds: number;
-  /** Largest frame before connection.tune-ok. */
+  /** Largest frame before connection.tune-ok, and with a new token after it. */
   readonly handshakeFrameMax: number;
   /** Bytes a connection may send before it has logged in. */
   readonly preAuthBytesMax: number;

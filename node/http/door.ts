@@ -2,6 +2,7 @@
 
 import type { RequestDoor } from '../door.ts';
 import { readPort } from '../process/listen-check.ts';
+import { tokenBytesMax } from '../settings/oauth.ts';
 
 export const httpDoor: RequestDoor = {
   kind: 'requests',
@@ -19,6 +20,7 @@ export const httpDoor: RequestDoor = {
       requestMilliseconds: settings['http.request.seconds'] * 1000,
       proxies: settings['proxies.http'],
       ui: {
+        tokenBytesMax: tokenBytesMax(settings),
         milliseconds: settings['http.live.milliseconds'],
         streamsMax: settings['http.live.streams.max'],
         streamsOfLoginMax: settings['http.live.streams.login.max'],

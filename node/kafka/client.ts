@@ -22,6 +22,8 @@ export interface KafkaOptions extends BatchLimits {
   readonly createsTopics: boolean;
   /** Whether clients may log in by the token of an OAuth 2 provider. */
   readonly takesTokens?: boolean;
+  /** A request before the login may be larger by this much. */
+  readonly tokenBytesMax?: number;
   /** Where clients find this node: HOST:PORT by the name of their door. Without a host it is the one that the client has reached. */
   readonly addresses: Readonly<Record<string, string>>;
   /** The port for clients outside of the nodes' network; 0: none. */

@@ -5,6 +5,7 @@ import { ownAddresses } from '../process/door-address.ts';
 import { readPort } from '../process/listen-check.ts';
 import type { Settings } from '../settings/index.ts';
 import { batchLimits } from '../settings/kafka.ts';
+import { tokenBytesMax } from '../settings/oauth.ts';
 
 const portsOf = (settings: Settings): DoorPort[] => [
   {
@@ -76,6 +77,7 @@ export const kafkaDoor: ConnectionDoor = {
       partitions: settings['kafka.partitions'],
       createsTopics: settings['kafka.auto.create'] === 'on',
       takesTokens: settings['auth.backends'].includes('oauth2'),
+      tokenBytesMax: tokenBytesMax(settings),
       groups: {
         membersMax: settings['kafka.group.members.max'],
         // One entry carries a command, beside others.

@@ -53,6 +53,7 @@ import { createRecordFormat } from '../records/keyed.ts';
 import { clusterLimits, type JoinConfig, type NodeConfig, type Settings } from '../settings/config.ts';
 import { encryptionKeys } from '../settings/encryption.ts';
 import { batchLimits } from '../settings/kafka.ts';
+import { tokenBytesMax } from '../settings/oauth.ts';
 import { answerCheckups } from '../statistics/checkup.ts';
 import type { Finding } from '../statistics/counts.ts';
 import { type Measures, ProcessWatch } from '../statistics/measures.ts';
@@ -298,6 +299,7 @@ class Parts implements NodeParts {
       wall: () => ports.clock.wall(),
       access: () => cluster.metadata.access,
       takesUsers: users.takesUsers,
+      tokenBytesMax: tokenBytesMax(settings),
     });
     const entrance = new Entrance(users, ports.clock, log, audit?.note);
     const authentication = new Authentication(

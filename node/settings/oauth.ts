@@ -3,7 +3,7 @@
 import { algorithms } from '../access/tokens/jwt.ts';
 import { defaultKeyTimes } from '../access/tokens/provider.ts';
 import { providerUrl } from '../access/tokens/provider-url.ts';
-import { choice, common, integer, list, path, secret, type Table, text } from './spec.ts';
+import { bytes, choice, common, integer, KiB, list, MiB, path, secret, type Table, text, type Values } from './spec.ts';
 
 const urlPattern = new RegExp(`^$|${providerUrl.source}`);
 const url = (doc: string) => text('', urlPattern, 'an address with https:// (http:// on this machine only)', doc);
@@ -53,6 +53,12 @@ export const oauthSettings = {
     /^[^,]{1,255}$/,
     'names of claims, separated by commas',
     "claims that have the user's name; after them sub and client_id count",
+  ),
+  'oauth.token.bytes.max': bytes(
+    64 * KiB,
+    1 * KiB,
+    1 * MiB,
+    'largest token; a client may send that much more before its login',
   ),
   'oauth.verify.aud': choice('true', ['true', 'false'], 'false: tokens for any audience are taken'),
   'oauth.algorithms': list(
@@ -112,3 +118,7 @@ export const oauthSettings = {
   'oauth.token.endpoint': url('where this node gets the token of a browser; default: what oauth.issuer tells'),
   'oauth.token.parameters': parameters('further parameters of that address'),
 } as const satisfies Table;
+
+/** The bytes that a door allows for a token, beside the rest of a login; 0: the node takes no tokens. */
+export const tokenBytesMax = (settings: Values<typeof oauthSettings>): number =>
+  settings['auth.backends'].includes('oauth2') ? settings['oauth.token.bytes.max'] : 0;

@@ -293,6 +293,11 @@ management.oauth_authorization_endpoint_params.resource = rabbitmq
     expect(errorOf(plain)).toMatch(/with https:/);
   });
 
+  it('raises the limit of tokens by initial_frame_max, and never lowers it', () => {
+    const limit = (bytes: number) => settingsOf(`initial_frame_max = ${bytes}`)['oauth.token.bytes.max'];
+    expect([4096, 131_072, 2 ** 30].map(limit)).toEqual([65_536, 131_072, 2 ** 20]);
+  });
+
   it('counts the last of two lines with the same key', () => {
     expect(settingsOf('heartbeat = 5\nheartbeat = 6')['amqp.heartbeat.seconds']).toBe(6);
   });

@@ -53,6 +53,7 @@ export function createTokens(
     scopePrefix: settings['oauth.scope.prefix'],
     additionalKeys: words(settings['oauth.additional.scopes.key']),
     aliases: new Map(settings['oauth.scope.aliases'].map(split).map(([name, scopes]) => [name, words(scopes)])),
+    bytesMax: settings['oauth.token.bytes.max'],
     checksAudience: settings['oauth.verify.aud'] === 'true',
     algorithms: settings['oauth.algorithms'],
     defaultKey: settings['oauth.default.key'],

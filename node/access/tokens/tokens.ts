@@ -15,6 +15,7 @@ import { createGrant, type ScopeRules, scopesOf, tagsOf } from './scopes.ts';
 export interface TokenRules extends ScopeRules {
   /** '': tokens of any issuer whose key is known. */
   readonly issuer: string;
+  readonly bytesMax: number;
   readonly checksAudience: boolean;
   readonly algorithms: readonly string[];
   /** The key of tokens that name none; '': any. */
@@ -26,6 +27,7 @@ export interface TokenRules extends ScopeRules {
 /** No record of the cluster has this uid, so a token never gets the permissions of a user with the same name. */
 const noUid = 0;
 const rememberedMax = 10_000;
+const rememberedBytesMax = 32 * 1024 * 1024;
 /** How much the provider's clock may be ahead. */
 const clockMilliseconds = 60_000;
 const userLengthMax = 255;
@@ -35,6 +37,7 @@ export class Tokens {
   readonly #rules: TokenRules;
   readonly #clock: Pick<Clock, 'wall'>;
   readonly #remembered = new Map<string, Principal>();
+  #rememberedBytes = 0;
   #version = 0;
 
   constructor(rules: TokenRules, provider: Provider, clock: Pick<Clock, 'wall'>) {
@@ -50,6 +53,9 @@ export class Tokens {
 
   /** Returns the user that a token stands for. It may have to wait for the provider's keys. */
   async check(text: string): Promise<Outcome<Principal>> {
+    const { bytesMax } = this.#rules;
+    if (text.length > bytesMax)
+      return refusedLogin(`the token has ${text.length} bytes, more than ${bytesMax} (oauth.token.bytes.max)`);
     const known = this.#recall(text);
     if (known !== null) return { ok: true, value: known };
     const token = readToken(text);
@@ -58,14 +64,26 @@ export class Tokens {
     if (problem !== null) return refusedLogin(`the token is refused: ${problem}`);
     const principal = this.#principalOf(token.claims);
     if (typeof principal === 'string') return refusedLogin(`the token is refused: ${principal}`);
-    this.#remembered.set(text, principal);
-    if (this.#remembered.size > rememberedMax) this.#remembered.delete(this.#remembered.keys().next().value!);
+    this.#remember(text, principal);
     return { ok: true, value: principal };
+  }
+
+  #remember(text: string, principal: Principal): void {
+    if (!this.#remembered.has(text)) this.#rememberedBytes += text.length;
+    this.#remembered.set(text, principal);
+    for (const oldest of this.#remembered.keys()) {
+      if (this.#remembered.size <= rememberedMax && this.#rememberedBytes <= rememberedBytesMax) break;
+      this.#remembered.delete(oldest);
+      this.#rememberedBytes -= oldest.length;
+    }
   }
 
   #recall(text: string): Principal | null {
     const { version } = this.provider;
-    if (version !== this.#version) this.#remembered.clear();
+    if (version !== this.#version) {
+      this.#remembered.clear();
+      this.#rememberedBytes = 0;
+    }
     this.#version = version;
     const principal = this.#remembered.get(text);
     if (principal === undefined || principal.grant!.expiresAt <= this.#clock.wall()) return null;

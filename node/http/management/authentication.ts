@@ -15,7 +15,7 @@ import type { Log } from '../../process/log.ts';
 import { clientAddress } from '../client-address.ts';
 import { isLocalName, senderOf } from '../ui/origin.ts';
 import type { ProviderLogin } from '../ui/provider-login.ts';
-import type { Session, Sessions } from '../ui/sessions.ts';
+import { cookieLengthMax, type Session, type Sessions } from '../ui/sessions.ts';
 
 /**
  * The header that the web UI sends, so that the browser does not ask for a password itself. `live`: an automatic request, which does not renew the
@@ -78,10 +78,12 @@ export class Authentication {
 
   /** Returns the session of a request's cookie, or null. */
   session(request: IncomingMessage): Session | null {
-    const { headers } = request;
-    const start = `${this.#nameFor(request)}=`;
-    const found = (headers.cookie ?? '').split(/; */).find((cookie) => cookie.startsWith(start));
-    const session = found === undefined ? null : this.sessions.read(found.slice(start.length));
+    const cookies = cookiesOf(request);
+    let token = '';
+    // A part that is not full is the last one. Those behind it are left from an earlier session.
+    for (let part = 0; token.length === part * cookieLengthMax; part++)
+      token += cookies.get(this.#nameFor(request, part)) ?? '';
+    const session = token === '' ? null : this.sessions.read(token);
     if (session === null || !this.#loopbackUsers.includes(session.principal.user)) return session;
     return isLoopback(clientAddress(request)) ? session : null;
   }
@@ -118,16 +120,22 @@ export class Authentication {
     return principal;
   }
 
-  /** Returns the header that sets the session's cookie. `token` null: deletes the cookie. */
-  cookieFor(request: IncomingMessage, token: string | null): string {
+  /** Returns the headers that set the session's cookies, and delete further ones. `token` null: deletes them all. */
+  cookieFor(request: IncomingMessage, token: string | null): string[] {
+    const [text, cookies] = [token ?? '', cookiesOf(request)];
     const secure = isSecure(request) ? '; Secure' : '';
-    const end = token === null ? '; Max-Age=0' : '';
-    return `${this.#nameFor(request)}=${token ?? ''}; Path=/; HttpOnly; SameSite=Strict${secure}${end}`;
+    const headers: string[] = [];
+    for (let part = 0; part * cookieLengthMax <= text.length || cookies.has(this.#nameFor(request, part)); part++) {
+      const value = text.slice(part * cookieLengthMax, (part + 1) * cookieLengthMax);
+      const end = value === '' ? '; Max-Age=0' : '';
+      headers.push(`${this.#nameFor(request, part)}=${value}; Path=/; HttpOnly; SameSite=Strict${secure}${end}`);
+    }
+    return headers;
   }
 
   /** Browsers do not let a plain page replace a secure cookie of the same name, so each has its own. */
-  #nameFor(request: IncomingMessage): string {
-    return isSecure(request) ? `${this.sessions.cookie}-tls` : this.sessions.cookie;
+  #nameFor(request: IncomingMessage, part: number): string {
+    return `${this.sessions.cookie}${isSecure(request) ? '-tls' : ''}${part === 0 ? '' : `-${part}`}`;
   }
 
   /** Throws if a user of `loopback.users` has not used the machine's address or name. */
@@ -177,6 +185,12 @@ export class Authentication {
     this.#log.warn(refusedLogin(user, remoteAddress, error), 'login refused');
     return new BrokerError('login-refused', 'Login failed');
   }
+}
+
+/** The first cookie of a name counts. */
+function cookiesOf({ headers }: IncomingMessage): ReadonlyMap<string, string> {
+  const cookies = (headers.cookie ?? '').split(/; */).reverse();
+  return new Map(cookies.map((cookie) => cookie.split('=', 2) as [string, string]));
 }
 
 const notForPages = () => new BrokerError('access-refused', 'web pages of other sites may change nothing here');

@@ -23,6 +23,8 @@ export interface SessionsContext {
   readonly idleMilliseconds: number;
   /** False: only holders of tokens may be signed in. */
   readonly takesUsers?: boolean;
+  /** A session may be longer than one cookie by this much, for the scopes of a large token. */
+  readonly tokenBytesMax?: number;
   /** Milliseconds since 1970. */
   wall(): number;
   /** The cluster's users. Called for each use, because the result is replaced when the node restores its metadata. */
@@ -43,8 +45,8 @@ const lifeMillisecondsMax = 24 * 3_600_000;
 const renewalMilliseconds = 60_000;
 /** How much the clocks of nodes may differ. */
 const clockMilliseconds = 60_000;
-/** Browsers drop cookies of more than 4096 characters. */
-const tokenLengthMax = 3900;
+/** Browsers drop cookies of more than 4096 characters. A longer session takes several. */
+export const cookieLengthMax = 3900;
 const closedMax = 10_000;
 
 export class Sessions {
@@ -53,10 +55,12 @@ export class Sessions {
   readonly #context: SessionsContext;
   /** The first one signs. */
   readonly #keys: readonly Buffer[];
+  readonly #lengthMax: number;
   readonly #closed = new Set<string>();
 
   constructor(context: SessionsContext) {
     this.#context = context;
+    this.#lengthMax = cookieLengthMax + (context.tokenBytesMax ?? 0);
     this.cookie = `warren-${context.clusterId.replaceAll('-', '').slice(0, 12)}`;
     const secrets = [context.secret === '' ? randomBytes(32) : context.secret, ...(context.otherSecrets ?? [])];
     this.#keys = secrets.map((secret) =>
@@ -77,13 +81,16 @@ export class Sessions {
   open(principal: Principal): string {
     const now = this.#context.wall();
     const token = this.#tokenOf({ id: randomBytes(12).toString('base64url'), principal, openedAt: now, usedAt: now });
-    if (token.length <= tokenLengthMax) return token;
-    throw new BrokerError('not-allowed', 'the scopes of this user are too long for the cookie of a browser');
+    if (token.length <= this.#lengthMax) return token;
+    throw new BrokerError(
+      'not-allowed',
+      'the scopes of this user are too long for a login of the web UI (oauth.token.bytes.max)',
+    );
   }
 
   /** Returns the session of a token. Null: there is none, or it has ended. */
   read(token: string): Session | null {
-    if (token.length > tokenLengthMax) return null;
+    if (token.length > this.#lengthMax) return null;
     const [text = '', signature = ''] = token.split('.');
     const content = parse(text);
     if (content === null) return null;

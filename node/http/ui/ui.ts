@@ -23,6 +23,8 @@ import type { Session } from './sessions.ts';
 export interface UiOptions extends LiveOptions {
   /** Longest answer within a stream, in characters. */
   readonly answerLengthMax: number;
+  /** A password may be a token of this size. */
+  readonly tokenBytesMax: number;
 }
 
 export interface UiSources {
@@ -123,7 +125,7 @@ export class Ui {
     if (senderOf(request.headers) === 'other page')
       throw new BrokerError('access-refused', 'web pages of other sites may not sign in here');
     const { authentication } = this.#management();
-    const { user, password } = await readCredentials(request);
+    const { user, password } = await readCredentials(request, credentialsBytesMax + this.#options.tokenBytesMax);
     const principal = await authentication.login(user, password, request);
     if (!mayDo(principal, watching))
       throw new BrokerError('access-refused', `user '${user}' needs the tag management for this`);
@@ -148,7 +150,7 @@ export class Ui {
     const principal = await authentication.loginByToken(token, request);
     checkTag(principal, watching);
     const session = authentication.cookieFor(request, authentication.sessions.open(principal));
-    const cookies = [session, `${cookie}=; Path=/; Max-Age=0; HttpOnly; SameSite=Lax`];
+    const cookies = [...session, `${cookie}=; Path=/; Max-Age=0; HttpOnly; SameSite=Lax`];
     response.writeHead(303, { location: `../../${hash}`, 'set-cookie': cookies, 'cache-control': 'no-store' }).end();
   }
 
@@ -191,12 +193,13 @@ export class Ui {
 
 async function readCredentials(
   request: IncomingMessage,
+  bytesMax: number,
 ): Promise<{ readonly user: string; readonly password: string }> {
   let text = '';
   request.setEncoding('utf8');
   for await (const piece of request) {
     text += piece;
-    if (text.length > credentialsBytesMax) throw new BrokerError('content-too-large', 'name and password are too long');
+    if (text.length > bytesMax) throw new BrokerError('content-too-large', 'name and password are too long');
   }
   let given: unknown;
   try {

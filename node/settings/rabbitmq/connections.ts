@@ -99,7 +99,6 @@ export const connectionRules: Rules = {
   heartbeat: to('amqp.heartbeat.seconds'),
   frame_max: (value, ...more) =>
     value === '0' ? { sets: [['amqp.frame.bytes.max', '16MiB']] } : size('amqp.frame.bytes.max')(value, ...more),
-  initial_frame_max: unused('frame_max counts from the start'),
   channel_max: limit('amqp.channels.max', '65535', ['0', 'infinity']),
   max_channels_per_connection: limit('amqp.channels.max', '65535', ['0', 'infinity']),
   max_connections: limit('amqp.connections.max', '1000000'),

@@ -1,5 +1,7 @@
 // Keys of rabbitmq.conf: who may log in, and tokens of an OAuth 2 provider.
 
+import { oauthSettings } from '../oauth.ts';
+import { readSize } from '../spec.ts';
 import { type Rule, type Rules, same, to, unused, usually } from './rule.ts';
 
 const backends: Readonly<Record<string, string>> = {
@@ -34,6 +36,13 @@ const alias: Rule = (value, others, rest) => {
   return { sets: [['oauth.scope.aliases', `${name}=${scopes.replaceAll(',', '%2C')}`]] };
 };
 
+/** RabbitMQ needs this key for large tokens. Here it only raises their limit. */
+const firstFrame: Rule = (value) => {
+  const { default: usual, max } = oauthSettings['oauth.token.bytes.max'];
+  const bytes = readSize(value) ?? 0;
+  return bytes > usual ? { sets: [['oauth.token.bytes.max', `${Math.min(bytes, max)}`]] } : same;
+};
+
 const oneOnly = unused('tokens of one provider, for one resource server, are taken: auth_oauth2.issuer names it');
 const alwaysChecked = "the provider's certificate is always checked";
 
@@ -50,6 +59,7 @@ const parameter =
 export const oauthRules: Rules = {
   'auth_backends.': backend,
   'http_dispatch.auth_backends.': httpBackend,
+  initial_frame_max: firstFrame,
   'auth_oauth2.resource_server_id': to('oauth.resource.server.id'),
   'auth_oauth2.resource_server_type': unused('permissions in authorization_details are not read: use scopes'),
   'auth_oauth2.scope_prefix': to('oauth.scope.prefix'),

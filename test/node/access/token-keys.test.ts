@@ -17,6 +17,7 @@ const rules = {
   scopePrefix: 'shop.',
   additionalKeys: [],
   aliases: new Map(),
+  bytesMax: 4096,
   checksAudience: false,
   algorithms,
   defaultKey: '',

@@ -17,6 +17,7 @@ const rules = {
   scopePrefix: `${cluster}.`,
   additionalKeys: ['realm_access.roles'],
   aliases: new Map([['reader', [`${cluster}.read:*/*`]]]),
+  bytesMax: 4096,
   checksAudience: true,
   algorithms,
   defaultKey: '',
