@@ -370,6 +370,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     // A frame-max of 0 means that the client sets no limit.
     this.writer.frameBytesMax = method.frameMax === 0 ? frameMax : method.frameMax;
     this.#reader.payloadBytesMax = this.writer.frameBytesMax - frameOverheadBytes;
+    if (this.#principal?.grant !== undefined) this.#reader.secretBytesMax = this.#options.handshakeFrameMax;
     this.#channelMax = method.channelMax === 0 ? channelMax : method.channelMax;
     this.#heartbeatSeconds = method.heartbeat;
     this.#host.startHeartbeats(method.heartbeat);

@@ -3,7 +3,13 @@
 //
 // State owned: its servers, one for each address.
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+  maxHeaderSize as usualHeaderSize,
+} from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { ListenAddress, OsNet } from '../../cluster/index.ts';
 import { internalError } from '../bulkhead/bulkhead.ts';
@@ -77,8 +83,10 @@ export class HttpServer implements OpenDoor {
   }
 
   async listen(address: ListenAddress, net: OsNet, { protocol, hasTls }: DoorPort): Promise<number> {
-    const { connectionsMax, idleMilliseconds, requestMilliseconds } = this.#options;
-    const limits = { requestTimeout: requestMilliseconds, headersTimeout: headersMilliseconds };
+    const { connectionsMax, idleMilliseconds, requestMilliseconds, ui } = this.#options;
+    // Basic authentication has a token in base64.
+    const maxHeaderSize = usualHeaderSize + Math.ceil((ui.tokenBytesMax * 4) / 3);
+    const limits = { requestTimeout: requestMilliseconds, headersTimeout: headersMilliseconds, maxHeaderSize };
     const handler = this.#behindProxies(this.#handlers[protocol]!);
     const handle = async (request: IncomingMessage, response: ServerResponse) => {
       try {

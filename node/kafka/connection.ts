@@ -28,7 +28,7 @@ import { Turns } from './turns.ts';
 import { Malformed, MessageReader } from './wire/reader.ts';
 import { MessageWriter } from './wire/writer.ts';
 
-/** Largest request before the login. */
+/** Largest request before the login, without a token. */
 const greetingBytesMax = 8 * 1024;
 /** Batches of one producer that are stored at the same time. */
 const togetherMax = 64;
@@ -103,6 +103,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     host: SocketHost,
   ) {
     this.options = options;
+    this.#frames.bytesMax += options.tokenBytesMax ?? 0;
     this.coordinator = coordinator;
     this.counters = counters;
     this.#assembly = assembly;
