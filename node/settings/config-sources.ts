@@ -238,7 +238,7 @@ class Reader {
 
   #readRabbitEntries(entries: readonly RabbitEntry[], path: string, values: Values, outside: Values): void {
     const { problems, settings, unused } = readRabbit(entries, {
-      isGiven: (key) => values.has(key) || outside.has(key),
+      given: (key) => (outside.get(key) ?? values.get(key))?.value,
       variable: (name) => this.#sources.environment[name],
       readFile: (name) => this.#readOnlyLine(resolve(dirname(path), name)),
     });

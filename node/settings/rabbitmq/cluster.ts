@@ -11,7 +11,7 @@ const noTags = 'nodes and clusters have a name, and no tags';
 
 /** A node that starts alone, though it was meant to be one of several, would take messages that the others never see. */
 function formation(others: Others): Reading {
-  if (others.isGiven('cluster.nodes') || others.isGiven('cluster.join')) return same;
+  if ((others.given('cluster.nodes') ?? others.given('cluster.join')) !== undefined) return same;
   const hosts = others.family('cluster_formation.classic_config.nodes.').map((node) => node.replace(/^.*@/, ''));
   const backend = others.value('cluster_formation.peer_discovery_backend') ?? 'classic_config';
   if (backend.endsWith('classic_config') && hosts.length < 2) return same;

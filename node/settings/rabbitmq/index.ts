@@ -37,10 +37,7 @@ function nameOf(key: string): string | undefined {
 
 export const isRabbitKey = (key: string): boolean => nameOf(key) !== undefined;
 
-export interface Surroundings extends Outside {
-  /** Whether a setting is given elsewhere. */
-  readonly isGiven: (key: Key) => boolean;
-}
+export type Surroundings = Outside & Pick<Others, 'given'>;
 
 /** A setting that follows from a line. */
 export interface RabbitSetting {
@@ -72,7 +69,7 @@ export function readRabbit(entries: readonly RabbitEntry[], surroundings: Surrou
   const others: Others = {
     value: (key) => values.get(key),
     family: (beginning) => [...values].filter(([key]) => key.startsWith(beginning)).map(([, value]) => value),
-    isGiven: surroundings.isGiven,
+    given: surroundings.given,
   };
   for (const [key, value] of values) {
     const entry = last.get(key)!;

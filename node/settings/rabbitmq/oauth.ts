@@ -1,5 +1,6 @@
 // Keys of rabbitmq.conf: who may log in, and tokens of an OAuth 2 provider.
 
+import type { Key } from '../index.ts';
 import { oauthSettings } from '../oauth.ts';
 import { readSize } from '../spec.ts';
 import { type Rule, type Rules, same, to, unused, usually } from './rule.ts';
@@ -43,7 +44,22 @@ const firstFrame: Rule = (value) => {
   return bytes > usual ? { sets: [['oauth.token.bytes.max', `${Math.min(bytes, max)}`]] } : same;
 };
 
-const oneOnly = unused('tokens of one provider, for one resource server, are taken: auth_oauth2.issuer names it');
+const oneOnly =
+  'Warren takes tokens of one provider, for one resource server: name them with auth_oauth2.issuer (or auth_oauth2.jwks_uri) and auth_oauth2.resource_server_id';
+
+/** Providers and resource servers by name. A node that takes tokens cannot start if the file has only these. */
+const named: Rule = (_, others) => {
+  const takesTokens =
+    others.given('auth.backends')?.includes('oauth2') ??
+    others.family('auth_backends.').some((name) => backends[name] === 'oauth2');
+  const has = (key: Key, ofRabbit: string) =>
+    others.given(key) !== undefined || others.family(`auth_oauth2.${ofRabbit}`).length > 0;
+  const hasKeys =
+    has('oauth.issuer', 'issuer') || has('oauth.jwks.uri', 'jwks_ur') || has('oauth.signing.keys', 'signing_keys.');
+  const isComplete = hasKeys && has('oauth.resource.server.id', 'resource_server_id');
+  return takesTokens && !isComplete ? { error: oneOnly } : { unused: oneOnly };
+};
+
 const alwaysChecked = "the provider's certificate is always checked";
 
 const ofUi =
@@ -83,7 +99,10 @@ export const oauthRules: Rules = {
   'auth_oauth2.https.verify': usually(['verify_peer'], alwaysChecked),
   'auth_oauth2.https.hostname_verification': usually(['wildcard'], alwaysChecked),
   'auth_oauth2.https.': unused(alwaysChecked),
-  'auth_oauth2.': oneOnly,
+  'auth_oauth2.oauth_providers.': named,
+  'auth_oauth2.default_oauth_provider': named,
+  'auth_oauth2.resource_servers.': named,
+  'auth_oauth2.': unused(oneOnly),
 
   'management.oauth_enabled': (value) =>
     ['true', 'false'].includes(value) ? same : { error: 'must be true or false' },

@@ -18,7 +18,8 @@ export interface Others {
   readonly value: (key: string) => string | undefined;
   /** The values of all keys that begin with this text. */
   readonly family: (beginning: string) => readonly string[];
-  readonly isGiven: (key: Key) => boolean;
+  /** The value of a setting that is given under Warren's own name. */
+  readonly given: (key: Key) => string | undefined;
 }
 
 /** `rest`: the end of the key, if its name in the table ends with a dot. */
