@@ -30,7 +30,8 @@ x-environment: &environment
   WARREN_CLUSTER_SECRET: ${WARREN_CLUSTER_SECRET:-development-only-secret}
   WARREN_DEFAULT_USER: ${WARREN_DEFAULT_USER:-guest}
   WARREN_DEFAULT_PASSWORD: ${WARREN_DEFAULT_PASSWORD:-guest}
-  # "guest" too may come from outside its container, since the ports are published to nobody but this machine.
+  # "guest" too may come from outside its container, since the ports are published to nobody but this machine. While its password is
+  # "guest", so may Kafka's clients without a login.
   WARREN_LOOPBACK_USERS: ""
   WARREN_LOG_FORMAT: ${WARREN_LOG_FORMAT:-pretty}
 

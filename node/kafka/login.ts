@@ -1,4 +1,4 @@
-// How clients log in: by a user's name and password, or by a proof that they know it; or without both, from a program on the node's own machine. PURE.
+// How clients log in: by a user's name and password, or by a proof that they know it; or without both, as `guest`. PURE.
 //
 //   PLAIN     one token: another identity, user and password, with NUL between them
 //   OAUTHBEARER  one (RFC 7628): n,,  auth=Bearer TOKEN  vhost=SHOP, with a byte 1 after each; without vhost it is '/'
@@ -55,7 +55,7 @@ export const mechanismsFor = (takesTokens: boolean): readonly string[] =>
 export const beginExchange = (mechanism: string, context: LoginContext): Exchange | null =>
   Object.hasOwn(exchanges, mechanism) ? exchanges[mechanism]!(context) : null;
 
-/** Logs in the guest, if that user still has its first password. */
+/** Logs in the guest by its first password. So a client without a login gets in exactly where one with that known password does (`loopback.users`). */
 export const logInGuest = (broker: BrokerApi, remoteAddress: string, reply: Reply<Login>): (() => void) =>
   broker.login(guest, guest, remoteAddress, (outcome) =>
     reply(

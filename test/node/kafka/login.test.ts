@@ -1,8 +1,9 @@
-// Which user and virtual host a name means, for each mechanism of SASL that sends one.
+// Which user and virtual host a name means, for each mechanism of SASL that sends one; who gets in without a login.
 
 import { expect, test } from 'vitest';
 import type { BrokerApi } from '../../../node/broker/api.ts';
-import { beginExchange } from '../../../node/kafka/login.ts';
+import { SettingsUser } from '../../../node/broker/logins.ts';
+import { beginExchange, logInGuest } from '../../../node/kafka/login.ts';
 
 const tokens = {
   PLAIN: (name: string) => `\0${name}\0secret`,
@@ -32,3 +33,18 @@ test.each([
   exchange.take(Buffer.from(tokens[mechanism](name)), () => {});
   expect(asked).toEqual([user]);
 });
+
+test.each([
+  { password: 'guest', loopbackUsers: ['guest'], from: ['127.0.0.1:1'] },
+  { password: 'guest', loopbackUsers: [], from: ['127.0.0.1:1', '192.0.2.1:1'] },
+  { password: 'changed', loopbackUsers: [], from: [] },
+])(
+  "a client without a login gets in from $from if guest's password is $password and loopback.users is $loopbackUsers",
+  ({ password, loopbackUsers, from }) => {
+    const broker = new SettingsUser({ defaultUser: 'guest', defaultPassword: password, loopbackUsers });
+    const welcome: string[] = [];
+    for (const address of ['127.0.0.1:1', '192.0.2.1:1'])
+      logInGuest(broker as unknown as BrokerApi, address, ({ ok }) => ok && welcome.push(address));
+    expect(welcome).toEqual(from);
+  },
+);
