@@ -83,7 +83,10 @@ export async function parseDocument(given: Buffer, what: string, limits: BodyLim
   const bytes = decoded(given, what);
   if (bytes.toString('latin1', 0, 1024).trim() === '')
     throw badRequest(`${what} is empty: definitions are a JSON object`);
-  return sectionsOf(new JsonParts(bytes, turns, what), limits, turns);
+  const parts = new JsonParts(bytes, turns, what);
+  // RabbitMQ 3.10 takes such commas, so files that were written by hand have them.
+  await parts.dropLastCommas();
+  return sectionsOf(parts, limits, turns);
 }
 
 async function sectionsOf(parts: JsonParts, limits: BodyLimits, turns: Turns): Promise<Document> {

@@ -17,6 +17,9 @@ const code = {
   objectEnd: 0x7d,
 } as const;
 
+/** A comma after one of these follows no value. */
+const beforeValue: readonly number[] = [code.listStart, code.objectStart, code.comma, code.colon];
+
 /** Bytes scanned between two looks at the clock. */
 const bytesPerLook = 64 * 1024;
 
@@ -33,7 +36,7 @@ export interface Part {
 }
 
 export class JsonParts {
-  readonly #bytes: Buffer;
+  #bytes: Buffer;
   readonly #turns: Turns;
   readonly #what: string;
 
@@ -42,6 +45,25 @@ export class JsonParts {
     this.#bytes = bytes;
     this.#turns = turns;
     this.#what = what;
+  }
+
+  /** Replaces each comma after a last item or field by a space, in a copy of the text. Errors keep their line and column. */
+  async dropLastCommas(): Promise<void> {
+    const bytes = Buffer.from(this.#bytes);
+    let isInText = false;
+    for (let at = 0, lookAt = bytesPerLook; at < bytes.length; at++) {
+      if (bytes[at] === code.quote) isInText = !isInText;
+      else if (isInText && bytes[at] === code.backslash) at++;
+      else if (!isInText && bytes[at] === code.comma) {
+        const next = bytes[this.#afterSpace(at + 1)];
+        const isLast = next === code.listEnd || next === code.objectEnd;
+        if (isLast && !beforeValue.includes(this.#bytes[this.#beforeSpace(at)]!)) bytes[at] = 0x20;
+      }
+      if (at < lookAt) continue;
+      if (this.#turns.isOver) await this.#turns.next();
+      lookAt = at + bytesPerLook;
+    }
+    this.#bytes = bytes;
   }
 
   /** Returns the fields of the text's object in their order; a name may come twice. Throws if the text is not an object. */

@@ -75,7 +75,7 @@ test.each([
 });
 
 test.each<[string, RegExp]>([
-  ['{"queues": [],}', /^definitions\.file = ".*": the file is no JSON: line 1, column 14 has a comma before '}'/],
+  ['{"queues": [],,}', /^definitions\.file = ".*": the file is no JSON: line 1, column 15 has ','/],
   [
     '{"queues": [{"name": "a"}], "users": [{"name": "b"}]}',
     /nothing was changed: users\[0\]: tags are missing.*; queues\[0\]/,

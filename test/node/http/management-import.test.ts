@@ -71,6 +71,26 @@ describe('definitions', () => {
     await expect(readDocument(request(body, type), limits, turns)).rejects.toThrow(reason);
   });
 
+  it('may have a comma after the last item or field, as for RabbitMQ 3.10, and their texts stay whole', async () => {
+    const json = '{"queues": [\n{"name": "a,]\\",}", "b": [1, [],],} ,\r\n\t], "users": [{},],\n}';
+    for (const some of [limits, narrow])
+      expect(await contents(await readDocument(request(json), some, turns))).toEqual({
+        queues: [{ name: 'a,]",}', b: [1, []] }],
+        users: [{}],
+      });
+  });
+
+  it.each([
+    ['{"a": [,]}', 8],
+    ['{,}', 2],
+    ['{"a": [1,,]}', 10],
+    ['{"a": [{"b": ,}]}', 14],
+    ['{"a": [1,], "b": [x]}', 19],
+  ])('%s are refused at column %i', async (json, column) => {
+    const reading = readDocument(request(json), limits, turns).then(contents);
+    await expect(reading).rejects.toThrow(`is no JSON: line 1, column ${column} `);
+  });
+
   it('joined by hand, with a section twice, are read whole', async () => {
     const twice = `{"queues": [{"name": "a"}], "users": [], "queues": [{"name": "b"}, {"name": "c"}]}`;
     for (const some of [limits, narrow])
@@ -124,10 +144,6 @@ describe('a JSON text read part by part', () => {
 
 describe('an error in JSON names line, column and what stands there', () => {
   it.each([
-    ['{"a": [\n  {"b": 1},\n]}', "line 2, column 11 has a comma before ']': remove it"],
-    ['{"ü": [{"b": 1},\n\t]}', "line 1, column 16 has a comma before ']': remove it"],
-    ['{"a": [{"b": 1,}]}', "line 1, column 15 has a comma before '}': remove it"],
-    ['{"a": 1,\n}', "line 1, column 8 has a comma before '}': remove it"],
     ['{"a": [{"b": 1} {"c": 2}]}', "line 1, column 17 has '{' where a comma is missing"],
     ['{"a": 1 "b": 2}', `line 1, column 9 has '"' where a comma is missing`],
     ['{"a": {"b" 1}}', "line 1, column 12 has '1' where a colon is missing"],
@@ -147,6 +163,15 @@ describe('an error in JSON names line, column and what stands there', () => {
   ])('%s', async (json, reason) => {
     const contentsOf = async () => contents(await readDocument(request(json), limits, turns));
     await expect(contentsOf()).rejects.toThrow(reason);
+    await expect(readObject(request(json), limits, turns)).rejects.toThrow(reason);
+  });
+
+  it.each([
+    ['{"a": [\n  {"b": 1},\n]}', "line 2, column 11 has a comma before ']': remove it"],
+    ['{"ü": [{"b": 1},\n\t]}', "line 1, column 16 has a comma before ']': remove it"],
+    ['{"a": [{"b": 1,}]}', "line 1, column 15 has a comma before '}': remove it"],
+    ['{"a": 1,\n}', "line 1, column 8 has a comma before '}': remove it"],
+  ])('%s, outside of definitions', async (json, reason) => {
     await expect(readObject(request(json), limits, turns)).rejects.toThrow(reason);
   });
 
