@@ -76,8 +76,9 @@ export const importHash = (hash: string, algorithm: string): string =>
 
 const scryptPattern = new RegExp(`^${costs.N}\\$${costs.r}\\$${costs.p}\\$[A-Za-z0-9+/]{22}==\\$[A-Za-z0-9+/]{43}=$`);
 
-/** Returns the algorithm of RabbitMQ that makes hashes of this length: releases before 3.6 had only one, and did not name it. */
+/** Returns the algorithm that makes hashes of this form. RabbitMQ before 3.6 did not name it, and some tools drop it from their exports. */
 export function algorithmOf(hash: string): string {
+  if (scryptPattern.test(importHash(hash, 'scrypt'))) return 'scrypt';
   const bytes = Buffer.from(hash, 'base64').length - rabbitSaltBytes;
   const found = [...rabbitAlgorithms].find(([, digest]) => createHash(digest).digest().length === bytes);
   return found?.[0] ?? defaultRabbitAlgorithm;

@@ -5,7 +5,14 @@ import { describe, expect, it } from 'vitest';
 import type { AccessView, UserRecord } from '../../../cluster/index.ts';
 import { createClock } from '../../../cluster/os-clock.ts';
 import { Accounts, checkLimits } from '../../../node/access/accounts.ts';
-import { exportHash, hashPassword, hashProblem, importHash, isPassword } from '../../../node/access/passwords.ts';
+import {
+  algorithmOf,
+  exportHash,
+  hashPassword,
+  hashProblem,
+  importHash,
+  isPassword,
+} from '../../../node/access/passwords.ts';
 import type { Outcome, Principal } from '../../../node/broker/api.ts';
 
 const settings = { defaultUser: 'guest', defaultPassword: 'secret', loopbackUsers: ['guest'] };
@@ -55,6 +62,15 @@ describe('a password', () => {
     expect(hashProblem(stored.hash, 'scrypt')).toBeNull();
     expect(hashProblem(stored.hash.replace('16384', '1048576'), 'scrypt')).toContain('no hash of scrypt');
     expect(hashProblem(importHash('x', 'scrypt'), 'scrypt')).toContain('no hash of scrypt');
+  });
+
+  it('tells its algorithm where definitions name none', async () => {
+    const stored = await hashPassword('secret');
+    for (const hash of [exportHash(stored), stored.hash]) expect(algorithmOf(hash)).toBe('scrypt');
+    for (const digest of ['md5', 'sha256', 'sha512']) {
+      const hash = Buffer.concat([Buffer.from('$$$$'), createHash(digest).digest()]).toString('base64');
+      expect(algorithmOf(hash)).toBe(`rabbit_password_hashing_${digest}`);
+    }
   });
 
   it('matches hashes of RabbitMQ', async () => {
