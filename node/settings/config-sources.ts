@@ -2,6 +2,7 @@
 // it. Finds all problems at once. Reads the config file and the files of secrets, writes nothing.
 
 import { existsSync, readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { countProcessors } from '../process/processors.ts';
 import { secretFilesWarning } from '../process/secret-files.ts';
@@ -37,6 +38,8 @@ export interface ConfigSources {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Replaces the reading of files in tests. */
   readonly readFile?: (path: string) => string | Buffer;
+  /** Replaces the name of this machine in tests. */
+  readonly hostname?: string;
 }
 
 /** A problem that the log reports once. The node can run all the same. */
@@ -237,7 +240,9 @@ class Reader {
   }
 
   #readRabbitEntries(entries: readonly RabbitEntry[], path: string, values: Values, outside: Values): void {
+    const { RABBITMQ_NODENAME: node = 'rabbit' } = this.#sources.environment;
     const { problems, settings, unused } = readRabbit(entries, {
+      nodeName: node.includes('@') ? node : `${node}@${this.#sources.hostname ?? hostname()}`,
       given: (key) => (outside.get(key) ?? values.get(key))?.value,
       variable: (name) => this.#sources.environment[name],
       readFile: (name) => this.#readOnlyLine(resolve(dirname(path), name)),

@@ -7,6 +7,7 @@ const read = (file: string, environment: Record<string, string> = {}, files: Rec
   readConfig({
     flags: ['--config', '/etc/rabbitmq.conf'],
     environment,
+    hostname: environment.HOSTNAME ?? 'elsewhere',
     readFile: (path) => (path === '/etc/rabbitmq.conf' ? file : (files[path] ?? missing(path))),
   });
 
@@ -188,14 +189,53 @@ http.port = 15674
     expect(lines.map((line) => /line ([0-9]+)/.exec(line)?.[1]).sort()).toEqual(['1', '3', '4', '5', '6']);
   });
 
-  it('names the nodes as cluster.nodes has them, and needs that no more where it is given', () => {
-    const file = ['rabbit@rmq1.shop', 'rabbit@rmq2.shop'].map(
-      (node, at) => `cluster_formation.classic_config.nodes.${at} = ${node}`,
-    );
-    expect(errorOf(file.join('\n'))).toContain('cluster.nodes = 1=rmq1@rmq1.shop:25672,2=rmq2@rmq2.shop:25672');
-    expect(errorOf(file[0]!)).toBe('was accepted');
-    const own = `cluster.nodes = 1=a@rmq1:1,2=b@rmq2:1\nnode.name = a\ncluster.secret = ${'x'.repeat(16)}`;
-    expect(errorOf([...file, own].join('\n'))).toBe('was accepted');
+  describe('that lists the nodes of its cluster', () => {
+    const secret = { WARREN_CLUSTER_SECRET: 'x'.repeat(16) };
+    const listing = (...hosts: readonly string[]) =>
+      hosts.map((host, at) => `cluster_formation.classic_config.nodes.${at} = rabbit@${host}\n`).join('');
+    const file = `cluster_formation.peer_discovery_backend = classic_config\n${listing('rmq2.shop', 'rmq1.shop')}`;
+
+    it('gives cluster.nodes, the same in any order, and opens the port for them', () => {
+      for (const some of [file, listing('rmq1.shop', 'rmq2.shop')])
+        expect(settingsOf(some, { ...secret, HOSTNAME: 'rmq2' })).toMatchObject({
+          'cluster.nodes': ['1=rmq1@rmq1.shop:25672', '2=rmq2@rmq2.shop:25672'],
+          'node.name': 'rmq2',
+          'peer.host': '0.0.0.0',
+        });
+    });
+
+    it.each([
+      [['rmq1', 'rmq2'], { HOSTNAME: 'RMQ2.shop' }, 'rmq2'],
+      [['rmq1', 'rmq2'], { HOSTNAME: 'rmq2', RABBITMQ_NODENAME: 'rabbit@rmq1' }, 'rmq1'],
+      [['rmq1', 'rmq2'], { HOSTNAME: 'rmq2', RABBITMQ_NODENAME: 'rabbit' }, 'rmq2'],
+      [['rmq1', 'rmq2'], { HOSTNAME: 'rmq2', WARREN_NODE_NAME: 'rmq1' }, 'rmq1'],
+      [['rmq1', 'rmq2'], { HOSTNAME: 'rmq2', WARREN_NODE_NUMBER: '1' }, 'rmq1'],
+      [['mq.a.example', 'mq.b.example'], { HOSTNAME: 'mq.b.example' }, 'mq.b.example'],
+      [['192.0.2.1', '198.51.100.1'], { RABBITMQ_NODENAME: 'rabbit@192.0.2.1' }, '192.0.2.1'],
+    ])('of %j, with %j, makes this node %s', (hosts, environment, name) => {
+      expect(read(listing(...hosts), { ...secret, ...environment })).toMatchObject({ config: { name } });
+    });
+
+    it("obeys Warren's own settings", () => {
+      const own = 'node.name = rmq1\npeer.host = 127.0.0.2\npeer.port = 7000';
+      expect(settingsOf(file + own, secret)).toMatchObject({
+        'cluster.nodes': ['1=rmq1@rmq1.shop:7000', '2=rmq2@rmq2.shop:7000'],
+        'peer.host': '127.0.0.2',
+      });
+      expect(settingsOf(`${file}cluster.nodes = 1=a@rmq1:1,2=b@rmq2:1\nnode.name = a`, secret)).toMatchObject({
+        'cluster.nodes': ['1=a@rmq1:1', '2=b@rmq2:1'],
+        'peer.host': '127.0.0.1',
+      });
+      expect(settingsOf(listing('rmq1'))['cluster.nodes']).toEqual([]);
+    });
+
+    it('is refused, with the way out, if something does not follow from it', () => {
+      expect(errorOf(file)).toMatch(/^node.name .*must be one of the names in cluster.nodes: 1=rmq1, 2=rmq2/);
+      expect(errorOf(`${file}node.name = rmq1`)).toMatch(/^cluster.secret .*the same 16 or more characters/);
+      expect(() => settingsOf(listing('mq.a', 'mq.b'), { ...secret, HOSTNAME: 'mq' })).toThrow(/^node.name /);
+      expect(errorOf(listing('rmq1', 'rmq1'))).toMatch(/several nodes on one host.*write cluster.nodes = 1=n1@/);
+      expect(errorOf(file.replace('= classic_config', '= dns'))).toMatch(/start alone: write cluster.nodes/);
+    });
   });
 
   it('puts in what $(…) stands for: a variable, another key, a file', () => {

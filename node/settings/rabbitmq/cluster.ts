@@ -1,5 +1,7 @@
 // Keys of rabbitmq.conf: the cluster, its queues, the memory and the disk.
 
+import { isIP } from 'node:net';
+import type { Key } from '../index.ts';
 import { MiB } from '../spec.ts';
 import { limit, type Others, type Reading, type Rule, type Rules, same, size, to, unused, usually } from './rule.ts';
 
@@ -9,18 +11,39 @@ const inMemory = 'messages are on disk, and each buffer in memory has a limit of
 const ofVhosts = 'virtual hosts have limits (vhost-limits in the management API), the cluster has none to set';
 const noTags = 'nodes and clusters have a name, and no tags';
 
+const ownList = 'write cluster.nodes = 1=n1@host1:25672,…, with node.name and cluster.secret';
+
 /** A node that starts alone, though it was meant to be one of several, would take messages that the others never see. */
 function formation(others: Others): Reading {
   if ((others.given('cluster.nodes') ?? others.given('cluster.join')) !== undefined) return same;
-  const hosts = others.family('cluster_formation.classic_config.nodes.').map((node) => node.replace(/^.*@/, ''));
   const backend = others.value('cluster_formation.peer_discovery_backend') ?? 'classic_config';
-  if (backend.endsWith('classic_config') && hosts.length < 2) return same;
-  const nodes =
-    hosts.map((host, at) => `${at + 1}=${host.split('.')[0]}@${host}:25672`).join(',') || '1=n1@host1:25672,…';
-  return {
-    error: `names nodes in RabbitMQ's way, and this one would start alone: write cluster.nodes = ${nodes}, with node.name and cluster.secret`,
-  };
+  if (!backend.endsWith('classic_config'))
+    return { error: `names nodes in RabbitMQ's way, and this one would start alone: ${ownList}` };
+  // Sorted, because the files of the nodes may list them in different orders.
+  const hosts = others.family('cluster_formation.classic_config.nodes.').map(hostOf).sort();
+  if (hosts.length < 2) return same;
+  if (new Set(hosts).size < hosts.length)
+    return { error: `names several nodes on one host, and not their ports: ${ownList}` };
+  return clusterOf(hosts, others);
 }
+
+const hostOf = (node: string): string => node.replace(/^.*@/, '').toLowerCase();
+const shortName = (host: string): string => (isIP(host) === 0 ? host.split('.')[0]! : host);
+
+/** Each host has one node, named after it. As in RabbitMQ, the port for other nodes is open on all addresses. */
+function clusterOf(hosts: readonly string[], { given, nodeName }: Others): Reading {
+  const nameOf = new Set(hosts.map(shortName)).size === hosts.length ? shortName : (host: string) => host;
+  const port = Number(given('peer.port')) || 25672;
+  const sets: [Key, string][] = [
+    ['cluster.nodes', hosts.map((host, at) => `${at + 1}=${nameOf(host)}@${host}:${port}`).join(',')],
+  ];
+  const own = nameOf(hostOf(nodeName));
+  const isNamed = (given('node.name') ?? given('node.number')) !== undefined;
+  if (!isNamed && hosts.map(nameOf).includes(own)) sets.push(['node.name', own]);
+  if (given('peer.host') === undefined) sets.push(['peer.host', '0.0.0.0']);
+  return { sets };
+}
+
 const member: Rule = (_, others) => formation(others);
 
 export const clusterRules: Rules = {

@@ -37,7 +37,7 @@ function nameOf(key: string): string | undefined {
 
 export const isRabbitKey = (key: string): boolean => nameOf(key) !== undefined;
 
-export type Surroundings = Outside & Pick<Others, 'given'>;
+export type Surroundings = Outside & Pick<Others, 'given' | 'nodeName'>;
 
 /** A setting that follows from a line. */
 export interface RabbitSetting {
@@ -70,6 +70,7 @@ export function readRabbit(entries: readonly RabbitEntry[], surroundings: Surrou
     value: (key) => values.get(key),
     family: (beginning) => [...values].filter(([key]) => key.startsWith(beginning)).map(([, value]) => value),
     given: surroundings.given,
+    nodeName: surroundings.nodeName,
   };
   for (const [key, value] of values) {
     const entry = last.get(key)!;

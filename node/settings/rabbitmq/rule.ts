@@ -20,6 +20,8 @@ export interface Others {
   readonly family: (beginning: string) => readonly string[];
   /** The value of a setting that is given under Warren's own name. */
   readonly given: (key: Key) => string | undefined;
+  /** The name that RabbitMQ would have here: NAME@HOST. */
+  readonly nodeName: string;
 }
 
 /** `rest`: the end of the key, if its name in the table ends with a dot. */
