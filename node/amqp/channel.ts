@@ -70,7 +70,7 @@ export class Channel implements ChannelEvents, ChannelCore {
     this.number = number;
     this.#host = host;
     this.#backlog = new Backlog((bytes) => host.backlogChanged(bytes));
-    this.#content = new Content(host.user, host.messageBytesMax);
+    this.#content = new Content(host.user, host.messageBytesMax, () => this.#backend.mayImpersonate);
     this.#backend = open(this);
     this.#topology = new Topology(this, this.#backend);
     this.#settlements = new Settlements(this, this.#backend, host.counters);

@@ -82,11 +82,12 @@ export class Content implements PublishRequest {
   #received: Buffer = noBytes;
   /** The queue that `directReplyTo` stands for; null: the channel has no consumer for replies. */
   #replyTo: string | null = null;
-  readonly #judge = new PropertyJudge();
+  readonly #judge: PropertyJudge;
   readonly #user: string;
   readonly #messageBytesMax: number;
 
-  constructor(user: string, messageBytesMax: number) {
+  constructor(user: string, messageBytesMax: number, mayImpersonate?: () => boolean) {
+    this.#judge = new PropertyJudge(mayImpersonate);
     this.#user = user;
     this.#messageBytesMax = messageBytesMax;
   }
@@ -188,7 +189,7 @@ export class Content implements PublishRequest {
     if (error !== null) return error;
     this.properties = judge.properties;
     this.traits = judge.traits;
-    this.#received = received;
+    if (!judge.isOfOtherUser) this.#received = received;
     return null;
   }
 

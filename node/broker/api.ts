@@ -356,6 +356,8 @@ export interface ConsumerFigures {
 export type Settlement = 'accept' | 'requeue' | 'reject' | 'discard';
 
 export interface BrokerChannel {
+  /** The user has the tag `impersonator` now, so its messages may carry any user id. */
+  readonly mayImpersonate: boolean;
   declareExchange(declaration: ExchangeDeclaration, reply: Reply<void>): void;
   checkExchange(name: string, reply: Reply<void>): void;
   deleteExchange(name: string, ifUnused: boolean, reply: Reply<void>): void;

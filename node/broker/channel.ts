@@ -102,6 +102,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#windows = new Windows(broker, events, this.#delivering, () => this.pump());
   }
 
+  get mayImpersonate(): boolean {
+    return this.session.rights.mayImpersonate;
+  }
+
   // -- topology -------------------------------------------------------------------------------------------------------------------
 
   declareExchange(declaration: ExchangeDeclaration, reply: Reply<void>): void {

@@ -73,6 +73,7 @@ export class RequestClient {
   readonly #session: BrokerSession;
   readonly #channel: BrokerChannel;
   readonly #user: string;
+  readonly #mayImpersonate = () => this.#channel.mayImpersonate;
   /** Functions that reject the pending promises. */
   readonly #waiting = new Set<(error: BrokerError) => void>();
   /** Publishes without a result, by their tags, which ascend. */
@@ -182,7 +183,7 @@ export class RequestClient {
   }
 
   async #compose(message: OutgoingMessage): Promise<Published> {
-    const composed = composeMessage(message, this.#user);
+    const composed = composeMessage(message, this.#user, this.#mayImpersonate);
     if (composed instanceof BrokerError) throw composed;
     return this.#publish(composed);
   }

@@ -58,6 +58,13 @@ export class Rights {
     return this.#uid === null;
   }
 
+  /** Whether the user may publish messages with the user id of another one. */
+  get mayImpersonate(): boolean {
+    const tags =
+      this.#principal.grant === undefined ? this.#access().user(this.#principal.user)?.tags : this.#principal.tags;
+    return tags?.includes('impersonator') === true;
+  }
+
   /**
    * Call this when users have changed. Returns whether the session's user was deleted. A session from before the cluster had users belongs to the
    * user of the same name as soon as there is one: an upgrade ends no connection, and leaves none without a user.

@@ -448,7 +448,7 @@ export const commands: Readonly<Record<string, Command>> = {
       list: { words: '', about: 'shows users with their tags' },
       add: {
         words: 'USER [TAG...]',
-        about: 'makes a user; tags are management, policymaker, monitoring, administrator',
+        about: 'makes a user; tags are management, policymaker, monitoring, administrator, impersonator',
         flags: {
           'new-password-file': { value: 'FILE', about: "a file with the user's password; default: asks for it" },
           scram,

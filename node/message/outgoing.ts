@@ -20,10 +20,14 @@ export interface OutgoingMessage {
   readonly tellsPlace?: boolean;
 }
 
-/** `user`: the only user name that the message may carry. */
-export function composeMessage(message: OutgoingMessage, user: string): PublishRequest | BrokerError {
+/** `user`: the only user name that the message may carry, unless `mayImpersonate` allows others. */
+export function composeMessage(
+  message: OutgoingMessage,
+  user: string,
+  mayImpersonate?: () => boolean,
+): PublishRequest | BrokerError {
   const { exchange, routingKey, mandatory, properties: given, body } = message;
-  const judge = new PropertyJudge();
+  const judge = new PropertyJudge(mayImpersonate);
   const problem = judge.judge(Buffer.isBuffer(given) ? given : encodeProperties(given), user, null);
   if (problem !== null) return problem;
   const key = Buffer.concat([encodeShortString(exchange), encodeShortString(routingKey)]);

@@ -27,6 +27,14 @@ export class PropertyJudge {
   /** Set by `judge`: the properties to store, usually as received. */
   properties: Buffer = Buffer.alloc(0);
   traits: Traits | null = null;
+  /** The properties name another user, so they must be judged again for each message: the user may lose the right. */
+  isOfOtherUser = false;
+  readonly #mayImpersonate: () => boolean;
+
+  /** `mayImpersonate`: asked only for a message with the user id of another user. */
+  constructor(mayImpersonate: () => boolean = () => false) {
+    this.#mayImpersonate = mayImpersonate;
+  }
 
   /** `replyTo`: the queue that `directReplyTo` stands for; null: the channel has no consumer for replies. */
   judge(received: Buffer, user: string, replyTo: string | null): BrokerError | null {
@@ -36,11 +44,13 @@ export class PropertyJudge {
         : new BrokerError('syntax-error', 'content properties are not well formed');
     this.properties = received;
     this.traits = null;
+    this.isOfOtherUser = false;
     const { priority, headersStart } = scan;
     let expiration = -1;
     if (scan.userIdStart >= 0) {
       const named = received.toString('utf8', scan.userIdStart, scan.userIdEnd);
-      if (named !== user)
+      this.isOfOtherUser = named !== user;
+      if (this.isOfOtherUser && !this.#mayImpersonate())
         return new BrokerError(
           'precondition-failed',
           `user_id property set to '${named}' but authenticated user was '${user}'`,

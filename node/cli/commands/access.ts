@@ -18,7 +18,7 @@ interface PermissionRow {
   readonly read: string;
 }
 
-const roles = ['management', 'policymaker', 'monitoring', 'administrator'];
+const roles = ['management', 'policymaker', 'monitoring', 'administrator', 'impersonator'];
 
 /** Reads tags, also as a list with commas. Others than roles are allowed, as in RabbitMQ, but one that is nearly a role is a mistake. */
 function readTags(words: readonly string[]): string[] {

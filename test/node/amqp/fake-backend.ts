@@ -198,6 +198,7 @@ export class FakeChannel implements BrokerChannel {
   readonly backend: FakeBackend;
   readonly events: ChannelEvents;
   readonly consumers = new Map<number, FakeConsumer>();
+  readonly mayImpersonate = false;
   isClosed = false;
   resumed = 0;
 

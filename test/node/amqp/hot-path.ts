@@ -17,6 +17,7 @@ const no = () => {
   throw new Error('not part of this measurement');
 };
 const channelBackend: BrokerChannel = {
+  mayImpersonate: false,
   declareExchange: no,
   checkExchange: no,
   deleteExchange: no,
