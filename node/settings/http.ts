@@ -60,6 +60,12 @@ export const httpSettings = {
     'memory for messages that clients publish by HTTP, until they are stored; further ones are refused with 429',
   ),
   'http.batch.messages.max': integer(1000, 1, 100_000, 'messages that one HTTP request may publish'),
+  'http.raw.properties.bytes.max': bytes(
+    8 * KiB,
+    1 * KiB,
+    1 * MiB,
+    'longest header Warren-Properties of a raw receive; clients and proxies must accept headers of this size',
+  ),
   'http.columns.max': integer(100, 1, 10_000, 'largest number of fields that one request may select with columns'),
   'http.turn.milliseconds': integer(
     2,

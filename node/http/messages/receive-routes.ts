@@ -23,12 +23,11 @@ const waitSecondsMax = 30;
 const leaseSeconds = 30;
 /** Answers with longer bodies are written in turns. */
 const writtenAtOnceMax = 64 * 1024;
-/** Programs limit the headers that they accept. */
-const headerLengthMax = 8 * 1024;
 
 type Lease = (client: RequestClient, lease: LeaseName) => Promise<LeaseOutcome>;
 
-export function receiveRoutes(context: Context, clients: SharedClients): Route[] {
+/** `propertiesBytesMax`: longest header with the properties of a raw message. */
+export function receiveRoutes(context: Context, clients: SharedClients, propertiesBytesMax: number): Route[] {
   const settle = (request: ApiRequest, vhost: string, path: string, handles: unknown, run: Lease) => {
     const queue = queueName(context, vhost, path);
     return clients.use(request.principal, vhost, queue, (client) =>
@@ -46,7 +45,7 @@ export function receiveRoutes(context: Context, clients: SharedClients): Route[]
       'POST',
       'queues/:vhost/:queue/receive',
       'leases messages: `count`, `wait_seconds`, `lease_seconds`, `encoding`. [More](http-messages.md)',
-      (request, { vhost, queue }) => receive(context, clients, request, vhost, queue),
+      (request, { vhost, queue }) => receive(context, clients, request, vhost, queue, propertiesBytesMax),
     ),
     route(
       'POST',
@@ -112,6 +111,7 @@ async function receive(
   request: ApiRequest,
   vhost: string,
   path: string,
+  propertiesBytesMax: number,
 ): Promise<Answer> {
   const { count = 1, wait_seconds: wait = 0, lease_seconds: lease = leaseSeconds, ...more } = await request.body();
   const { encoding = 'auto' } = more;
@@ -135,8 +135,16 @@ async function receive(
       for (const { handle } of messages) client.settleLease({ queue: wanted.queue, handle }, 'release').catch(() => {});
     });
     messages = await client.receive(wanted, lost.signal);
-    if (encoding === 'raw') return messages[0] === undefined ? done : rawAnswer(messages[0]);
-    return ok({ messages: describeAll(messages, encoding === 'auto') });
+    if (encoding !== 'raw') return ok({ messages: describeAll(messages, encoding === 'auto') });
+    const [first] = messages;
+    if (first === undefined) return done;
+    const answer = rawAnswer(first);
+    const { length } = answer.headers[propertiesHeader];
+    if (length <= propertiesBytesMax) return answer;
+    await client.settleLease({ queue: wanted.queue, handle: first.handle }, 'release');
+    throw badRequest(
+      `the properties of the next message have ${length} bytes as a header, more than ${propertiesBytesMax} (http.raw.properties.bytes.max). It stays in the queue: receive it with the encoding auto or base64`,
+    );
   });
 }
 
@@ -159,7 +167,7 @@ function describeAll(messages: readonly LeasedMessage[], mayBeText: boolean): re
 }
 
 /** The message as the body of the answer. */
-function rawAnswer({ handle, place, message, redelivered, failures, receives }: LeasedMessage): Answer {
+function rawAnswer({ handle, place, message, redelivered, failures, receives }: LeasedMessage) {
   const { properties, body } = readStored(message);
   const { contentType = '' } = properties;
   return {
@@ -172,15 +180,10 @@ function rawAnswer({ handle, place, message, redelivered, failures, receives }: 
       'x-content-type-options': 'nosniff',
       'warren-handle': handle,
       'warren-delivery': JSON.stringify({ id: idOf(place), redelivered, failures, receives }),
-      [propertiesHeader]: propertiesText(propertiesAsJson(properties)),
+      [propertiesHeader]: asciiJson(propertiesAsJson(properties)),
     },
-  };
+  } satisfies Answer;
 }
 
-/** Returns the properties as JSON in ASCII; without the message's headers if these are too long for a header. */
-function propertiesText({ headers, ...others }: Description): string {
-  const ascii = (value: Description) =>
-    JSON.stringify(value).replace(/[^\x20-\x7e]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
-  const whole = ascii(headers === undefined ? others : { ...others, headers });
-  return whole.length <= headerLengthMax ? whole : ascii(others);
-}
+const asciiJson = (value: Description): string =>
+  JSON.stringify(value).replace(/[^\x20-\x7e]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);

@@ -9,6 +9,6 @@ import { restoreRoutes } from './restore-routes.ts';
 
 export const messageRoutes = (context: Context, clients: SharedClients, limits: PublishLimits): Route[] => [
   ...publishRoutes(context, clients, limits),
-  ...receiveRoutes(context, clients),
+  ...receiveRoutes(context, clients, limits.rawPropertiesBytesMax),
   ...restoreRoutes(context, clients, limits.messageBytesMax),
 ];

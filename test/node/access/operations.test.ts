@@ -112,7 +112,7 @@ async function serve(): Promise<void> {
   const authentication = new Authentication(broker, sessions, ['own-administrator'], quietLog);
   const changes = new Changes(quietLog, () => 0);
   const clients = new SharedClients(broker, row.cluster, cluster.clock, { waitMilliseconds: 100 });
-  const limits = { publishBytesMax: 1000, batchMessagesMax: 10, messageBytesMax: 1000 };
+  const limits = { publishBytesMax: 1000, batchMessagesMax: 10, messageBytesMax: 1000, rawPropertiesBytesMax: 1024 };
   const options = {
     ...{
       bodyBytesMax: 1000,
