@@ -78,7 +78,9 @@ export function readMessage(queue: SqsQueue, input: Input): Sent {
   const [group, repeatId] = [printableIn(input, 'MessageGroupId'), printableIn(input, 'MessageDeduplicationId')];
   const system = objectIn(input, 'MessageSystemAttributes');
   const trace = (system.AWSTraceHeader as { readonly StringValue?: string } | undefined)?.StringValue ?? null;
-  const sent = { body, attributes, trace, group, delaySeconds: delay ?? secondsOf(settings, 'DelaySeconds') };
+  // Only the queue sets the delay of FIFO messages. A 0 is allowed there, and has no effect.
+  const delaySeconds = (queue.isFifo ? null : delay) ?? secondsOf(settings, 'DelaySeconds');
+  const sent = { body, attributes, trace, group, delaySeconds };
   if (!queue.isFifo) {
     if (repeatId !== null)
       throw invalid('The request includes a parameter that is not valid for this queue type: MessageDeduplicationId');

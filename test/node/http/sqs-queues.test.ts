@@ -264,6 +264,17 @@ it('each message of a batch has its own headers and delay, and those of the requ
   }
 });
 
+it("DelaySeconds 0 lifts the delay of a standard queue, and not a FIFO queue's", async () => {
+  const delayedIn = async (QueueUrl: string, more = {}) => {
+    await world.sqs('SendMessage', { QueueUrl, MessageBody: 'x', DelaySeconds: 0, ...more });
+    const { Attributes } = await world.sqs('GetQueueAttributes', { QueueUrl, AttributeNames: ['All'] });
+    return [Attributes.ApproximateNumberOfMessages, Attributes.ApproximateNumberOfMessagesDelayed];
+  };
+  expect(await delayedIn(await created('slow', { DelaySeconds: '900' }))).toEqual(['1', '0']);
+  const fifo = await created('slow.fifo', { DelaySeconds: '900', FifoQueue: 'true' });
+  expect(await delayedIn(fifo, { MessageGroupId: 'a', MessageDeduplicationId: '1' })).toEqual(['0', '1']);
+});
+
 it('a move task names what is missing', async () => {
   const letters = await created('moved-letters');
   const SourceArn = await arnOf(letters);
