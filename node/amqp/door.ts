@@ -5,7 +5,7 @@ import { readPort } from '../process/listen-check.ts';
 import { amqpLimits } from '../settings/amqp.ts';
 import type { Settings } from '../settings/index.ts';
 import { tokenBytesMax } from '../settings/oauth.ts';
-import { type AmqpOptions, defaultAmqpOptions } from './options.ts';
+import type { AmqpOptions } from './options.ts';
 
 export const amqpDoor: ConnectionDoor = {
   kind: 'connections',
@@ -54,8 +54,7 @@ export const amqpDoor: ConnectionDoor = {
 export function amqpOptions(settings: Settings) {
   return {
     ...amqpLimits(settings),
-    handshakeFrameMax: defaultAmqpOptions.handshakeFrameMax + tokenBytesMax(settings),
-    preAuthBytesMax: defaultAmqpOptions.preAuthBytesMax + tokenBytesMax(settings),
+    tokenBytesMax: tokenBytesMax(settings),
     largeBytesAtOnce: settings['large.bytes.at.once'],
     largeRestMilliseconds: settings['large.rest.milliseconds'],
     mechanisms: settings['amqp.login.mechanisms'],

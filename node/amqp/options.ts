@@ -17,6 +17,8 @@ export interface AmqpOptions {
   readonly handshakeFrameMax: number;
   /** Bytes a connection may send before it has logged in. */
   readonly preAuthBytesMax: number;
+  /** Largest token; 0: the node takes none. It raises the defaults of `handshakeFrameMax` and `preAuthBytesMax`. */
+  readonly tokenBytesMax: number;
   /** Largest body; larger ones are refused with 406. */
   readonly messageBytesMax: number;
   /** Bytes of a connection's unfinished messages, over all channels; beyond this the connection is closed with 506. */
@@ -64,6 +66,7 @@ export const defaultAmqpOptions: AmqpOptions = {
   sendTimeoutMilliseconds: 30_000,
   handshakeFrameMax: 8192,
   preAuthBytesMax: 64 * 1024,
+  tokenBytesMax: 0,
   messageBytesMax: 128 * 1024 * 1024,
   assemblyBytesMax: 256 * 1024 * 1024,
   assemblyTotalBytesMax: 256 * 1024 * 1024,
@@ -87,7 +90,9 @@ export function withDefaults(options: Partial<AmqpOptions>): AmqpOptions {
   const merged = { ...defaultAmqpOptions, ...options };
   // Must hold a whole message of the largest size.
   const assemblyBytesMax = options.assemblyBytesMax ?? Math.max(merged.assemblyBytesMax, 2 * merged.messageBytesMax);
-  return { ...merged, assemblyBytesMax };
+  const handshakeFrameMax = options.handshakeFrameMax ?? merged.handshakeFrameMax + merged.tokenBytesMax;
+  const preAuthBytesMax = options.preAuthBytesMax ?? merged.preAuthBytesMax + merged.tokenBytesMax;
+  return { ...merged, assemblyBytesMax, handshakeFrameMax, preAuthBytesMax };
 }
 
 /** Returns the first contradiction between options, or null. */
