@@ -52,10 +52,12 @@ const named: Rule = (_, others) => {
   const takesTokens =
     others.given('auth.backends')?.includes('oauth2') ??
     others.family('auth_backends.').some((name) => backends[name] === 'oauth2');
-  const has = (key: Key, ofRabbit: string) =>
-    others.given(key) !== undefined || others.family(`auth_oauth2.${ofRabbit}`).length > 0;
+  const has = (key: Key, ...names: readonly string[]) =>
+    others.given(key) !== undefined || names.some((name) => others.family(`auth_oauth2.${name}`).length > 0);
   const hasKeys =
-    has('oauth.issuer', 'issuer') || has('oauth.jwks.uri', 'jwks_ur') || has('oauth.signing.keys', 'signing_keys.');
+    has('oauth.issuer', 'issuer') ||
+    has('oauth.jwks.uri', 'jwks_uri', 'jwks_url') ||
+    has('oauth.signing.keys', 'signing_keys.');
   const isComplete = hasKeys && has('oauth.resource.server.id', 'resource_server_id');
   return takesTokens && !isComplete ? { error: oneOnly } : { unused: oneOnly };
 };
