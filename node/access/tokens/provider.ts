@@ -11,14 +11,8 @@
 import type { Clock, Timer } from '../../../cluster/index.ts';
 import type { Log } from '../../process/log.ts';
 import { readKeySet, type TokenKey } from './jwt.ts';
+import { defaultKeyTimes } from './key-times.ts';
 import { isProviderUrl } from './provider-url.ts';
-
-export const defaultKeyTimes = {
-  /** Time from the end of a request to the next one, if no token causes one earlier. */
-  refreshMilliseconds: 300_000,
-  /** A request that fails this long after the last answer drops the fetched keys. */
-  keptMilliseconds: 24 * 3_600_000,
-};
 
 export interface ProviderOptions extends Readonly<Partial<typeof defaultKeyTimes>> {
   /** '': none. */
