@@ -2,7 +2,7 @@
 //
 // State owned: the channel's readers, and the pause after work that others wait for.
 
-import type { Arguments, QueueRecord, StreamStart, StreamStatus, Timer } from '../../../cluster/index.ts';
+import type { Arguments, QueueRecord, StreamStart, Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
 import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, HeldSettlement, Reply } from '../api.ts';
 import { misplacedArgument } from '../arguments.ts';
@@ -12,6 +12,7 @@ import { readFilter, type StreamFilter } from './filter.ts';
 import { offsetArgument, offsetsAllowed, readOffset } from './offsets.ts';
 import { StreamReader } from './reader.ts';
 import { notForStreams } from './refusals.ts';
+import { findStart } from './start.ts';
 
 /** A reader with this argument continues after its last acknowledgement, by its consumer tag; as in LavinMQ. */
 const trackingArgument = 'x-stream-automatic-offset-tracking';
@@ -56,22 +57,23 @@ export class StreamReaders {
     const { clock, cluster, streamReaders } = this.#broker;
     const wanted = readWanted(queue, request, channelLimit, clock.wall());
     if (wanted instanceof BrokerError) return fail(wanted);
-    cluster.streamStatus(queue.shard, queue.uid, (status) => {
+    const begin = (from: StreamStart | null) => {
       if (this.#isClosed) return;
-      if (status === undefined)
+      if (from === null)
         return fail(cluster.metadata.queueByUid(queue.uid) ? unavailable(queue) : noQueue(queue.vhost, queue.name));
       // The user may have lost the right since.
       const refused = this.#session.rights.refusal('receive messages', 'queue', queue.name);
       if (refused !== null) return fail(refused);
       const { start, filter, name } = wanted;
       const skipTo = typeof start === 'number' ? start : 0;
-      const terms = { queue, from: placeOf(wanted, status), skipTo, prefetch: request.prefetch, filter, name };
+      const terms = { queue, from, skipTo, prefetch: request.prefetch, filter, name };
       const reader = new StreamReader(this.#session, this.#events, terms, () => this.pump());
       this.#readers.set(reader.number, reader);
       streamReaders.add(reader);
       reply({ ok: true, value: { consumer: reader.number, timeoutMilliseconds: 0 } });
       this.#pumpSoon();
-    });
+    };
+    findStart(this.#session, queue, wanted, () => !this.#isClosed, begin);
   }
 
   /** Returns false if there is no such reader. What the client has stays settleable. */
@@ -213,12 +215,4 @@ function readWanted(
 
 function readTracking({ [trackingArgument]: value = false }: Arguments): boolean | null {
   return typeof value === 'boolean' ? value : null;
-}
-
-/** The offset to begin with is fixed before the client hears that it consumes: it gets all records from then on. */
-function placeOf({ start, name }: Wanted, { first, next, places }: StreamStatus): StreamStart {
-  if (name !== null && Object.hasOwn(places, name)) return places[name]!;
-  if (start === 'first') return first;
-  if (start === 'last') return Math.max(first, next - 1);
-  return start === 'next' ? next : start;
 }

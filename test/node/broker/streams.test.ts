@@ -304,6 +304,25 @@ describe('a reader with a name', () => {
       /^406 .*x-stream-automatic-offset-tracking.*needs a tag of its own/,
     );
   });
+
+  test.each([
+    ['next', ['new', 'later']],
+    ['last', ['old', 'new', 'later']],
+    ['1h', ['old', 'new', 'later']],
+  ])('that began at %s and has acknowledged nothing misses nothing', async (offset, expected) => {
+    const speaker = await start(3, 8);
+    await withRecords(speaker, ['old']);
+    const tracked = { 'x-stream-automatic-offset-tracking': true };
+    const first = world.connect(2);
+    await first.send(qos(5), consume('s', { ...tracked, 'x-stream-offset': offset }));
+    await speaker.publish('', 's', 'new');
+    await first.send({ kind: 'channel.close', replyCode: 200, replyText: '', classId: 0, methodId: 0 });
+    await speaker.publish('', 's', 'later');
+    const second = world.connect(3);
+    await second.send(qos(5), consume('s', tracked));
+    await world.run(100);
+    expect(second.bodies()).toEqual(expected);
+  });
 });
 
 describe('streams refuse', () => {

@@ -1,0 +1,55 @@
+// Finds where a new reader of a stream begins. Stateless.
+//
+// The place is fixed before the client hears that it consumes, so it gets all records from then on. For a reader with a name it is also stored by then:
+// if that reader ends before its first acknowledgement, it comes back to the same place.
+
+import type { QueueRecord, StreamStart, StreamStatus } from '../../../cluster/index.ts';
+import type { SessionContext } from '../context.ts';
+
+interface Wish {
+  readonly start: StreamStart;
+  /** The name under which the stream keeps the place; null: none. */
+  readonly name: string | null;
+}
+
+/** `done` gets null if the stream was deleted, or does not answer in time. */
+export function findStart(
+  session: SessionContext,
+  { shard, uid }: QueueRecord,
+  { start, name }: Wish,
+  isWanted: () => boolean,
+  done: (from: StreamStart | null) => void,
+): void {
+  const { cluster } = session.broker;
+  const withStatus = (go: (status: StreamStatus) => void) =>
+    cluster.streamStatus(shard, uid, (status) => (status === undefined ? done(null) : go(status)));
+  if (name === null) return withStatus((status) => done(offsetOf(start, status)));
+
+  const upToDate = (go: () => void) =>
+    cluster.pipe(shard).whenUpToDate(session, (result) => (result === null ? done(null) : go()));
+  const unlessStored = (go: (status: StreamStatus) => void) =>
+    withStatus((status) => (Object.hasOwn(status.places, name) ? done(status.places[name]!) : go(status)));
+  const store = (offset: number) => {
+    cluster.pipe(shard).place(session, uid, Buffer.from(name), offset);
+    upToDate(() => done(offset));
+  };
+  const begin = (status: StreamStatus) => {
+    const from = offsetOf(start, status);
+    if (typeof from !== 'number') return findTime(from);
+    // The stream keeps no place beyond its end: such a reader names its offset again.
+    if (from > status.next) done(from);
+    else store(from);
+  };
+  const findTime = (from: StreamStart) =>
+    cluster.readStream(shard, uid, from, 1, isWanted, (answer) =>
+      answer === null ? done(null) : store(answer.lostFrom ?? answer.records[0]?.offset ?? answer.next),
+    );
+  // A replica that is behind may lack the place, which the new one must not replace.
+  unlessStored(() => upToDate(() => unlessStored(begin)));
+}
+
+function offsetOf(start: StreamStart, { first, next }: StreamStatus): number | { readonly time: number } {
+  if (start === 'first') return first;
+  if (start === 'last') return Math.max(first, next - 1);
+  return start === 'next' ? next : start;
+}
