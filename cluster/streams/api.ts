@@ -36,7 +36,10 @@ export interface StreamRecord {
 }
 
 export interface StreamPiece {
-  /** Without gaps, by ascending offsets. Empty: there is no record from there on yet. */
+  /**
+   * Without gaps, by ascending offsets. Empty, if `next` was asked for: there is no record from there on yet. Empty otherwise: the reader's start is at
+   * `next`, which may lie within a batch.
+   */
   readonly records: readonly StreamRecord[];
   /** The offset to read or wait for next. */
   readonly next: number;

@@ -81,6 +81,8 @@ export class LocalReader {
     const take = (records: readonly StreamRecord[] | 'again' | 'unknown') => {
       if (records === 'again') again();
       else if (records === 'unknown') done('unknown');
+      // The reader asks again by the offset, so that it knows where to cut a batch.
+      else if (from !== offset && (records[0]?.offset ?? offset) < offset) done({ records: [], next: offset });
       else done({ records, next: records.length === 0 ? offset : endOf(records[records.length - 1]!) });
     };
     if (place.kind === 'log')

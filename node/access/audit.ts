@@ -3,7 +3,7 @@
 //   note ──► lines that wait ──► one write at a time, durable at its end ──► the newest file; full: the next one, and the oldest goes
 //
 // State owned: the files, and lines that wait. Invariants: a line is written once. If the disk is too slow or fails, lines are dropped, and the next one that is
-// written says how many.
+// written says how many. No line is longer than `lineBytesMax`, so that no client can fill the log, or an answer, with a few entries.
 
 import { mkdirSync, readdirSync, statSync, unlinkSync } from 'node:fs';
 import { type FileHandle, open, readFile } from 'node:fs/promises';
@@ -18,7 +18,7 @@ export interface AuditOptions {
 }
 
 /** An entry with its time, in milliseconds since 1970, and the name of its node. */
-export interface AuditLine extends AuditEntry {
+export interface AuditLine extends Omit<AuditEntry, 'isFrequent'> {
   readonly at: number;
   readonly node: string;
 }
@@ -37,6 +37,13 @@ export interface AuditFilter {
 
 const fileBytesMax = 2 * 1024 * 1024;
 const waitingBytesMax = 8 * 1024 * 1024;
+/** The longest answer, 1,000 lines, must fit into one answer between nodes. */
+const lineBytesMax = 4_000;
+/** Texts of a line that is too long are cut to this many characters. */
+const textLengthMax = 150;
+/** A frequent entry is written once in this time. */
+const repeatMilliseconds = 60_000;
+const repeatsMax = 10_000;
 const fileMilliseconds = 60_000;
 const dayMilliseconds = 86_400_000;
 const filePattern = /^([0-9]{13,})\.jsonl$/;
@@ -54,6 +61,9 @@ export class Audit {
   #readers: (() => void)[] = [];
   #file: { readonly handle: FileHandle; readonly at: number; bytes: number } | null = null;
   #hasFailed = false;
+  /** Frequent entries that were written since `#repeatsSince`. */
+  readonly #repeats = new Set<string>();
+  #repeatsSince = 0;
 
   constructor(options: AuditOptions, node: string, wall: () => number, log: Pick<Log, 'error'>) {
     this.#options = options;
@@ -63,16 +73,28 @@ export class Audit {
     mkdirSync(options.folder, { recursive: true, mode: 0o700 });
   }
 
-  readonly note = (entry: AuditEntry): void => {
+  readonly note = ({ isFrequent = false, ...entry }: AuditEntry): void => {
+    if (isFrequent && this.#isRepeat(entry)) return;
     if (this.#waitingBytes > waitingBytesMax) {
       this.#dropped++;
       return;
     }
-    const line = `${JSON.stringify({ at: this.#wall(), node: this.#node, ...entry })}\n`;
+    const line = `${lineOf({ at: this.#wall(), node: this.#node, ...entry })}\n`;
     this.#waiting.push(line);
     this.#waitingBytes += line.length;
     this.#writing ??= this.#write();
   };
+
+  #isRepeat(entry: AuditEntry): boolean {
+    const now = this.#wall();
+    if (Math.abs(now - this.#repeatsSince) >= repeatMilliseconds || this.#repeats.size >= repeatsMax) {
+      this.#repeats.clear();
+      this.#repeatsSince = now;
+    }
+    // Each connection has another port.
+    const key = JSON.stringify({ ...entry, remoteAddress: entry.remoteAddress.replace(/:\d+$/, '') }, cut);
+    return this.#repeats.size === this.#repeats.add(key).size;
+  }
 
   /** Waits for the lines of this moment only: on a busy node there are always others. */
   #flushed(): Promise<void> {
@@ -190,10 +212,24 @@ const isWanted = (entry: AuditLine, filter: AuditFilter): boolean =>
     (key) => filter[key] === undefined || filter[key] === entry[key],
   );
 
+const cut = (_name: string, value: unknown): unknown =>
+  typeof value === 'string' && value.length > textLengthMax ? `${value.slice(0, textLengthMax)}…` : value;
+
+function lineOf(entry: AuditLine): string {
+  const fits = (line: string) => Buffer.byteLength(line) <= lineBytesMax;
+  const whole = JSON.stringify(entry);
+  if (fits(whole)) return whole;
+  const shorter = JSON.stringify(entry, cut);
+  return fits(shorter) ? shorter : JSON.stringify({ ...entry, details: { omitted: 'too long' } }, cut);
+}
+
 /** Null: an empty line, or the part of one that the machine did not finish. */
 function parse(line: string): AuditLine | null {
   try {
-    return line === '' ? null : (JSON.parse(line) as AuditLine);
+    if (line === '') return null;
+    const entry = JSON.parse(line) as AuditLine;
+    // Earlier releases wrote lines of any length.
+    return Buffer.byteLength(line) > lineBytesMax ? (JSON.parse(lineOf(entry)) as AuditLine) : entry;
   } catch {
     return null;
   }

@@ -1,10 +1,12 @@
 // Changes of users, virtual hosts, permissions, policies and nodes: by whom, from where and when. Each is a line in the log; the API shows the latest.
-// Secrets are left out.
+// Secrets are left out. What else a request by HTTP must tell the audit log passes here too.
 //
 // State owned: the latest changes made through this node.
 
 import type { TenantCommand } from '../../cluster/index.ts';
 import type { AuditEntry, Principal } from '../broker/api.ts';
+import { refusalOf } from '../broker/auditing.ts';
+import { BrokerError } from '../errors.ts';
 import type { Log } from '../process/log.ts';
 
 const keptMax = 1_000;
@@ -31,6 +33,14 @@ export interface Change {
 /** Fields that are secret, too long, or do not describe the change. Values of parameters are hidden, too: a URL may have a password. */
 const hidden: ReadonlySet<string> = new Set(['kind', 'password', 'accessKeys', 'keyChange', 'isFirst']);
 
+const refusals: ReadonlySet<BrokerError['code']> = new Set(['access-refused', 'not-authorised', 'not-allowed']);
+
+/** What a request names. */
+interface Target {
+  readonly vhost?: string | undefined;
+  readonly object?: string | undefined;
+}
+
 export class Changes {
   readonly #log: Pick<Log, 'info'>;
   readonly #wall: () => number;
@@ -56,10 +66,21 @@ export class Changes {
     this.record(by, event, { ...(deleted === undefined ? {} : { name: deleted }), ...pick(command, isShown) });
   }
 
+  /** Makes an entry in the audit log alone. */
+  note({ principal, remoteAddress }: Author, entry: Omit<AuditEntry, 'user' | 'remoteAddress'>): void {
+    this.#note?.({ user: principal.user, remoteAddress, ...entry });
+  }
+
+  /** A request has failed with this error: makes an entry if its user lacks a right. */
+  refused(by: Author, request: string, error: unknown, { vhost, object }: Target = {}): void {
+    if (!(error instanceof BrokerError) || !refusals.has(error.code)) return;
+    this.note(by, { ...(vhost === undefined ? {} : { vhost }), ...refusalOf(request, object, error) });
+  }
+
   record(by: Author, event: Change['event'], details: Change['details']): void {
     const change = { at: this.#wall(), user: by.principal.user, remoteAddress: by.remoteAddress, event, details };
     this.#kept.push(change);
-    this.#note?.({ event, user: change.user, remoteAddress: change.remoteAddress, result: 'ok', details });
+    this.note(by, { event, result: 'ok', details });
     if (this.#kept.length > keptMax) this.#kept = this.#kept.slice(-keptMax / 2);
     // Details in an object of their own: a permission has a user, too.
     this.#log.info({ event, user: change.user, remoteAddress: change.remoteAddress, details }, 'changed');

@@ -73,7 +73,7 @@ export class Channel implements ChannelEvents, ChannelCore {
     this.#content = new Content(host.user, host.messageBytesMax, () => this.#backend.mayImpersonate);
     this.#backend = open(this);
     this.#topology = new Topology(this, this.#backend);
-    this.#settlements = new Settlements(this, this.#backend, host.counters);
+    this.#settlements = new Settlements(this, this.#backend);
     this.#publishing = new Publishing(this, host, this.#backend, this.#content, this.#settlements);
     const [content, topology, settlements] = [this.#content, this.#topology, this.#settlements];
     this.#consumers = new Consumers(this, host, this.#backend, { content, topology, settlements });

@@ -147,8 +147,6 @@ export class Consumers {
       this.#settlements.tags.add(tag, got.consumer, got.leaseOrdinal, true);
       if (got.timeoutMilliseconds > 0) this.#watch(got.consumer, got.timeoutMilliseconds, true);
     }
-    this.#host.counters.deliveries++;
-    if (got.redelivered) this.#host.counters.redeliveries++;
     const properties = got.deliveryCount > 0 ? countedProperties(got.message, got.deliveryCount) : null;
     this.#host.writer.getOk(this.#channel.number, tag, got.redelivered, got.remaining, got.message, properties);
   }
@@ -199,8 +197,6 @@ export class Consumers {
       this.#settlements.tags.add(tag, consumer, leaseOrdinal, false);
       if (this.#isWindowFull) this.#windowWasFull = true;
     }
-    this.#host.counters.deliveries++;
-    if (redelivered) this.#host.counters.redeliveries++;
     this.#host.writer.deliver(
       this.#channel.number,
       to.tagBytes,
@@ -305,7 +301,6 @@ export class Consumers {
     if (!this.#channel.isOpen) return;
     this.#settlements.flush();
     for (const { first, count } of runs) {
-      this.#host.counters.settled.requeue += count;
       this.#backend.settle('requeue', consumer, first, count);
     }
     this.resumeWindow();

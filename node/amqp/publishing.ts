@@ -4,7 +4,6 @@
 
 import type { BrokerChannel, StoredMessage } from '../broker/api.ts';
 import { BrokerError } from '../errors.ts';
-import { sizeClass } from '../message/sizes.ts';
 import type { ChannelCore, ChannelHost } from './channel-host.ts';
 import { Confirms } from './confirms.ts';
 import type { Content } from './content.ts';
@@ -45,13 +44,8 @@ export class Publishing {
 
   publish(): void {
     const content = this.#content;
-    const counters = this.#host.counters;
-    counters.publishes++;
-    counters.publishedBytes += content.bodyBytes;
-    counters.sizes[sizeClass(content.bodyBytes)]!++;
     if (this.#settlements.transaction !== null) return this.#hold(this.#settlements.transaction);
     const tag = this.#confirms === null ? 0 : this.#confirms.next();
-    if (tag > 0) counters.publishesToConfirm++;
     const result = this.#backend.publish(content, tag);
     if (result !== 'routed') this.#notRouted(result, tag);
     content.reset();
@@ -64,7 +58,6 @@ export class Publishing {
     }
     const { publication, properties, body, bodyBytes } = this.#content;
     if (publication.mandatory) {
-      this.#host.counters.returned++;
       this.#host.writer.returned(this.#channel.number, publication.key, properties, body, bodyBytes);
     }
     if (tag > 0) this.confirmed(tag, tag, true);
@@ -112,7 +105,6 @@ export class Publishing {
     if (!this.#channel.isOpen) return;
     const { payload, keyStart, propertiesStart, bodyStart, bodyEnd, before } = message;
     const body = [...before, payload.subarray(bodyStart, bodyEnd)];
-    this.#host.counters.returned++;
     this.#host.writer.returned(
       this.#channel.number,
       payload.subarray(keyStart, propertiesStart),
@@ -130,8 +122,6 @@ export class Publishing {
     if (!this.#channel.isOpen) return;
     if (this.#confirms === null) throw new Error('a confirm for a channel that asked for none');
     this.#confirms.settle(first, last, ok);
-    if (ok) this.#host.counters.confirmed += last - first + 1;
-    else this.#host.counters.refused += last - first + 1;
     if (this.#confirmsAnnounced) return;
     this.#confirmsAnnounced = true;
     this.#host.confirmsPending(this);

@@ -5,7 +5,6 @@
 
 import type { BrokerChannel, HeldSettlement, Settlement } from '../broker/api.ts';
 import { BrokerError } from '../errors.ts';
-import type { Counters } from '../listener/counters.ts';
 import { DeliveryTags } from './delivery-tags.ts';
 import type { Method } from './methods.ts';
 import type { TopologyHost } from './topology.ts';
@@ -19,17 +18,15 @@ export class Settlements {
   transaction: Transaction | null = null;
   readonly #channel: TopologyHost;
   readonly #backend: BrokerChannel;
-  readonly #counters: Counters;
   /** The last run, not yet passed to the broker: leases [first, first + count) of a consumer. */
   #settlement: Settlement = 'accept';
   #consumer = 0;
   #first = 0;
   #count = 0;
 
-  constructor(channel: TopologyHost, backend: BrokerChannel, counters: Counters) {
+  constructor(channel: TopologyHost, backend: BrokerChannel) {
     this.#channel = channel;
     this.#backend = backend;
-    this.#counters = counters;
   }
 
   /** Settles a delivery, or with `multiple` all up to it; tag 0: all. A transaction holds this until its commit. */
@@ -87,7 +84,6 @@ export class Settlements {
     const count = this.#count;
     if (count === 0) return;
     this.#count = 0;
-    this.#counters.settled[this.#settlement] += count;
     this.#backend.settle(this.#settlement, this.#consumer, this.#first, count);
   }
 
@@ -106,7 +102,6 @@ export class Settlements {
     for (const [tag, settlement] of settled) {
       if (!this.tags.take(tag)) throw new Error(`delivery ${tag} was settled twice`);
       if (this.tags.takenConsumer === 0) continue;
-      this.#counters.settled[settlement]++;
       addTo(runs, settlement, this.tags.takenConsumer, this.tags.takenOrdinal);
     }
     return runs;

@@ -54,6 +54,8 @@ export interface AuditEntry {
   /** `ok`, or why it was refused. */
   readonly result: string;
   readonly details?: { readonly [name: string]: unknown };
+  /** A program may cause this entry many times a second: the log keeps one a minute. */
+  readonly isFrequent?: boolean;
 }
 
 export type ScramDigest = 'sha256' | 'sha512';

@@ -69,8 +69,6 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly topics: TopicTable;
   readonly producerIds: ProducerIds;
   readonly consumerGroups: ClusterGroupStore;
-  /** Publishes that found no queue in this node's metadata. */
-  unroutable = 0;
   readonly #sessions = new Set<ClientSession>();
   /** Closed sessions whose publishes still wait for the metadata. */
   readonly #lingering = new Set<ClientSession>();
@@ -140,6 +138,12 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.options.note?.({ event: 'login', user: user.slice(0, userLengthMax), remoteAddress, result, ...more });
   }
 
+  #noteSession({ principal, remoteAddress, vhost, protocol }: SessionInfo, refused: BrokerError | null): void {
+    // Requests by HTTP share sessions, and say nothing about logins.
+    if (protocol !== 'HTTP')
+      this.#noteLogin(principal.user, remoteAddress, refused?.detail ?? 'ok', { vhost, details: { protocol } });
+  }
+
   hasUser(name: string): boolean {
     return this.cluster.metadata.access.user(name) !== undefined;
   }
@@ -165,16 +169,15 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     if (!this.cluster.isReady)
       return { ok: false, error: new BrokerError('connection-forced', 'this node is not ready to serve clients') };
     const vhost = this.cluster.metadata.vhost(info.vhost);
-    if (vhost === undefined)
-      return { ok: false, error: new BrokerError('not-allowed', `vhost ${info.vhost} not found`) };
+    if (vhost === undefined) {
+      const error = new BrokerError('not-allowed', `vhost ${info.vhost} not found`);
+      this.#noteSession(info, error);
+      return { ok: false, error };
+    }
     const id = { node: this.cluster.node, incarnation: this.cluster.incarnation, connection: this.#nextConnection++ };
     const session = new ClientSession(this, id, vhost.uid, info, events);
     const refused = session.rights.vhostRefusal() ?? this.counts.refusal(info.principal.user, info.vhost);
-    // Requests by HTTP share sessions, and say nothing about logins.
-    if (info.protocol !== 'HTTP') {
-      const details = { protocol: info.protocol };
-      this.#noteLogin(info.principal.user, info.remoteAddress, refused?.detail ?? 'ok', { vhost: info.vhost, details });
-    }
+    this.#noteSession(info, refused);
     if (refused !== null) return { ok: false, error: refused };
     const { user, grant } = info.principal;
     if (grant !== undefined && grant.expiresAt <= this.clock.wall())

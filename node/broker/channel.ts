@@ -199,7 +199,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   // -- publishing -----------------------------------------------------------------------------------------------------------------
 
   publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError {
-    return this.session.spend(1, request.bodyBytes) ?? this.#publish(request, confirmTag);
+    const refused = this.session.spend(1, request.bodyBytes);
+    if (refused !== null) return refused;
+    this.broker.tallies.published(1, request.bodyBytes, confirmTag > 0);
+    return this.#publish(request, confirmTag);
   }
 
   #publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError {
@@ -237,7 +240,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   countUnroutable({ mandatory }: Publication): void {
-    this.broker.unroutable++;
+    this.broker.tallies.unroutable++;
     if (mandatory) this.broker.tallies.returned++;
     else this.broker.tallies.dropped++;
   }
@@ -248,7 +251,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.session.hold({
       run: () => this.#publishHeld(kept, confirmTag),
       refuse: () => {
-        if (confirmTag > 0) this.#events.confirmed(confirmTag, confirmTag, false);
+        this.#confirms.one.confirmed(confirmTag, confirmTag, false);
         return confirmTag > 0;
       },
     });
@@ -329,6 +332,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
     const refused = publishes.length === 0 ? null : this.session.spend(publishes.length, bytes);
     if (refused !== null) return reply({ ok: false, error: refused });
+    const { tallies } = this.broker;
+    for (const { bodyBytes } of publishes) tallies.published(1, bodyBytes, false);
+    for (const { settlement, count } of settlements) tallies.settled[settlement] += count;
     this.#whenFresh(reply, () => {
       // Streams lease nothing, so their settlements need no commit.
       const leased = this.#readers?.settleOwn(settlements) ?? settlements;
@@ -519,6 +525,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   settle(settlement: Settlement, number: number, first: number, count: number): void {
+    this.broker.tallies.settled[settlement] += count;
     const consumer = this.broker.consumers.get(number);
     // The consumer reads a stream, or its queue was deleted.
     if (consumer === undefined) return this.#readers?.settle(number, first, count);

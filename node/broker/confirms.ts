@@ -12,19 +12,20 @@ export class Confirms {
   readonly one: ConfirmTarget;
   readonly #several: ConfirmTarget;
   readonly #events: ChannelEvents;
-  readonly #tallies: Pick<Tallies, 'confirmed' | 'returned'>;
+  readonly #tallies: Pick<Tallies, 'confirmed' | 'refused' | 'returned'>;
   /** By tag: the number of pending shards, and whether all others accepted the message. */
   readonly #waiting = new Map<number, { shards: number; ok: boolean }>();
   /** Publishes that this node refused; reported at the end of the turn. */
   #refused: { readonly target: ConfirmTarget; readonly tag: number }[] = [];
 
-  constructor(events: ChannelEvents, tallies: Pick<Tallies, 'confirmed' | 'returned'>) {
+  constructor(events: ChannelEvents, tallies: Pick<Tallies, 'confirmed' | 'refused' | 'returned'>) {
     this.#events = events;
     this.#tallies = tallies;
     this.one = {
       confirmed: (first, last, ok) => {
         if (first === 0) return;
         if (ok) tallies.confirmed += last - first + 1;
+        else tallies.refused += last - first + 1;
         events.confirmed(first, last, ok);
       },
       unroutable: (tag, message) => this.#return(message, tag),
@@ -64,6 +65,7 @@ export class Confirms {
     if (--waiting.shards > 0) return;
     this.#waiting.delete(tag);
     if (waiting.ok) this.#tallies.confirmed++;
+    else this.#tallies.refused++;
     this.#events.confirmed(tag, tag, waiting.ok);
   }
 

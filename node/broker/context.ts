@@ -113,8 +113,6 @@ export interface BrokerContext {
   readonly rates: PublishRates;
   readonly topics: TopicTable;
   readonly producerIds: ProducerIds;
-  /** Publishes that found no queue in this node's metadata. */
-  unroutable: number;
   newConsumerNumber(): number;
   /** Asks for a flush at the end of this turn: the channel has deliveries or confirms to send. */
   channelDirty(channel: ChannelContext): void;

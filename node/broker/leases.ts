@@ -118,7 +118,7 @@ export function settleLease(
   const [operation, flags] = operations[settlement];
   const { tallies } = session.broker;
   change(session, lease, { operation, flags, milliseconds: 0 }, (outcome, queue) => {
-    if (settlement === 'accept' && outcome.ok && outcome.value === 'done') tallies.settledByName(queue!.uid);
+    if (outcome.ok && outcome.value === 'done') tallies.settledByName(queue!.uid, settlement);
     reply(outcome);
   });
 }

@@ -13,6 +13,9 @@ import type { Grant, Principal } from './api.ts';
 export type Resource = 'queue' | 'exchange';
 
 const rights = ['read', 'write', 'configure'] as const;
+/** Hears of each refusal, for the audit log. `name`: that of the queue or exchange. */
+export type OnRefusal = (operation: OperationName, name: string, error: BrokerError) => void;
+
 /** Cached decisions; a full cache is emptied. */
 const decisionsMax = 4_096;
 /** Name of the default exchange in permission patterns. */
@@ -22,6 +25,7 @@ export class Rights {
   readonly #access: () => AccessView;
   #principal: Principal;
   readonly #vhost: string;
+  readonly #onRefusal: OnRefusal;
   /** The user's uid. Null: everything is allowed. */
   #uid: number | null;
   /** The session began before the cluster had users. */
@@ -33,7 +37,8 @@ export class Rights {
   #hasTopicRules = false;
   readonly #decisions = new Memo<string, boolean>(decisionsMax);
 
-  constructor(access: () => AccessView, principal: Principal, vhost: string) {
+  constructor(access: () => AccessView, principal: Principal, vhost: string, onRefusal: OnRefusal = () => {}) {
+    this.#onRefusal = onRefusal;
     this.#access = access;
     this.#principal = principal;
     this.#vhost = vhost;
@@ -103,9 +108,10 @@ export class Rights {
     const right = on[thing]!;
     if (this.has(right, resource, name)) return null;
     const what = `access to ${resource} '${shown(resource, name)}' in vhost '${this.#vhost}'`;
-    return this.#refuse(right === 'any' ? what : `${right} ${what}`);
+    return this.#refuse(operation, shown(resource, name), right === 'any' ? what : `${right} ${what}`);
   }
 
+  /** Asks without a refusal: for lists, which leave out what the user may not see. */
   has(right: Right | 'any', resource: Resource, name: string): boolean {
     if (this.areUnlimited) return true;
     if (right === 'any') return rights.some((one) => this.#hasRight(one, resource, name));
@@ -119,11 +125,14 @@ export class Rights {
     const grant = this.#grant;
     const isOpen = grant?.allowsTopic(right, this.#vhost, exchange, routingKey) ?? !this.#hasTopicRules;
     if (isOpen || (grant === null && this.#mayUseTopic(right, exchange, routingKey))) return null;
-    return this.#refuse(`${right} access to topic '${routingKey}' in exchange '${exchange}' in vhost '${this.#vhost}'`);
+    const what = `${right} access to topic '${routingKey}' in exchange '${exchange}' in vhost '${this.#vhost}'`;
+    return this.#refuse(right === 'write' ? 'publish messages' : 'bind and unbind', exchange, what);
   }
 
-  #refuse(what: string): BrokerError {
-    return new BrokerError('access-refused', `${what} refused for user '${this.#principal.user}'`);
+  #refuse(operation: OperationName, name: string, what: string): BrokerError {
+    const error = new BrokerError('access-refused', `${what} refused for user '${this.#principal.user}'`);
+    this.#onRefusal(operation, name, error);
+    return error;
   }
 
   #hasRight(right: Right, resource: Resource, name: string): boolean {

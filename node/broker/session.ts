@@ -22,12 +22,13 @@ import type {
   SessionEvents,
   SessionInfo,
 } from './api.ts';
+import { note, refusalOf } from './auditing.ts';
 import { ClientChannel } from './channel.ts';
 import type { BrokerContext, ChannelContext, SessionContext } from './context.ts';
 import { Gate, type Held } from './gate.ts';
 import { extendLease, receive, renewLease, settleLease } from './leases.ts';
 import type { RateShare } from './publish-rates.ts';
-import { Rights } from './rights.ts';
+import { type OnRefusal, Rights } from './rights.ts';
 import { readRecords } from './streams/reading.ts';
 import type { BrokerTopics } from './topics/api.ts';
 import { SessionTopics } from './topics/topics.ts';
@@ -71,7 +72,11 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.info = info;
     this.vhost = info.vhost;
     this.events = events;
-    this.rights = new Rights(() => broker.cluster.metadata.access, info.principal, info.vhost);
+    const refused: OnRefusal = (...refusal) => {
+      // Requests by HTTP share sessions, which know no address: the request notes its refusal.
+      if (info.protocol !== 'HTTP') note(this, refusalOf(...refusal));
+    };
+    this.rights = new Rights(() => broker.cluster.metadata.access, info.principal, info.vhost, refused);
     this.#shares = broker.rates.sharesOf(info.principal.user, info.vhost);
   }
 

@@ -7,6 +7,8 @@
 // All other work happens in `collect` and `sample`, in proportion to the changes. Invariant: sums never go down.
 
 import type { Route } from '../../cluster/index.ts';
+import { sizeBounds, sizeClass } from '../message/sizes.ts';
+import type { LeaseSettlement } from './api.ts';
 import { Sweep } from './sweep.ts';
 
 /** The counts of a queue, in RabbitMQ's words, in the order of `Sums.counts`. */
@@ -90,8 +92,20 @@ export class Tallies {
   /** Counts of all queues together, including deleted ones. */
   readonly ofQueues: number[] = new Array(queueCounts.length).fill(0);
   #exchangesMade = 0;
+  /** Bytes of published bodies. */
+  publishedBytes = 0;
+  /** Published bodies by `sizeBounds`; the last number counts the larger ones. */
+  readonly sizes: number[] = new Array(sizeBounds.length + 1).fill(0);
+  /** Publishes whose publishers wait for a confirm. */
+  toConfirm = 0;
   /** Confirmed publishes. */
   confirmed = 0;
+  /** Publishes that were refused, or whose result is unknown. */
+  refused = 0;
+  /** Deliveries that clients have settled; without those that need no acknowledgement. */
+  readonly settled: Record<LeaseSettlement, number> = { accept: 0, requeue: 0, reject: 0, discard: 0, release: 0 };
+  /** Publishes that found no queue in this node's metadata. */
+  unroutable = 0;
   /** Messages returned to their publishers. */
   returned = 0;
   /** Messages dropped because they had no queue. */
@@ -117,6 +131,13 @@ export class Tallies {
   readonly #sweep = new Sweep<number>();
 
   // -- the hot path -----------------------------------------------------------------------------------------------------------------
+
+  /** A client has published this many messages, with this many bytes in all. */
+  published(count: number, bytes: number, isToConfirm: boolean): void {
+    this.publishedBytes += bytes;
+    this.sizes[sizeClass(bytes / count)]! += count;
+    if (isToConfirm) this.toConfirm += count;
+  }
 
   /** Call this at the first publish by a route since the last `collect`. */
   listRoute(tally: RouteTally): void {
@@ -159,9 +180,25 @@ export class Tallies {
     }
   }
 
-  /** Counts a message that was received with a handle, and acknowledged by it. */
-  settledByName(queue: number): void {
-    this.#add(this.#queue(queue), ack, 1);
+  /** A request has got records of a stream. */
+  read(queue: number, records: number): void {
+    this.#add(this.#queue(queue), deliverNoAck, records);
+  }
+
+  /** Messages given to clients in any way, and those among them that came again. */
+  deliveries(): { readonly all: number; readonly again: number } {
+    this.#collectConsumers();
+    const counts = this.ofQueues;
+    return {
+      all: counts[deliver]! + counts[deliverNoAck]! + counts[get]! + counts[getNoAck]!,
+      again: counts[redeliver]!,
+    };
+  }
+
+  /** Counts a message that was received with a handle, and settled by it. */
+  settledByName(queue: number, settlement: LeaseSettlement): void {
+    this.settled[settlement]++;
+    if (settlement === 'accept') this.#add(this.#queue(queue), ack, 1);
   }
 
   /** `owner`: the connection that owns an exclusive queue. */

@@ -297,26 +297,29 @@ function writeClients(out: Exposition, clients: NonNullable<Measures['clients']>
   );
   counter('warren_received_bytes_total', 'Bytes received from clients.', counters.receivedBytes);
   counter('warren_sent_bytes_total', 'Bytes sent to clients.', counters.sentBytes);
-  counter('warren_publishes_total', 'Messages published by clients.', counters.publishes);
-  counter('warren_published_bytes_total', 'Size of the bodies of published messages.', counters.publishedBytes);
-  counter('warren_publishes_confirmed_total', 'Publishes confirmed to their publishers.', counters.confirmed);
-  counter('warren_publishes_refused_total', 'Publishes answered with a nack.', counters.refused);
+  const { tallies } = clients;
+  const publishes = tallies.sizes.reduce((sum, count) => sum + count, 0);
+  counter('warren_publishes_total', 'Messages published by clients.', publishes);
+  counter('warren_published_bytes_total', 'Size of the bodies of published messages.', tallies.publishedBytes);
+  counter('warren_publishes_confirmed_total', 'Publishes confirmed to their publishers.', tallies.confirmed);
+  counter('warren_publishes_refused_total', 'Publishes answered with a nack.', tallies.refused);
   counter(
     'warren_publishes_returned_total',
     'Mandatory messages returned to their publishers because no queue matched.',
-    counters.returned,
+    tallies.returned,
   );
   counter(
     'warren_publishes_unroutable_total',
     'Published messages that no queue matched, returned or dropped.',
-    clients.unroutable,
+    tallies.unroutable,
   );
-  counter('warren_deliveries_total', 'Messages delivered to consumers.', counters.deliveries);
-  counter('warren_redeliveries_total', 'Messages delivered again after an earlier delivery.', counters.redeliveries);
-  const { accept, requeue, reject, discard } = counters.settled;
+  const deliveries = tallies.deliveries();
+  counter('warren_deliveries_total', 'Messages delivered to consumers.', deliveries.all);
+  counter('warren_redeliveries_total', 'Messages delivered again after an earlier delivery.', deliveries.again);
+  const { accept, requeue, reject, discard, release } = tallies.settled;
   out.counter('warren_settlements_total', 'Deliveries settled by clients: acknowledged, requeued or discarded.', [
     [{ kind: 'ack' }, accept],
-    [{ kind: 'requeue' }, requeue + reject],
+    [{ kind: 'requeue' }, requeue + reject + release],
     [{ kind: 'discard' }, discard],
   ]);
 }

@@ -3,7 +3,7 @@
 // Stateless: reads the status for each request. Requests have no bodies. `access/operations.ts` says who may use a route.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { NodeEvent } from '../access/changes.ts';
+import type { Author, NodeEvent } from '../access/changes.ts';
 import { type Access, accessOf } from '../access/operations.ts';
 import { type Health, healthOf, readinessOf, rebuildCommand, type StatusView } from '../process/status.ts';
 import { healthOfNode } from '../processes/node-health.ts';
@@ -21,6 +21,8 @@ interface Asked {
   readonly query: string;
   readonly sources: HttpSources;
   readonly access: Access;
+  /** The method, and the path as the table of routes has it. */
+  readonly route: string;
 }
 
 interface PlainRoute {
@@ -132,7 +134,15 @@ export async function answerPlain(
     response.setHeader('allow', route.method === 'GET' ? 'GET, HEAD' : route.method);
     return reply(response, 405, { error: 'method-not-allowed' });
   }
-  const asked = { request, response, path, query, sources, access: route.access };
+  const asked = {
+    request,
+    response,
+    path,
+    query,
+    sources,
+    access: route.access,
+    route: `${route.method} ${route.path}`,
+  };
   await route.handle(asked, Number(route.pattern.exec(path)![1]));
 }
 
@@ -147,16 +157,19 @@ async function change(
   const { request, response, sources, access } = asked;
   const known = sources.access();
   if (known === null) return replyStarting(response);
+  let by: Author | null = null;
   try {
     // The replica to rebuild may be the one with the users. So the users that this node knew last are good enough here.
     const isStaleEnough = event === 'rebuildReplica';
     const { principal } = await known.authentication.identify(request, access, isStaleEnough);
+    by = { principal, remoteAddress: clientAddress(request) };
     checkTag(principal, access);
     const problem = otherCluster(asked) ?? (await run());
     if (problem !== null) return reply(response, 409, { error: 'refused', reason: problem });
-    known.changes.record({ principal, remoteAddress: clientAddress(request) }, event, details);
+    known.changes.record(by, event, details);
     reply(response, 202, { ...details, status });
   } catch (error) {
+    if (by !== null) known.changes.refused(by, asked.route, error);
     const answer = answerOf(error);
     for (const [name, value] of Object.entries(answer.headers ?? {})) response.setHeader(name, value);
     reply(response, answer.status, answer.body);

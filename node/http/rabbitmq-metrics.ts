@@ -38,7 +38,7 @@ export function writeRabbitmq(
   writeNode(out, process.uptimeSeconds, statistics);
   writeObjects(out, clients, statistics);
   if (endpoint === 'aggregated') writeQueues(out, statistics);
-  writeMessages(out, clients, statistics);
+  writeMessages(out, statistics);
   writeDeadLetters(out, cluster);
   writeChannels(out, clients, statistics, channels);
   writeLogins(out, statistics);
@@ -139,7 +139,7 @@ function writeQueues(out: Exposition, statistics: NodeStatistics): void {
   );
 }
 
-function writeMessages(out: Exposition, { counters }: ClientPart, statistics: NodeStatistics): void {
+function writeMessages(out: Exposition, statistics: NodeStatistics): void {
   const { tallies } = statistics;
   const sums = statistics.sums();
   const sumOf = (name: SumName) => sums[sumNames.indexOf(name)]!;
@@ -158,7 +158,7 @@ function writeMessages(out: Exposition, { counters }: ClientPart, statistics: No
   const global = (name: string, help: string, value: number, labels = protocol) =>
     counter(`global_messages_${name}`, help, value, labels);
   global('received', 'Messages published by clients.', sumOf('publish'));
-  global('received_confirm', 'Messages published on channels with publisher confirms.', counters.publishesToConfirm);
+  global('received_confirm', 'Messages published on channels with publisher confirms.', tallies.toConfirm);
   global('routed', 'Messages routed to queues, counted once for each queue.', tallies.routed);
   global('confirmed', 'Published messages that were confirmed.', sumOf('confirm'));
   global('unroutable_dropped', 'Messages dropped because no queue matched.', sumOf('drop_unroutable'));
@@ -191,7 +191,7 @@ function writeMessages(out: Exposition, { counters }: ClientPart, statistics: No
   global('get_empty', 'Requests with basic.get that found the queue empty.', sumOf('get_empty'), ofQueues);
   global('redelivered', 'Messages delivered again after an earlier delivery.', sumOf('redeliver'), ofQueues);
   global('acknowledged', 'Messages acknowledged by clients.', sumOf('ack'), ofQueues);
-  const { sizes, publishedBytes } = counters;
+  const { sizes, publishedBytes } = tallies;
   out.histogram(
     'rabbitmq_message_size_bytes',
     'Body sizes of published messages.',

@@ -3,7 +3,6 @@
 import type { Timer } from '../../cluster/index.ts';
 import type { BrokerChannel, Reply } from '../broker/api.ts';
 import type { BrokerTopics } from '../broker/topics/api.ts';
-import type { Counters } from '../listener/counters.ts';
 import type { BatchLimits } from '../records/batch.ts';
 import type { Coordinator } from './groups/coordinator.ts';
 import type { Api } from './messages/api.ts';
@@ -41,7 +40,6 @@ export interface KafkaClient {
   readonly isLocal: boolean;
   readonly topics: BrokerTopics;
   readonly coordinator: Coordinator;
-  readonly counters: Counters;
   readonly turns: Turns;
   readonly vhost: string;
   /** What the client calls itself, and where it is. */

@@ -12,7 +12,6 @@ import { internalError } from '../bulkhead/bulkhead.ts';
 import { BrokerError } from '../errors.ts';
 import { isLoopbackHost, placeOf } from '../hosts.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
-import type { Counters } from '../listener/counters.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { operationsByKey, type Served } from './apis.ts';
 import { type DoorName, EndConnection, type KafkaClient, type KafkaOptions } from './client.ts';
@@ -32,6 +31,8 @@ import { MessageWriter } from './wire/writer.ts';
 const greetingBytesMax = 8 * 1024;
 /** Batches of one producer that are stored at the same time. */
 const togetherMax = 64;
+/** A Produce that waits looks again after this time, because the limits may have changed. */
+const restMillisecondsMax = 1_000;
 
 const connecting: readonly Api<never, never>[] = [apiVersions, saslHandshake, saslAuthenticate] as never;
 
@@ -47,7 +48,6 @@ interface Head {
 export interface KafkaService {
   readonly options: KafkaOptions;
   readonly coordinator: Coordinator;
-  readonly counters: Counters;
   readonly assembly: Assembly;
   /** Returns a text that nobody can guess. */
   unique(): string;
@@ -67,7 +67,6 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   readonly output = new AnswerOutput();
   readonly options: KafkaOptions;
   readonly coordinator: Coordinator;
-  readonly counters: Counters;
   readonly turns: Turns;
   readonly door: DoorName;
   readonly wasAnswered = false;
@@ -92,20 +91,19 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   readonly #unreachable: Set<string>;
   readonly #clock: Clock;
   #isLoggingIn = false;
+  #hasProduced = false;
+  /** The first Produce waits for the limits of its user or virtual host. */
+  #isResting = false;
   #giveUpLogin: () => void = () => {};
   #software: { readonly product?: string; readonly version?: string } = {};
   #session: BrokerSession | null = null;
   #channel: BrokerChannel | null = null;
   readonly #goneTasks = new Set<() => void>();
 
-  constructor(
-    { options, coordinator, counters, assembly, unique, clock, unreachable }: KafkaService,
-    host: SocketHost,
-  ) {
+  constructor({ options, coordinator, assembly, unique, clock, unreachable }: KafkaService, host: SocketHost) {
     this.options = options;
     this.#frames.bytesMax += options.tokenBytesMax ?? 0;
     this.coordinator = coordinator;
-    this.counters = counters;
     this.#assembly = assembly;
     this.#unique = unique;
     this.#clock = clock;
@@ -176,7 +174,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   /** Begins requests, as far as they need not wait. */
   #proceed(): void {
     // A client that does not read its answers gets no further ones.
-    while (!this.#isLoggingIn && !this.#host.isStuffed && (this.life === 'opening' || this.life === 'running')) {
+    while (!this.#isWaiting && !this.#host.isStuffed && (this.life === 'opening' || this.life === 'running')) {
       const frame = this.#held ?? this.#frames.next();
       this.#held = null;
       if (frame === null) break;
@@ -191,8 +189,12 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       }
       this.#take(frame);
     }
-    this.#host.setPaused('backlog', this.#held !== null || this.#isLoggingIn);
+    this.#host.setPaused('backlog', this.#held !== null || this.#isWaiting);
     this.#countHeld();
+  }
+
+  get #isWaiting(): boolean {
+    return this.#isLoggingIn || this.#isResting;
   }
 
   #mayBegin(frame: Buffer): boolean {
@@ -273,7 +275,23 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     }
   }
 
+  /** The session pauses after a batch beyond the limits. A new connection has had no such pause. */
+  #rest(head: Head, milliseconds: number): void {
+    this.#isResting = true;
+    this.after(Math.min(milliseconds, restMillisecondsMax), () => {
+      this.#isResting = false;
+      if (this.life !== 'running') return;
+      this.#endIfMalformed(() => this.#run(head));
+      this.#proceed();
+    });
+  }
+
   #run(head: Head): void {
+    if (head.key === produce.key && !this.#hasProduced) {
+      const wait = this.topics.waitMilliseconds;
+      if (wait > 0) return this.#rest(head, wait);
+      this.#hasProduced = true;
+    }
     const served = operationsByKey.get(head.key)!;
     const request = served.api.request.read(head.reader);
     const pending: Pending = { isProduce: head.key === produce.key, bytes: head.bytes, answer: null };

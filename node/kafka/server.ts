@@ -22,8 +22,7 @@ export function createKafkaServer(
   const coordinator = new Coordinator({ store: broker.consumerGroups, clock, limits: options.groups, unique, failed });
   broker.consumerGroups.serve(coordinator);
   const assembly = new Assembly(options.requestsBytesMax, 'kafka.requests.bytes.max');
-  const counters = new Counters();
   const unreachable = new Set<string>();
-  const service = { options, coordinator, counters, assembly, unique, unreachable, clock };
-  return new Listener(protocol, options, node, counters, (host) => new KafkaConnection(service, host));
+  const service = { options, coordinator, assembly, unique, unreachable, clock };
+  return new Listener(protocol, options, node, new Counters(), (host) => new KafkaConnection(service, host));
 }

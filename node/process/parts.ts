@@ -404,9 +404,7 @@ class Parts implements NodeParts {
   measures(): Measures {
     const [cluster, broker] = [this.#cluster, this.#broker];
     const clients =
-      broker === null
-        ? null
-        : { ...this.#doors.measures(), consumers: broker.consumerCount, unroutable: broker.unroutable };
+      broker === null ? null : { ...this.#doors.measures(), consumers: broker.consumerCount, tallies: broker.tallies };
     return {
       process: this.#process.read(),
       internalErrors: this.#bulkhead.count,

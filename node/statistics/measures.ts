@@ -10,6 +10,7 @@ import {
   performance,
 } from 'node:perf_hooks';
 import type { ClusterMeasures, ClusterStatus } from '../../cluster/index.ts';
+import type { Tallies } from '../broker/tallies.ts';
 import type { ListenerMeasures } from '../listener/listener.ts';
 import { readVersion } from '../version.ts';
 import { EventLoopDelay, type LongestDelay } from './event-loop.ts';
@@ -24,7 +25,7 @@ export interface Measures {
   /** Null before the data folder is open. */
   readonly statistics?: NodeStatistics | null;
   /** Null before the data folder is open. */
-  readonly clients: (ListenerMeasures & { readonly consumers: number; readonly unroutable: number }) | null;
+  readonly clients: (ListenerMeasures & { readonly consumers: number; readonly tallies: Tallies }) | null;
 }
 
 export interface ProcessMeasures {

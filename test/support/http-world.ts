@@ -8,6 +8,7 @@ import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import { KeySealer } from '../../node/access/access-keys.ts';
 import { Changes } from '../../node/access/changes.ts';
 import { Entrance } from '../../node/access/entrance.ts';
+import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
 import { guardSessions } from '../../node/bulkhead/guarded-broker.ts';
@@ -60,6 +61,7 @@ export class HttpWorld {
   readonly cluster: MemoryCluster;
   readonly brokers: Broker[] = [];
   readonly urls: string[] = [];
+  readonly audit: AuditEntry[] = [];
   readonly managements: Management[] = [];
   readonly #servers: Server[] = [];
   /** How fast the cluster's time passes, compared with real time; 1 for clients with timers of their own. */
@@ -155,7 +157,11 @@ export class HttpWorld {
     const publishers = new SharedClients(broker, row.cluster, this.cluster.clock, {
       waitMilliseconds: 2000,
     });
-    const changes = new Changes(quietLog, () => 0);
+    const changes = new Changes(
+      quietLog,
+      () => 0,
+      (entry) => this.audit.push(entry),
+    );
     const authentication = new Authentication(broker, {} as never, [], quietLog);
     let sqs: SqsDoor | null = null;
     const management = new Management(row.cluster, broker, options, changes, {} as never, authentication, (context) => {

@@ -3,6 +3,7 @@
 import { connect, type Socket } from 'node:net';
 import { groupKinds } from '../../cluster/machine/kinds.ts';
 import { createClock, createNet, createRandom } from '../../cluster/os.ts';
+import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import type { Logins } from '../../node/broker/logins.ts';
 import type { KafkaOptions } from '../../node/kafka/client.ts';
@@ -32,6 +33,7 @@ export class KafkaWorld {
   readonly brokers: Broker[] = [];
   readonly ports: number[] = [];
   readonly warnings: string[] = [];
+  readonly audit: AuditEntry[] = [];
   readonly listeners: Listener[] = [];
   readonly #speakers: KafkaSpeaker[] = [];
   #isOver = false;
@@ -53,7 +55,7 @@ export class KafkaWorld {
     const world = new KafkaWorld(nodes, seed);
     await world.cluster.start();
     for (const row of world.cluster.nodes) {
-      const broker = createBroker(row, world.cluster, 1000, logins);
+      const broker = createBroker(row, world.cluster, 1000, logins, { note: (entry) => world.audit.push(entry) });
       const warn = (details: object, message: string) =>
         void world.warnings.push(`${message} ${JSON.stringify(details)}`);
       const log = { debug() {}, info() {}, warn };

@@ -4,6 +4,7 @@ import { isStream, type QueueRecord, type StreamAnswer, type StreamStart, type T
 import { BrokerError } from '../../errors.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { ReadRecord, ReadRecords, ReadRequest, Reply } from '../api.ts';
+import { note } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { shownMessage } from '../hidden-headers.ts';
@@ -20,7 +21,7 @@ const answerMilliseconds = 5_000;
 
 /** Returns a function that gives up: then no reply follows. */
 export function readRecords(session: SessionContext, request: ReadRequest, reply: Reply<ReadRecords>): () => void {
-  const { cluster, clock, options } = session.broker;
+  const { cluster, clock, options, tallies } = session.broker;
   const found: ReadRecord[] = [];
   let bytes = 0;
   let isOver = false;
@@ -50,10 +51,11 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     const piece = singles(whole, from, { queue: queue.name, unpackedBytesMax: options.unpackedBytesMax });
     for (const { offset, time, message } of piece.records) {
       found.push({ offset, time, message: shownMessage(message) });
+      tallies.read(queue.uid, 1);
       bytes += bodyBytesOf(message);
       if (found.length === request.count || bytes >= request.bytesMax) return answer(offset + 1);
     }
-    if (piece.records.length > 0) return read(queue, piece.next);
+    if (piece.next !== from) return read(queue, piece.next);
     if (found.length > 0 || request.waitMilliseconds === 0) return answer(piece.next);
     if (!isWaiting) {
       isWaiting = true;
@@ -70,6 +72,7 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     if (isOver) return;
     const queue = streamNamed(session, request.queue);
     if (queue instanceof BrokerError) return fail(queue);
+    note(session, { event: 'readMessages', object: queue.name, result: 'ok', isFrequent: true });
     timer = clock.after(answerMilliseconds, () => fail(unavailable(queue)));
     read(queue, request.from);
   });

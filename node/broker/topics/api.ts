@@ -102,10 +102,16 @@ export interface BrokerTopics {
   all(): readonly Topic[];
   /** `not-found`, or `access-refused`. A user without any right on the name learns nothing of it. */
   find(name: string, use: TopicUse): Topic | BrokerError;
+  /** Why the user may no longer read a topic that `find` has returned, or null. */
+  readRefusal(topic: Topic): BrokerError | null;
   /** The topic and partition of a stream; null: the user may not see it, or it is none. */
   placeOf(uid: number): { readonly topic: string; readonly partition: number } | null;
   /** Why the user may not be in a consumer group, or null: it takes the right to read the group's name. */
   groupRefusal(name: string): BrokerError | null;
+  /** The same question for lists, where a group that is left out is no refusal. */
+  seesGroup(name: string): boolean;
+  /** The user has deleted this group: the audit log gets an entry. */
+  groupDeleted(name: string): void;
   /**
    * Stores a checked batch of this many records. Batches of one session are stored in the order of the calls. Its bytes must never change. `reply` is called once, unless the session
    * ends.
@@ -128,6 +134,8 @@ export interface BrokerTopics {
     bytesMax: number,
     reply: (answer: ReadAnswer) => void,
   ): () => void;
+  /** Counts records that the client gets. A door may read the same ones several times before it answers. */
+  delivered(partition: TopicPartition, records: number): void;
   /** Calls `readable` once when there may be a record at this offset. Returns a function that stops the waiting. */
   wait(partition: TopicPartition, from: number, readable: () => void): () => void;
   /** The settings that clients have stored for a topic. */

@@ -29,8 +29,8 @@ export class Appending {
   constructor(session: SessionContext) {
     this.#session = session;
     this.#target = {
-      confirmed: (first, last, ok) => {
-        for (let tag = first; tag <= last; tag++) this.#end(tag, ok);
+      confirmed: (first, last) => {
+        for (let tag = first; tag <= last; tag++) this.#end(tag);
       },
       unroutable: (tag) => this.#note(tag, { kind: 'gone' }),
       placed: (tag, offset) => this.#note(tag, { kind: 'stored', offset }),
@@ -38,9 +38,14 @@ export class Appending {
     };
   }
 
-  append(partition: TopicPartition, batch: Buffer, records: number, reply: (outcome: Appended) => void): void {
-    const { broker } = this.#session;
-    const { cluster } = broker;
+  append(partition: TopicPartition, batch: Buffer, records: number, done: (outcome: Appended) => void): void {
+    const { cluster, tallies } = this.#session.broker;
+    // Bytes count as they came: most batches are compressed.
+    tallies.published(records, batch.length, true);
+    const reply = (outcome: Appended) => {
+      tallies[outcome.kind === 'stored' ? 'confirmed' : 'refused'] += records;
+      done(outcome);
+    };
     // The batch has waited for its check, and the earlier ones have ended with their incarnation.
     if (cluster.incarnation !== this.#session.id.incarnation) return reply({ kind: 'no-majority' });
     // Clients try again later. Pausing them would also stop the heartbeats of their consumers.
@@ -84,11 +89,10 @@ export class Appending {
     if (pending !== undefined) pending.outcome = outcome;
   }
 
-  #end(tag: number, isStored: boolean): void {
+  #end(tag: number): void {
     const pending = this.#pending.get(tag);
     if (pending === undefined) return;
     this.#pending.delete(tag);
-    if (isStored) this.#session.broker.tallies.confirmed++;
     pending.reply(pending.outcome ?? { kind: 'unknown' });
   }
 }

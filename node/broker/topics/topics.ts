@@ -2,11 +2,18 @@
 //
 // State owned: that of `appending.ts`. Rights are checked when a topic is looked up, so the door looks it up for each request.
 
-import { type Arguments, isRecordBatch, offsetsOf, ResultCode, type StreamRecord } from '../../../cluster/index.ts';
+import {
+  type Arguments,
+  isRecordBatch,
+  offsetsOf,
+  ResultCode,
+  type StreamAnswer,
+  type StreamRecord,
+} from '../../../cluster/index.ts';
 import type { OperationName } from '../../access/operations.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Reply } from '../api.ts';
-import { noted } from '../auditing.ts';
+import { note, noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { metadataUnavailable } from '../unavailable.ts';
@@ -59,10 +66,9 @@ export class SessionTopics implements BrokerTopics {
   }
 
   all(): readonly Topic[] {
-    const { broker, vhost } = this.#session;
+    const { broker, rights, vhost } = this.#session;
     return broker.topics.names(vhost).flatMap((name) => {
-      const topic = this.find(name, 'see');
-      return topic instanceof BrokerError ? [] : [topic];
+      return (rights.has('any', 'queue', name) && broker.topics.find(vhost, name)) || [];
     });
   }
 
@@ -72,18 +78,36 @@ export class SessionTopics implements BrokerTopics {
     if (refused !== null) return refused;
     const topic = broker.topics.find(vhost, name);
     if (topic === undefined) return new BrokerError('not-found', `no topic '${name}' in vhost '${vhost}'`);
-    // Readers need the right on the streams too, as through every other door.
-    const [first] = topic.partitions;
-    return (use === 'read' && first!.stream !== name ? this.#refusal(first!.stream, use) : null) ?? topic;
+    return this.#streamsRefusal(topic, use) ?? topic;
+  }
+
+  readRefusal(topic: Topic): BrokerError | null {
+    return this.#refusal(topic.name, 'read') ?? this.#streamsRefusal(topic, 'read');
+  }
+
+  /** Reading and changing take the right on each stream too, as through every other door: a binding can make a foreign stream a partition. */
+  #streamsRefusal({ isPartitioned, partitions }: Topic, use: TopicUse): BrokerError | null {
+    if (!isPartitioned || use === 'see' || use === 'write') return null;
+    for (const { stream } of partitions) {
+      const refused = this.#refusal(stream, use);
+      if (refused !== null) return refused;
+    }
+    return null;
   }
 
   placeOf(uid: number): { readonly topic: string; readonly partition: number } | null {
-    const { broker, vhost } = this.#session;
+    const { broker, rights, vhost } = this.#session;
     const place = broker.topics.placeOf(vhost, uid);
-    return place === null || this.#refusal(place.topic, 'see') !== null ? null : place;
+    return place !== null && rights.has('any', 'queue', place.topic) ? place : null;
   }
   groupRefusal(name: string): BrokerError | null {
     return this.#refusal(name, 'read');
+  }
+  seesGroup(name: string): boolean {
+    return this.#session.rights.has('read', 'queue', name);
+  }
+  groupDeleted(name: string): void {
+    note(this.#session, { event: 'deleteGroup', object: name, result: 'ok' });
   }
 
   #refusal(name: string, use: TopicUse): BrokerError | null {
@@ -129,17 +153,22 @@ export class SessionTopics implements BrokerTopics {
     reply: (answer: ReadAnswer) => void,
   ): () => void {
     let isWanted = true;
-    this.#session.broker.cluster.readStream(
-      group,
-      uid,
-      from,
-      bytesMax,
-      () => isWanted,
-      (answer) => reply(answer === null || answer.lostFrom !== undefined ? answer : answer.records.map(recordOf)),
-    );
+    const readFrom = (start: typeof from): void => {
+      const take = (answer: StreamAnswer) => {
+        if (answer === null || answer.lostFrom !== undefined) reply(answer);
+        else if (answer.records.length === 0 && typeof start === 'object') readFrom(answer.next);
+        else reply(answer.records.map(recordOf));
+      };
+      this.#session.broker.cluster.readStream(group, uid, start, bytesMax, () => isWanted, take);
+    };
+    readFrom(from);
     return () => {
       isWanted = false;
     };
+  }
+
+  delivered({ uid }: TopicPartition, records: number): void {
+    this.#session.broker.tallies.read(uid, records);
   }
 
   wait({ group, uid }: TopicPartition, from: number, readable: () => void): () => void {

@@ -245,7 +245,12 @@ export function accessRoutes(context: Context): Route[] {
       async (request, names) => {
         const { value } = await request.body();
         const limit = readLimit(cluster.metadata, userLimits, names.limit, value, 'value');
-        await context.change(request, { kind: 'setUserLimit', user: user(names.user).name, ...limit });
+        if (access().user(names.user) === undefined)
+          throw new BrokerError(
+            'not-found',
+            `no user '${names.user}'. To limit the holder of a token, add a user of that name without a password`,
+          );
+        await context.change(request, { kind: 'setUserLimit', user: names.user, ...limit });
         return done;
       },
     ),

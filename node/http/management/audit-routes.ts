@@ -25,6 +25,10 @@ export function auditRoutes(context: Context): Route[] {
         const filter = readFilter(query);
         const { answers, missing } = await cluster.ask(question, filter, { milliseconds: options.askMilliseconds });
         const kept = answers.flatMap(({ value }) => (value === null ? [] : [value as readonly AuditLine[]]));
+        if (kept.length === 0 && missing.length > 0) {
+          const nodes = missing.map(({ node }) => node).join(', ');
+          throw new BrokerError('unavailable', `nodes that may keep an audit log do not answer (${nodes}): try again`);
+        }
         if (kept.length === 0)
           throw new BrokerError('not-found', 'no node keeps an audit log: audit.bytes.max turns it on');
         const entries = kept.flat().sort((a, b) => b.at - a.at);

@@ -3,7 +3,7 @@
 import { BrokerError } from '../../errors.ts';
 import { figuresByNode } from '../../statistics/nodes.ts';
 import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
-import type { Context } from './context.ts';
+import type { Context, Requester } from './context.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';
 import { list } from './lists.ts';
@@ -23,6 +23,10 @@ export function clusterRoutes(context: Context): Route[] {
   const versions = { rabbitmq_version: version, product_name: product, product_version: version };
   const listed = async (query: URLSearchParams, rows: readonly Description[]): Promise<Answer> =>
     ok(await list(rows, describedKind, query, options, turns));
+  const exported = async (request: Requester, vhost: string | null) => {
+    context.changes.note(request, { event: 'exportDefinitions', ...(vhost === null ? {} : { vhost }), result: 'ok' });
+    return ok({ ...versions, ...(await exportDefinitions(cluster, vhost, turns)) });
+  };
   return [
     route('GET', 'cluster-name', 'the name of the cluster', () =>
       ok({ name: shownClusterName(cluster.metadata, cluster.status()) }),
@@ -57,13 +61,13 @@ export function clusterRoutes(context: Context): Route[] {
       'GET',
       'definitions',
       'everything but messages, for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on',
-      async () => ok({ ...versions, ...(await exportDefinitions(cluster, null, turns)) }),
+      (request) => exported(request, null),
     ),
     route(
       'GET',
       'definitions/:vhost',
       'policies, queues, exchanges and bindings of one virtual host',
-      async (_, { vhost }) => ok({ ...versions, ...(await exportDefinitions(cluster, context.vhost(vhost), turns)) }),
+      async (request, { vhost }) => exported(request, context.vhost(vhost)),
     ),
     route(
       'POST',

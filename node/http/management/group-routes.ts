@@ -58,6 +58,7 @@ export function groupRoutes(context: Context): Route[] {
           const refused = topics.groupRefusal(names.group);
           if (refused !== null) throw refused;
           checkOutcome(await groups.remove(names.vhost, names.group), names.group, names.vhost);
+          topics.groupDeleted(names.group);
           return done;
         }),
     ),

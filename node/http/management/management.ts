@@ -213,7 +213,7 @@ export class Management {
   }
 
   async #handle(method: string | undefined, path: readonly string[], request: ApiRequest): Promise<Answer> {
-    const { principal, query } = request;
+    const { query } = request;
     const fitting = this.#routes.find(path);
     const found = fitting.find(({ route }) => route.method === method);
     if (found === undefined) {
@@ -224,15 +224,32 @@ export class Management {
     const empty = emptyName(found.names);
     if (empty !== null)
       throw badRequest(`the ${empty} in path '/api/${path.map(encodeURIComponent).join('/')}' is empty`);
-    checkTag(principal, found.route.access);
-    this.#checkVhost(principal, method, found.names.vhost);
     const { options } = this.#context;
-    const answer = await found.route.handle(request, found.names as never);
+    const answer = await this.#run(found.route, found.names, request);
     // The rows of a list have their columns already.
     const isPicked = method !== 'GET' || query.has('page') || answer.body instanceof Rows || !isObject(answer.body);
     return isPicked
       ? answer
       : { ...answer, body: pick(answer.body, readColumns(query.get('columns'), options.columnsMax)) };
+  }
+
+  async #run(
+    { method, words, access, handle }: Route,
+    names: Record<string, string>,
+    request: ApiRequest,
+  ): Promise<Answer> {
+    const { vhost, ...others } = names;
+    try {
+      checkTag(request.principal, access);
+      this.#checkVhost(request.principal, method, vhost);
+      return await handle(request, names as never);
+    } catch (error) {
+      this.#context.changes.refused(request, `${method} /api/${words.join('/')}`, error, {
+        vhost,
+        object: Object.values(others)[0],
+      });
+      throw error;
+    }
   }
 
   /**

@@ -148,22 +148,26 @@ export class SqsDoor {
       signal: hangUp.signal,
       isXml,
     };
+    let queue: QueueName | null = null;
     try {
-      return await act(this.#work, caller, input, this.#admit(operation, caller, input));
+      queue = this.#queueOf(operation, caller, input);
+      const need = needs[operation]?.[1];
+      if (need !== undefined) this.#work.rights.check(principal, need, queue);
+      return await act(this.#work, caller, input, queue);
+    } catch (error) {
+      const target = { vhost: queue?.vhost, object: queue?.name || undefined };
+      this.#context.changes.refused(caller, operation, error, target);
+      throw error;
     } finally {
       response.off('close', closed);
     }
   }
 
-  /** The queue that the request names. Throws if its user may not do this with it. */
-  #admit(operation: string, { principal, vhost }: Caller, input: Input): QueueName {
+  /** The queue that the request names. */
+  #queueOf(operation: string, { vhost }: Caller, input: Input): QueueName {
     const need = needs[operation];
     if (need === undefined) throw new Error(`node/http/sqs/rights.ts has no row for ${operation}`);
-    if (need === null) return { vhost, name: '' };
-    const [field, right] = need;
-    const queue = this.#work.queues.named(field, input, vhost);
-    this.#work.rights.check(principal, right, queue);
-    return queue;
+    return need === null ? { vhost, name: '' } : this.#work.queues.named(need[0], input, vhost);
   }
 
   /** The virtual host for requests that name no queue: '/', or the only one that the user has permissions in. */

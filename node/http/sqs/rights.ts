@@ -8,7 +8,7 @@ import { accessOf } from '../../access/operations.ts';
 import type { Principal } from '../../broker/api.ts';
 import { identityOf } from '../../broker/logins.ts';
 import { Rights } from '../../broker/rights.ts';
-import { SqsError } from './errors.ts';
+import { BrokerError } from '../../errors.ts';
 import type { QueueField, QueueName } from './queues.ts';
 
 /**
@@ -89,6 +89,6 @@ export class QueueRights {
       write: 'the permission to write to',
       publish: "the permission to write to the exchange 'amq.default', by which messages reach",
     }[need];
-    throw new SqsError('AccessDeniedException', `User '${principal.user}' lacks ${what} queue '${queue.name}'.`);
+    throw new BrokerError('access-refused', `User '${principal.user}' lacks ${what} queue '${queue.name}'.`);
   }
 }

@@ -9,6 +9,7 @@ import {
   isLost,
   type PartitionState,
   type ReadAnswer,
+  type Topic,
   type TopicPartition,
   type TopicRecord,
 } from '../../broker/topics/api.ts';
@@ -68,6 +69,7 @@ class Fetching {
       const topic = this.#client.topics.find(name, 'read');
       return {
         name,
+        topic,
         partitions: partitions.map((request) => {
           const place = topic instanceof BrokerError ? undefined : topic.partitions[request.partition];
           if (place !== undefined) {
@@ -97,8 +99,17 @@ class Fetching {
     } finally {
       stopListening();
     }
-    for (const { count } of this.#wanted) this.#client.counters.deliveries += count;
-    return topics.map(({ name, partitions }) => ({ name, partitions: partitions.map(({ answer }) => answer) }));
+    return topics.map(({ name, topic, partitions }) => ({ name, partitions: this.#answersOf(topic, partitions) }));
+  }
+
+  #answersOf(topic: Topic | BrokerError, asked: readonly (Wanted | Pick<Wanted, 'answer'>)[]): PartitionAnswer[] {
+    const { topics } = this.#client;
+    const filled = asked.filter((one): one is Wanted => 'count' in one && one.count > 0);
+    // The user may have lost the right while the request waited.
+    const refused = topic instanceof BrokerError || filled.length === 0 ? null : topics.readRefusal(topic);
+    if (refused !== null) return asked.map(({ answer }) => this.#empty(answer.partition, codeOf(refused)));
+    for (const { place, count } of filled) topics.delivered(place, count);
+    return asked.map(({ answer }) => answer);
   }
 
   get #isEnough(): boolean {

@@ -210,6 +210,7 @@ export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (cli
 export const answerListGroups: HandlerOf<typeof listGroups> = async (client, { phases }) => {
   const groups: { group: string; protocolType: string; phase: string }[] = [];
   for (const name of client.coordinator.names(client.vhost)) {
+    if (!client.topics.seesGroup(name)) continue;
     const found = await groupFor(client, name);
     if (typeof found === 'number') continue;
     const { phase, protocolType } = found.group;
@@ -224,7 +225,9 @@ export const answerDeleteGroups: HandlerOf<typeof deleteGroups> = async (client,
     if (typeof found === 'number') return { group: name, error: found };
     if (found.group.phase !== 'Empty') return { group: name, error: ErrorCode.nonEmptyGroup };
     if (found.stored === undefined) return { group: name, error: ErrorCode.groupIdNotFound };
-    return { group: name, error: errorOf[await client.coordinator.drop(found, name, null)] };
+    const error = errorOf[await client.coordinator.drop(found, name, null)];
+    if (error === ErrorCode.none) client.topics.groupDeleted(name);
+    return { group: name, error };
   });
   return { pause: noPause, groups: await Promise.all(removed) };
 };

@@ -98,17 +98,19 @@ async function find(client: KafkaClient, place: TopicPartition, time: number): P
   if (time === Place.latestRecord) {
     const answer = await read(client, place, state.next - 1);
     if (isLost(answer)) return { offset: answer.lostFrom, time: -1 };
-    const last = (answer ?? []).flatMap((record) => timesOf(client, record, time));
+    const last = (answer ?? [])
+      .flatMap((record) => timesOf(client, record, time))
+      .filter(({ offset }) => offset >= state.first);
     return last.reduce((latest, found) => (found.time >= latest.time ? found : latest), none);
   }
-  return findTime(client, place, time);
+  return findTime(client, place, time, state.first);
 }
 
 /**
  * The first record with this time or a later one. A record is stored after its producer has given it a time, so the search begins with what was stored then.
- * If it takes too long, because producers send old times, what was stored then is the answer.
+ * If it takes too long, because producers send old times, what was stored then is the answer. `kept`: records before this offset are deleted.
  */
-async function findTime(client: KafkaClient, place: TopicPartition, time: number): Promise<Found> {
+async function findTime(client: KafkaClient, place: TopicPartition, time: number, kept: number): Promise<Found> {
   let first: Found | null = null;
   let searched = 0;
   for (let from: number | { readonly time: number } = { time }; ; ) {
@@ -116,9 +118,9 @@ async function findTime(client: KafkaClient, place: TopicPartition, time: number
     // A client that begins there hears of the loss.
     if (isLost(records)) return { offset: records.lostFrom, time: -1 };
     if (records === null || records.length === 0) return none;
-    first ??= { offset: records[0]!.offset, time: records[0]!.time };
+    first ??= { offset: Math.max(kept, records[0]!.offset), time: records[0]!.time };
     for (const record of records) {
-      for (const found of timesOf(client, record, time)) if (found.time >= time) return found;
+      for (const found of timesOf(client, record, time)) if (found.time >= time && found.offset >= kept) return found;
       searched += record.message.bodyEnd - record.message.propertiesStart;
     }
     if (searched > searchedBytesMax) return first;

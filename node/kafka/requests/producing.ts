@@ -2,7 +2,6 @@
 
 import type { Appended, Topic, TopicPartition } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
-import { sizeClass } from '../../message/sizes.ts';
 import { type BatchProblem, batchProblem, recordsIn } from '../../records/batch.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
@@ -116,21 +115,12 @@ function store(
   });
 }
 
-function append({ topics, counters }: KafkaClient, partition: TopicPartition, batch: Buffer) {
-  const count = recordsIn(batch);
-  counters.publishes += count;
-  counters.publishesToConfirm += count;
-  // As they came: most are compressed together.
-  counters.publishedBytes += batch.length;
-  counters.sizes[sizeClass(batch.length / count)]! += count;
-  return new Promise<Refusal | { readonly offset: number }>((resolve) =>
-    topics.append(partition, batch, count, (outcome) => {
-      const isStored = outcome.kind === 'stored';
-      counters[isStored ? 'confirmed' : 'refused'] += count;
-      resolve(isStored ? outcome : outcomes[outcome.kind]);
-    }),
+const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffer) =>
+  new Promise<Refusal | { readonly offset: number }>((resolve) =>
+    topics.append(partition, batch, recordsIn(batch), (outcome) =>
+      resolve(outcome.kind === 'stored' ? outcome : outcomes[outcome.kind]),
+    ),
   );
-}
 
 export const answerInitProducerId: HandlerOf<typeof initProducerId> = ({ topics }, { transactionalId }) =>
   transactionalId === null

@@ -137,3 +137,28 @@ it('entries are found while others come all the time', async () => {
     isOver = true;
   }
 });
+
+it('long entries are cut, also those of earlier releases, so that the longest answer fits between nodes', async () => {
+  const audit = create();
+  const long = '\u0001'.repeat(30_000);
+  writeFileSync(
+    join(folder, `${now - 1}.jsonl`),
+    `${JSON.stringify({ ...entry('old'), at: now, details: { long } })}\n`,
+  );
+  audit.note({ ...entry('ann'), details: { 'retention.ms': 'z'.repeat(30_000) } });
+  audit.note({ ...entry(long, 'login', long), vhost: long, result: long, details: { many: new Array(9_000).fill(1) } });
+  const lines = await audit.read({ limit: 9 });
+  expect(lines).toHaveLength(3);
+  expect(lines[1]!.details).toEqual({ 'retention.ms': `${'z'.repeat(150)}…` });
+  for (const line of lines) expect(1_000 * (Buffer.byteLength(JSON.stringify(line)) + 1)).toBeLessThan(4 * MiB);
+});
+
+it('a frequent entry is kept once a minute, from whatever port it comes', async () => {
+  const audit = create();
+  const refuse = (user: string, port: number) =>
+    audit.note({ ...entry(user, 'refused'), remoteAddress: `10.0.0.1:${port}`, isFrequent: true });
+  for (const port of [1, 2, 3]) for (const user of ['ann', 'bob']) refuse(user, port);
+  now += 60_000;
+  refuse('ann', 4);
+  expect(usersOf(await audit.read({ limit: 9 }))).toEqual(['ann', 'bob', 'ann']);
+});

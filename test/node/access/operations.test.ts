@@ -15,6 +15,7 @@ import {
 } from '../../../node/access/operations.ts';
 import { amqpDoor } from '../../../node/amqp/door.ts';
 import { methodNames } from '../../../node/amqp/methods.ts';
+import type { AuditEntry } from '../../../node/broker/api.ts';
 import type { Logins } from '../../../node/broker/logins.ts';
 import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { commands } from '../../../node/cli/commands.ts';
@@ -58,6 +59,7 @@ let server: OpenDoors;
 let port: number;
 let management: Management;
 const failures: string[] = [];
+const audit: AuditEntry[] = [];
 let isOver = false;
 let running: Promise<void>;
 
@@ -110,7 +112,11 @@ async function serve(): Promise<void> {
   const access = () => row.cluster.metadata.access;
   const sessions = new Sessions({ clusterId: 'c', secret: 's', idleMilliseconds: 60_000, wall: () => 0, access });
   const authentication = new Authentication(broker, sessions, ['own-administrator'], quietLog);
-  const changes = new Changes(quietLog, () => 0);
+  const changes = new Changes(
+    quietLog,
+    () => 0,
+    (entry) => audit.push(entry),
+  );
   const clients = new SharedClients(broker, row.cluster, cluster.clock, { waitMilliseconds: 100 });
   const limits = { publishBytesMax: 1000, batchMessagesMax: 10, messageBytesMax: 1000, rawPropertiesBytesMax: 1024 };
   const options = {
@@ -204,11 +210,26 @@ async function surprises(
   headers: (route: Route) => Record<string, string>,
   isExpected: (route: Route) => boolean | null,
 ) {
-  const outcomes = (await runningRoutes()).map(async (route) => {
+  const routes = await runningRoutes();
+  audit.length = 0;
+  refused.length = 0;
+  const outcomes = routes.map(async (route) => {
     const { isIn, status } = await ask(route, headers(route));
+    if (!isIn) refused.push(route);
     return isIn === (isExpected(route) ?? isIn) ? [] : [`${route.method} ${route.path}: ${status}`];
   });
   return (await Promise.all(outcomes)).flat();
+}
+
+/** The routes that the last call of `surprises` was refused. */
+const refused: Route[] = [];
+
+/** Each of these refusals has its line in the audit log, with the user and the address, and there are no others. */
+function expectRefusalsNoted(user: string): void {
+  const lines = audit.filter(({ event }) => event === 'refused');
+  const requests = refused.map(({ method, path }) => `${method} ${path.replaceAll(/\{(\w+)\}/g, ':$1')}`);
+  expect(lines.map(({ details }) => details?.operation).sort()).toEqual(requests.sort());
+  for (const line of lines) expect(line).toMatchObject({ user, remoteAddress: expect.stringContaining('127.0.0.1') });
 }
 
 const isOpen = ({ access }: Route) => access.who === 'anybody';
@@ -223,6 +244,7 @@ describe('every route of the HTTP port', () => {
     const headers = { ...as(`own-${tag}`), host: '127.0.0.1' };
     const isExpected = (route: Route) => isOpen(route) || enough[tag].includes(route.access.who);
     expect(await surprises(() => headers, isExpected)).toEqual([]);
+    expectRefusalsNoted(`own-${tag}`);
   });
 
   it.each(tags)('hides a virtual host from strangers with the tag "%s", unless they see or change all', async (tag) => {
@@ -235,6 +257,7 @@ describe('every route of the HTTP port', () => {
       return enough[tag].includes(route.access.who) && (mayEnter || !route.path.includes('{vhost}'));
     };
     expect(await surprises(() => as(`strange-${tag}`), isExpected)).toEqual([]);
+    expectRefusalsNoted(`strange-${tag}`);
   });
 
   it('is refused to pages of other sites, unless it only shows something', async () => {
@@ -273,6 +296,11 @@ it('the web UI removes a node for an administrator, and no other page does with 
   expect(await statusFor('own-monitoring', { origin: own })).toBe(401);
   expect(await statusFor('own-administrator', { origin: 'http://elsewhere.example' })).toBe(403);
   expect(await statusFor('own-administrator', {})).toBe(403);
+});
+
+it('an export of definitions has a line in the audit log', async () => {
+  await ask({ method: 'GET', path: '/api/definitions' }, { ...as('own-administrator'), host: '127.0.0.1' });
+  expect(audit.at(-1)).toMatchObject({ event: 'exportDefinitions', user: 'own-administrator' });
 });
 
 it('live figures take the tag of the table', async () => {

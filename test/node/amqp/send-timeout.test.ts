@@ -146,7 +146,7 @@ describe('a real socket', () => {
         encodeFrame(FrameType.heartbeat, 0, Buffer.alloc(0)),
       ]),
     );
-    await expect.poll(() => server.measures().counters.deliveries, { timeout: 10_000 }).toBe(1);
+    await expect.poll(() => server.measures().counters.sentBytes, { timeout: 10_000 }).toBeGreaterThan(100_000);
     return opened;
   }
 

@@ -1,7 +1,7 @@
 // What clients change is in the audit log, whatever door they use: all of them call these channels and topics.
 
 import { expect, test } from 'vitest';
-import type { AuditEntry, Reply } from '../../../node/broker/api.ts';
+import type { AuditEntry, ReadRecords, Reply, SessionEvents } from '../../../node/broker/api.ts';
 import type { KafkaClient } from '../../../node/kafka/client.ts';
 import { createTopic } from '../../../node/kafka/requests/creating.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
@@ -45,5 +45,15 @@ test('queues, bindings and topics have entries, also those of a client of Kafka,
     'declareExchange events',
     'declareQueue events-0',
     'declareQueue events-1',
+  ]);
+
+  entries.length = 0;
+  const request = { queue: 'events-0', from: 0, count: 1, bytesMax: 1, waitMilliseconds: 0 };
+  await client.ask<ReadRecords>((reply) => client.connection.readRecords(request, reply));
+  const info = { principal: { user: 'ann', uid: null, tags: [] }, remoteAddress: '', clientProperties: {} };
+  broker.openSession({ ...info, vhost: 'nowhere', protocol: 'test' }, {} as SessionEvents);
+  expect(entries.map(shown)).toEqual([
+    ['readMessages', 'events-0', 'ok', undefined],
+    ['login', undefined, 'vhost nowhere not found', { protocol: 'test' }],
   ]);
 });

@@ -97,3 +97,12 @@ test('requests by HTTP share a session, so that they are refused and never pause
   await run(memory, 2_000);
   expect(client.publish('q', 'x').answer).toBe('routed');
 });
+
+test('the holder of a token has the limits of the user with its name', async () => {
+  const { memory, brokers } = await start([limit('max-messages-per-second', 3)]);
+  const yes = () => true;
+  const grant = { expiresAt: Number.MAX_SAFE_INTEGER, entersVhost: yes, allows: yes, allowsTopic: yes } as never;
+  const client = new BrokerClient(brokers[0]!, memory, { user: 'clerk', uid: 0, tags: [], grant });
+  const [count] = await publishFor(memory, 2_000, [client]);
+  expect(count).toBeLessThan(10);
+});

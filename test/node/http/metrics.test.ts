@@ -59,7 +59,7 @@ function measuresOf(node: number): Measures {
     process: watch.read(),
     internalErrors: 0,
     cluster: { ...cluster.measures(), status: cluster.status() },
-    clients: { ...server.measures(), consumers: backend.consumerCount, unroutable: backend.unroutable },
+    clients: { ...server.measures(), consumers: backend.consumerCount, tallies: backend.tallies },
   };
 }
 const metricsOf = (node: number) => parse(renderMetrics(measuresOf(node), true));

@@ -141,7 +141,7 @@ async function seriesOf(): Promise<Map<string, number>> {
     process: watch.read(),
     internalErrors: 0,
     cluster: { ...cluster.measures(), status: cluster.status() },
-    clients: { ...server.measures(), consumers: backend.consumerCount, unroutable: backend.unroutable },
+    clients: { ...server.measures(), consumers: backend.consumerCount, tallies: backend.tallies },
     statistics,
   };
   const series = new Map<string, number>();

@@ -39,8 +39,14 @@ describe('a user', () => {
   afterAll(() => world.close());
 
   const errorOf = async (operation: string, input: object, by: keyof typeof keys) => {
+    world.audit.length = 0;
     const { __type = 'none' } = await world.sqs(operation, input, 1, keys[by]);
-    return `${__type}`.split('#').at(-1);
+    const error = `${__type}`.split('#').at(-1);
+    // Each refusal has its line in the audit log.
+    const line = { user: by, remoteAddress: expect.stringContaining('127.0.0.1'), details: { operation } };
+    const noted = world.audit.filter(({ event }) => event === 'refused');
+    expect(noted).toMatchObject(error === 'AccessDeniedException' ? [line] : []);
+    return error;
   };
 
   it('needs configure on a queue to change it', async () => {

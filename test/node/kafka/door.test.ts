@@ -143,20 +143,18 @@ describe('records', () => {
   test('are counted as messages of all protocols are', async () => {
     const client = world.connect();
     await make(client, 'counted');
-    const { counters } = world.listeners[0]!;
-    const before = { ...counters, sizes: [...counters.sizes] };
+    const { tallies } = world.brokers[0]!;
+    const before = { ...tallies, sizes: [...tallies.sizes], deliveries: tallies.deliveries().all };
     const batch = writeBatch([record('a'), record('b')], 0);
     expect(await send(client, 'counted', batch)).toEqual([ErrorCode.none, 0]);
     expect(await send(client, 'counted', batch, 1)).toEqual([ErrorCode.unknownTopicOrPartition, -1]);
     expect((await read(client, 'counted', 0)).values).toEqual(['a', 'b']);
-    expect(counters).toMatchObject({
-      publishes: before.publishes + 2,
-      publishesToConfirm: before.publishesToConfirm + 2,
+    expect(tallies).toMatchObject({
+      toConfirm: before.toConfirm + 2,
       confirmed: before.confirmed + 2,
       publishedBytes: before.publishedBytes + batch.length,
-      deliveries: before.deliveries + 2,
     });
-    expect(counters.sizes[0]).toBe(before.sizes[0]! + 2);
+    expect([tallies.sizes[0], tallies.deliveries().all]).toEqual([before.sizes[0]! + 2, before.deliveries + 2]);
   });
 
   test('are sent to a waiting consumer as soon as they are there', async () => {

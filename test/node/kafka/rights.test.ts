@@ -7,7 +7,14 @@ import type { Logins } from '../../../node/broker/logins.ts';
 import { BrokerError } from '../../../node/errors.ts';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { metadata, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
-import { heartbeat, joinGroup, offsetCommit, offsetFetch } from '../../../node/kafka/messages/groups.ts';
+import {
+  deleteGroups,
+  heartbeat,
+  joinGroup,
+  listGroups,
+  offsetCommit,
+  offsetFetch,
+} from '../../../node/kafka/messages/groups.ts';
 import { deleteRecords, fetchRecords, listOffsets, produce } from '../../../node/kafka/messages/records.ts';
 import {
   createPartitions,
@@ -17,6 +24,7 @@ import {
   incrementalAlterConfigs,
 } from '../../../node/kafka/messages/topics.ts';
 import { writeBatch } from '../../../node/records/batch.ts';
+import { BrokerClient } from '../../support/broker-client.ts';
 import { type KafkaSpeaker, KafkaWorld } from '../../support/kafka-world.ts';
 
 const users = ['nothing', 'configure', 'write', 'read'] as const;
@@ -60,34 +68,23 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => world.close());
 
+async function send(client: KafkaSpeaker, name: string, count: number): Promise<number> {
+  const records = writeBatch(new Array(count).fill({ time: 0, key: null, value: null, headers: [] }), 0);
+  const topics = [{ name, partitions: [{ partition: 0, records }] }];
+  const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
+  return answer!.topics[0]!.partitions[0]!.error;
+}
+async function fetchFrom(client: KafkaSpeaker, name: string, partition = 0, waitMilliseconds = 0) {
+  const place = { partition, offset: 0, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 100 };
+  const common = { replica: -1, bytesMax: 100, isolation: 0, session: 0, sessionEpoch: -1, forgotten: [], rack: '' };
+  const topics = [{ name, partitions: [place] }];
+  const answer = await client.ask(fetchRecords, 12, { ...common, waitMilliseconds, bytesMin: 1, topics });
+  return answer!.topics[0]!.partitions[0]!;
+}
+
 const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSpeaker) => Promise<number>]>> = {
-  Produce: [
-    'write',
-    async (client) => {
-      const records = writeBatch([{ time: 0, key: null, value: null, headers: [] }], 0);
-      const topics = [{ name: 't', partitions: [{ partition: 0, records }] }];
-      const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
-      return answer!.topics[0]!.partitions[0]!.error;
-    },
-  ],
-  Fetch: [
-    'read',
-    async (client) => {
-      const place = { partition: 0, offset: 0, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 100 };
-      const common = {
-        replica: -1,
-        bytesMax: 100,
-        isolation: 0,
-        session: 0,
-        sessionEpoch: -1,
-        forgotten: [],
-        rack: '',
-      };
-      const topics = [{ name: 't', partitions: [place] }];
-      const answer = await client.ask(fetchRecords, 12, { ...common, waitMilliseconds: 0, bytesMin: 0, topics });
-      return answer!.topics[0]!.partitions[0]!.error;
-    },
-  ],
+  Produce: ['write', (client) => send(client, 't', 1)],
+  Fetch: ['read', async (client) => (await fetchFrom(client, 't')).error],
   Metadata: [
     'configure,write,read',
     async (client) => {
@@ -177,9 +174,82 @@ const refusals: readonly number[] = [ErrorCode.topicAuthorizationFailed, ErrorCo
 test.each(Object.entries(asked))('%s', async (_, [allowed, ask]) => {
   const welcome: string[] = [];
   for (const user of users) {
-    const error = await ask(await logIn(user));
+    const client = await logIn(user);
+    world.audit.length = 0;
+    const error = await ask(client);
+    const noted = world.audit.filter(({ event }) => event === 'refused').map((entry) => entry.user);
+    expect(noted, `the audit log for ${user}`).toEqual(error === 0 ? [] : expect.arrayContaining([user]));
     expect([0, ...refusals], `error ${error} for ${user}`).toContain(error);
     if (error === 0) welcome.push(user);
   }
   expect(welcome.join()).toBe(allowed);
+});
+
+async function addUser(name: string, pattern: string): Promise<KafkaSpeaker> {
+  await change({ kind: 'setUser', name, tags: [] });
+  await change({ kind: 'setPermission', user: name, vhost: '/', configure: pattern, write: '.*', read: pattern });
+  return logIn(name);
+}
+
+test('a foreign stream that is bound as a partition can be neither read nor changed', async () => {
+  const other = new BrokerClient(world.brokers[0]!, world.cluster);
+  await other.declare('app-payroll', { arguments: { 'x-queue-type': 'stream' } });
+  const client = await addUser('app', '^app(-[0-9]+)?$');
+  expect(await make(client, 'app')).toBe(0);
+  const binding = { source: 'app', destination: { kind: 'queue', name: 'app-payroll' }, routingKey: '1' } as const;
+  await other.ask<void>((reply) =>
+    other.channel.bind({ ...binding, arguments: { 'x-stream-partition-order': 1 } }, reply),
+  );
+  const topics = [{ name: 'app', partitions: [{ partition: 1, offset: -1 }] }];
+  const resources = [{ kind: 2, name: 'app', settings: [{ name: 'retention.ms', operation: 0, value: '1' }] }];
+  expect([
+    (await fetchFrom(client, 'app', 1)).error,
+    (await client.ask(deleteRecords, 2, { topics, timeout: 0 }))!.topics[0]!.partitions[0]!.error,
+    (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error,
+  ]).toEqual(new Array(3).fill(ErrorCode.topicAuthorizationFailed));
+});
+
+test('a Fetch that waits gets no record once the right is withdrawn', async () => {
+  const [client, writer] = [await addUser('news', '^news'), await logIn('all')];
+  expect(await make(client, 'news')).toBe(0);
+  const waits = vi.spyOn(world.cluster.node(1).cluster, 'awaitStream');
+  const fetched = fetchFrom(client, 'news', 0, 30_000);
+  await vi.waitFor(() => expect(waits).toHaveBeenCalled(), 10_000);
+  await change({ kind: 'setPermission', user: 'news', vhost: '/', configure: '', write: '', read: '' });
+  expect(await send(writer, 'news', 1)).toBe(0);
+  const { error, records } = await fetched;
+  expect([error, Buffer.concat([records ?? []].flat()).length]).toEqual([ErrorCode.topicAuthorizationFailed, 0]);
+});
+
+test('lists leave out what the user may not see, without a line in the audit log; a deleted group has one', async () => {
+  const [owner, stranger] = [await addUser('lists', '^lists'), await logIn('nothing')];
+  expect(await make(owner, 'lists')).toBe(0);
+  const topics = [{ name: 'lists', partitions: [{ partition: 0, offset: 0, epoch: -1, note: null }] }];
+  await owner.ask(offsetCommit, 8, {
+    group: 'lists',
+    generation: -1,
+    member: '',
+    instance: null,
+    retention: -1,
+    topics,
+  });
+  world.audit.length = 0;
+  const common = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+  expect((await stranger.ask(metadata, 9, { ...common, topics: null }))!.topics).toEqual([]);
+  expect((await stranger.ask(listGroups, 4, { phases: [] }))!.groups).toEqual([]);
+  await owner.ask(deleteGroups, 2, { groups: ['lists'] });
+  expect(world.audit).toMatchObject([{ event: 'deleteGroup', user: 'lists', object: 'lists', result: 'ok' }]);
+});
+
+test('a limit of messages also holds for a producer that connects anew for each batch', async () => {
+  expect(await make(await addUser('rated', '^rated'), 'rated')).toBe(0);
+  await change({ kind: 'setUserLimit', user: 'rated', name: 'max-messages-per-second', value: 100 });
+  const began = world.cluster.clock.now();
+  for (let batch = 0; batch < 5; batch++) {
+    const client = await logIn('rated');
+    expect(await send(client, 'rated', 100)).toBe(0);
+    client.end();
+  }
+  // The first two batches take what was saved up, and make the first debt.
+  expect(world.cluster.clock.now() - began).toBeGreaterThanOrEqual(3_000);
 });

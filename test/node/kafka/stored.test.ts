@@ -2,11 +2,11 @@
 
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { ReadRecords } from '../../../node/broker/api.ts';
+import type { Outcome, ReadRecords, ReadRequest } from '../../../node/broker/api.ts';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { metadata } from '../../../node/kafka/messages/connecting.ts';
 import { joinGroup, offsetCommit, syncGroup } from '../../../node/kafka/messages/groups.ts';
-import { produce } from '../../../node/kafka/messages/records.ts';
+import { deleteRecords, listOffsets, produce } from '../../../node/kafka/messages/records.ts';
 import { describeConfigs, incrementalAlterConfigs } from '../../../node/kafka/messages/topics.ts';
 import { Turns } from '../../../node/kafka/turns.ts';
 import { rawBatch, rawRecord, wrongBatches } from '../../support/batches.ts';
@@ -146,4 +146,30 @@ test('a group refuses assignments and commits that are too large to store, and g
     ErrorCode.offsetOutOfRange,
     ErrorCode.none,
   ]);
+});
+
+test('no reader gets deleted records, wherever it begins', async () => {
+  const client = await withTopic('trimmed');
+  const batchOf = (count: number) =>
+    rawBatch(Buffer.concat(Array.from({ length: count }, (_, place) => rawRecord({ place }))), count);
+  await send(client, 'trimmed', batchOf(1), batchOf(1), batchOf(10));
+  const { connection } = new BrokerClient(world.brokers[0]!, world.cluster);
+  const firstFrom = async (from: ReadRequest['from']) => {
+    const request = { queue: 'trimmed-0', from, count: 1, bytesMax: 1_000, waitMilliseconds: 0 };
+    const outcome = await new Promise<Outcome<ReadRecords>>((resolve) => connection.readRecords(request, resolve));
+    return outcome.ok ? outcome.value.records[0]?.offset : outcome.error;
+  };
+  for (const offset of [1, 5]) {
+    await client.ask(deleteRecords, 2, {
+      topics: [{ name: 'trimmed', partitions: [{ partition: 0, offset }] }],
+      timeout: 0,
+    });
+    const topics = [{ name: 'trimmed', partitions: [{ partition: 0, epoch: -1, time: 0 }] }];
+    const byTime = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
+    expect([
+      ...(await Promise.all(([0, 'first', { time: 1 }] as const).map(firstFrom))),
+      byTime!.topics[0]!.partitions[0]!.offset,
+    ]).toEqual(new Array(4).fill(offset));
+  }
+  expect(await firstFrom('last')).toBe(11);
 });
