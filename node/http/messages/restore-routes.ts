@@ -27,7 +27,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, messageB
       async ({ principal, query, bytes }, { vhost, queue }) => {
         const batch = query.get('batch') ?? '';
         if (batch === '') throw badRequest('batch is missing: a name for these messages');
-        const { name } = context.queue(vhost, queue);
+        const { name, uid } = context.queue(vhost, queue);
         const { alarm } = context.cluster;
         if (alarm !== null) throw alarmed(alarm);
         const body = await bytes(memory, bytesMax);
@@ -47,6 +47,9 @@ export function restoreRoutes(context: Context, clients: SharedClients, messageB
               client.ask<void>((channel, reply) => channel.commit(publishes, [], reply)),
             )
             .catch(later);
+          // A commit drops messages that have no queue, and the caller would then delete their only copies.
+          if (context.queue(vhost, name).uid !== uid)
+            throw new BrokerError('not-found', `queue '${name}' in vhost '${vhost}' was deleted meanwhile`);
           return ok({ stored: messages.length });
         } finally {
           memory.free(body.length);

@@ -1,5 +1,7 @@
 // Storing messages of another broker by HTTP: what arrives, and that nothing of them acts once more.
 
+import { once } from 'node:events';
+import { request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { encodeProperties, type MessageProperties } from '../../../node/message/fields.ts';
 import { encodeMoved } from '../../../node/message/moved.ts';
@@ -79,6 +81,24 @@ describe('messages of another broker', () => {
     expect((await world.ask('POST', 'orders/restore', messageOf('7'))).status).toBe(400);
     expect((await world.ask('POST', 'nowhere/restore?batch=f', messageOf('7'))).status).toBe(404);
     expect(await next('orders')).toBeNull();
+  });
+
+  it('are refused if their queue is deleted while they arrive', async () => {
+    await world.ask('PUT', 'brief', { durable: true });
+    const body = messageOf('11');
+    const asking = request(`${world.urls[0]}/api/queues/%2F/brief/restore?batch=i`, {
+      method: 'POST',
+      auth: 'guest:guest',
+      headers: { 'content-length': body.length },
+    });
+    const answered = once(asking, 'response');
+    asking.write(body.subarray(0, 1));
+    // The node finds the queue for the first request before it answers a later one.
+    await world.ask('PUT', 'brief', { durable: true });
+    await world.ask('DELETE', 'brief');
+    asking.end(body.subarray(1));
+    const [response] = await answered;
+    expect(response.resume().statusCode).toBe(404);
   });
 
   it('wait while their queue is full', async () => {
