@@ -1,4 +1,4 @@
-// A real RabbitMQ for tests that move things between it and Warren: Debian's package, on free ports, with a temporary folder.
+// A real RabbitMQ for tests that move things between it and Warren: Debian's package or the one that RABBITMQ_SERVER names, on free ports, with a temporary folder.
 //
 // State owned: the processes of the broker and of its name server, and the folder; all of it is gone afterwards.
 
@@ -6,12 +6,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { until } from './brokers.ts';
 
-const server = '/usr/lib/rabbitmq/bin/rabbitmq-server';
+const server = process.env.RABBITMQ_SERVER ?? '/usr/lib/rabbitmq/bin/rabbitmq-server';
 const startMillisecondsMax = 90_000;
 
 /** True if RabbitMQ is not installed, for `describe.skipIf`. CI skips nothing. */
@@ -37,6 +37,10 @@ export function useRabbit(): () => string {
     const environment = {
       ...process.env,
       HOME: folder,
+      // Another RabbitMQ may have its own Erlang beside it.
+      PATH: `${dirname(server)}${delimiter}${process.env.PATH}`,
+      // The lists of the management API follow the queues quickly, so that tests wait less.
+      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: '-rabbit collect_statistics_interval 500 -rabbit quorum_tick_interval 500',
       ERL_EPMD_PORT: `${names}`,
       ERL_EPMD_ADDRESS: '127.0.0.1',
       RABBITMQ_NODENAME: `warren-test-${process.pid}@localhost`,
