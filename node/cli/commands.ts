@@ -1,7 +1,7 @@
 // All commands of `warren`, as data. The parser, `--help`, the manual and the completion for shells read this table; programs are loaded when they run.
 
 import type { Command, Flag, Flags } from './command.ts';
-import { otherFlags } from './migrate-flags.ts';
+import { endFlags, otherFlags } from './migrate-flags.ts';
 
 const vhost: Flag = { value: 'VHOST', about: 'virtual host; default: /' };
 const onlyVhost: Flag = { value: 'VHOST', about: 'only this virtual host; default: all' };
@@ -592,8 +592,7 @@ export const commands: Readonly<Record<string, Command>> = {
         flags: {
           ...otherFlags,
           vhost: onlyVhost,
-          once: { about: 'ends as soon as no message waits, even if clients are still connected' },
-          'skip-unsupported': { about: 'leaves out what Warren does not have' },
+          ...endFlags,
         },
       },
     },
@@ -601,7 +600,10 @@ export const commands: Readonly<Record<string, Command>> = {
       ['migrate http://rabbit:15672 --from-user admin --from-password-file rabbit.txt', ''],
       ['migrate https://rabbit:15671 --vhost shop --once', ''],
     ],
-    notes: ['Move the consumers first, then the publishers. What is here already stays as it is.'],
+    notes: [
+      'Move the consumers first, then the publishers. What is here already stays as it is.',
+      'Ends with 0 only if every queue there was counted and is empty, and this cluster has all definitions. Otherwise it names what is left.',
+    ],
     load: async () => (await import('./commands/migrate.ts')).migrate,
   },
   health: {

@@ -1,4 +1,4 @@
-// The flags of `warren migrate` for the broker that it migrates from.
+// The flags of `warren migrate` for the broker that it migrates from, and for when it ends.
 
 import type { Flags } from './command.ts';
 
@@ -9,5 +9,20 @@ export const otherFlags: Flags = {
   'from-amqp': {
     value: 'HOST:PORT',
     about: 'where it listens for AMQP, if not at the same host; amqps://HOST:PORT: with TLS',
+  },
+  timeout: {
+    value: 'SECONDS',
+    about:
+      'how long to wait for an AMQP answer, for a queue that cannot be emptied, and for messages in flight after Ctrl-C; default: 30',
+  },
+  'statistics-age': { value: 'SECONDS', about: 'how old the lists of its management API can be; default: 15' },
+};
+
+export const endFlags: Flags = {
+  once: { about: 'ends when no message waits, even if clients are still connected' },
+  'skip-unsupported': { about: 'leaves out what Warren does not have, and accepts definitions that differ here' },
+  'leave-streams': { about: 'accepts that the records of streams stay there' },
+  'ignore-delivery-limits': {
+    about: 'also reads queues whose delivery limit may drop a message if this command fails',
   },
 };

@@ -16,6 +16,7 @@ export async function openOther(
   given: Given,
 ): Promise<{ readonly api: Api; readonly address: SourceAddress }> {
   const http = readAddress(at);
+  const timeoutMilliseconds = 1000 * given.whole('timeout', 30, 1, 3600);
   const user = given.text('from-user') ?? 'guest';
   const file = given.text('from-password-file');
   const authoritiesFile = given.text('from-ca-file');
@@ -36,7 +37,7 @@ export async function openOther(
   if (named === undefined && port === undefined)
     throw new CommandError(`${api.name} does not say where it listens for AMQP: --from-amqp HOST:PORT does`);
   const place = named === undefined ? { host: http.host, port: port!, isSecure } : readAmqp(named);
-  return { api, address: { ...place, authorities, user, password } };
+  return { api, address: { ...place, authorities, user, password, timeoutMilliseconds } };
 }
 
 function readAmqp(text: string): Pick<SourceAddress, 'host' | 'port' | 'isSecure'> {

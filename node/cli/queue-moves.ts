@@ -1,155 +1,149 @@
-// Moves the messages of many queues of another broker into this cluster, a few queues at a time.
+// Counts and moves the messages of many queues of another broker, a few queues at a time.
 //
-// State owned: the number of moved messages and bytes, and the problems that were already reported.
+// State owned: the number of moved messages, when each queue last gave some, and the queues that are left for good.
+// Invariant: a queue that could not be counted or moved is returned with its problem, never as empty.
+//
+// A queue with a delivery limit counts a failure for each message in flight when a connection breaks, and drops the message at the limit. AMQP cannot avoid
+// that, so the failed tries of such a queue are counted and bounded. Invariant: the migration has caused no more failures of a message than that count.
 
 import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { CommandExit } from '../exit-codes.ts';
-import { type AmqpSource, openSource, type SourceAddress, SourceRefusal } from '../migration/amqp-source.ts';
-import { moveQueue } from '../migration/mover.ts';
-import { type Api, pathOf } from './api.ts';
-import { CommandError } from './errors.ts';
-
-interface Queue {
-  readonly vhost: string;
-  readonly name: string;
-}
-
-export interface WaitingQueue extends Queue {
-  readonly messages: number;
-}
+import {
+  type AmqpSource,
+  openSource,
+  type QueueCount,
+  type SourceAddress,
+  SourceRefusal,
+} from '../migration/amqp-source.ts';
+import { moveQueue, type Store } from '../migration/mover.ts';
+import { deliveryLimitOf, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
+import { countOf } from './format.ts';
+import { type MigrateTarget, QueueLeft } from './migrate-target.ts';
 
 /** Queues that are moved at the same time. */
 const workers = 4;
-const retryMilliseconds = { first: 100, most: 3_000 };
-const storeMilliseconds = 60_000;
-const notFound = 404;
-/** Statuses that mean: try again later. */
-const laterStatus = [429, 503];
+/** Moving pauses after this time, so that new queues, policies and bindings are noticed during a long backlog. */
+const moveMillisecondsMax = 30_000;
+
+export interface MoveOptions {
+  readonly address: SourceAddress;
+  readonly target: MigrateTarget;
+  readonly ignoresDeliveryLimits: boolean;
+  /** No further message is requested. */
+  readonly stopping: AbortSignal;
+  /** Messages in flight are given up. */
+  readonly aborting: AbortSignal;
+}
+
+/** Why queues could not be counted or moved. */
+export type Problems = ReadonlyMap<QueueRow, string>;
 
 export class QueueMoves {
   /** The name of this command's connections in the other broker's list. */
   readonly name = `warren migrate ${randomUUID()}`;
-  readonly moved = { messages: 0, bytes: 0 };
-  readonly #here: Api;
-  readonly #address: SourceAddress;
-  readonly #signal: AbortSignal;
-  readonly #note: (text: string) => void;
-  readonly #told = new Set<string>();
-  #runs = 0;
+  /** Why queues are not tried again, by their labels. */
+  readonly left = new Map<string, string>();
+  /** When a batch was last stored, by the queue's label. */
+  readonly movedAt = new Map<string, number>();
+  readonly #options: MoveOptions;
+  #moved = 0;
 
-  /** Calls `note` once for each problem, for the user. */
-  constructor(here: Api, address: SourceAddress, signal: AbortSignal, note: (text: string) => void) {
-    this.#here = here;
-    this.#address = address;
-    this.#signal = signal;
-    this.#note = note;
+  constructor(options: MoveOptions) {
+    this.#options = options;
   }
 
-  /** Moves the ready messages of these queues. Returns the queues that this cluster does not have. */
-  async move(queues: readonly Queue[]): Promise<{ readonly missing: readonly Queue[] }> {
-    const missing: Queue[] = [];
-    await this.#each(queues, workers, async (source, queue) => {
-      const { vhost, name } = queue;
-      const store = (batch: string, body: Buffer) => this.#store(vhost, name, batch, body);
-      const moved = (messages: number, bytes: number) => {
-        this.moved.messages += messages;
-        this.moved.bytes += bytes;
-      };
-      await moveQueue(source, name, store, `${this.name} ${++this.#runs}`, moved, () => this.#signal.aborted).catch(
-        (error: unknown) => {
-          if (error instanceof MissingQueue) missing.push(queue);
-          else throw error;
-        },
+  /** Number of stored messages. */
+  get moved(): number {
+    return this.#moved;
+  }
+
+  /** Asks each queue for its count. */
+  async count(queues: readonly QueueRow[]): Promise<{ counts: ReadonlyMap<QueueRow, QueueCount>; problems: Problems }> {
+    const counts = new Map<QueueRow, QueueCount>();
+    const problems = await this.#each(queues, 1, this.#options.stopping, async (source, queue) => {
+      counts.set(queue, await source.count(queue.name));
+    });
+    return { counts, problems };
+  }
+
+  /** Moves ready messages of these queues, for a limited time. */
+  move(queues: readonly QueueRow[]): Promise<Problems> {
+    const { stopping, aborting } = this.#options;
+    const endAt = performance.now() + moveMillisecondsMax;
+    const isStopped = () => stopping.aborted || performance.now() > endAt;
+    return this.#each(queues, workers, aborting, async (source, queue) => {
+      if (!isStopped()) await this.#moveQueue(source, queue, isStopped);
+    });
+  }
+
+  async #moveQueue(source: AmqpSource, queue: QueueRow, isStopped: () => boolean): Promise<void> {
+    const { target, ignoresDeliveryLimits } = this.#options;
+    // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
+    await target.store(queue, Buffer.alloc(0));
+    const limit = deliveryLimitOf(queue);
+    const isLimited = Number.isFinite(limit);
+    let failedTries = isLimited ? await target.readTries(queue) : 0;
+    if (failedTries >= triesMaxOf(limit) && !ignoresDeliveryLimits) {
+      const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'try', 'tries')} failed, and `;
+      throw new QueueLeft(
+        `${failed}a delivery limit of ${limit} may drop messages if a further try fails. Mend the cause or raise the limit there; --ignore-delivery-limits accepts the risk`,
       );
-    });
-    return { missing };
+    }
+    // The try counts as failed until it ends, because a killed command cannot count it afterwards.
+    if (isLimited) await target.writeTries(queue, failedTries + 1);
+    const store: Store = async (body, messages) => {
+      await target.store(queue, body);
+      this.#moved += messages.length;
+      this.movedAt.set(labelOf(queue), performance.now());
+      // Returned messages are delivered first, so a first delivery shows that all of them are stored.
+      if (failedTries === 0 || messages.every(({ isRedelivered }) => isRedelivered)) return;
+      failedTries = 0;
+      await target.writeTries(queue, 1);
+    };
+    const isEmpty = await moveQueue(source, queue, store, isStopped);
+    if (isLimited) await target.writeTries(queue, isEmpty ? 0 : failedTries);
   }
 
-  /** Returns the queues that have ready messages. */
-  async waiting(queues: readonly Queue[]): Promise<readonly WaitingQueue[]> {
-    const waiting: WaitingQueue[] = [];
-    await this.#each(queues, 1, async (source, { vhost, name }) => {
-      const messages = await source.count(name);
-      if (messages > 0) waiting.push({ vhost, name, messages });
-    });
-    return waiting;
-  }
-
-  /** Runs through the queues with one connection for each worker and virtual host. */
+  /** Runs through the queues with one connection for each worker and virtual host. `signal` destroys the connections. */
   async #each(
-    queues: readonly Queue[],
+    queues: readonly QueueRow[],
     count: number,
-    run: (source: AmqpSource, queue: Queue) => Promise<void>,
-  ): Promise<void> {
+    signal: AbortSignal,
+    run: (source: AmqpSource, queue: QueueRow) => Promise<void>,
+  ): Promise<Problems> {
+    const { address, stopping } = this.#options;
+    const problems = new Map<QueueRow, string>();
     const waiting = [...queues].sort((a, b) => (a.vhost < b.vhost ? -1 : a.vhost > b.vhost ? 1 : 0));
     const work = async () => {
-      let source: AmqpSource | null = null;
-      let vhost = '';
-      try {
-        for (let queue = waiting.shift(); queue !== undefined && !this.#signal.aborted; queue = waiting.shift()) {
-          if (queue.vhost !== vhost) {
-            await source?.close();
-            source = null;
-          }
-          vhost = queue.vhost;
-          try {
-            source ??= await openSource(this.#address, vhost, this.name);
-            await run(source, queue);
-          } catch (error) {
-            this.#explain(queue, error);
-            // A refusal may have ended the connection, too.
-            source?.destroy();
-            source = null;
-          }
+      // A connection that could not be opened fails all queues of its virtual host, so that each does not wait for the timeout.
+      let opening: Promise<AmqpSource> | null = null;
+      const close = async () => {
+        await (await opening?.catch(() => null))?.close();
+        opening = null;
+      };
+      for (let vhost = '', queue = waiting.shift(); queue !== undefined && !stopping.aborted; queue = waiting.shift()) {
+        if (queue.vhost !== vhost) await close();
+        vhost = queue.vhost;
+        let source: AmqpSource | null = null;
+        try {
+          source = await (opening ??= openSource(address, vhost, this.name, signal));
+          await run(source, queue);
+        } catch (error) {
+          if (error instanceof QueueLeft) this.left.set(labelOf(queue), error.message);
+          problems.set(queue, this.#explain(queue, error));
+          if (source !== null) await close();
         }
-      } finally {
-        await source?.close();
       }
+      await close();
     };
     await Promise.all(Array.from({ length: Math.min(count, queues.length) }, work));
+    return problems;
   }
 
-  /** Resolves when the cluster has stored the messages. Repeats the request if its answer is lost: because of the batch's name, it is stored once. */
-  async #store(vhost: string, queue: string, batch: string, body: Buffer): Promise<void> {
-    const path = `${pathOf('queues', vhost, queue)}/restore`;
-    for (let wait = retryMilliseconds.first; ; wait = Math.min(2 * wait, retryMilliseconds.most)) {
-      const problem = await this.#here
-        .answer(path, { method: 'POST', query: { batch }, body, milliseconds: storeMilliseconds })
-        .then(
-          ({ status, value }) => {
-            if (status < 300) return null;
-            const { reason = `status ${status}` } = Object(value) as { readonly reason?: string };
-            if (status === notFound) throw new MissingQueue(reason);
-            if (!laterStatus.includes(status)) throw new CommandError(reason);
-            return `'${queue}' in '${vhost}' waits: ${reason}`;
-          },
-          (error: unknown) => {
-            if (!(error instanceof CommandError) || error.exitCode !== CommandExit.noAnswer) throw error;
-            return `no answer from ${this.#here.name}; it is asked again`;
-          },
-        );
-      if (problem === null) return;
-      this.#tell(problem);
-      await sleep(wait, undefined, { signal: this.#signal });
-    }
-  }
-
-  #explain({ vhost, name }: Queue, error: unknown): void {
-    if (this.#signal.aborted) return;
+  #explain({ vhost }: QueueRow, error: unknown): string {
     const { message, code } = error as NodeJS.ErrnoException;
-    const { user } = this.#address;
-    const isForbidden = error instanceof SourceRefusal && [403, 530].includes(error.replyCode);
-    const hint = isForbidden ? `. Over there: rabbitmqctl set_permissions -p ${vhost} ${user} '' '' '.*'` : '';
-    this.#tell(`'${name}' in '${vhost}' is tried again: ${message || code}${hint}`);
-  }
-
-  #tell(text: string): void {
-    if (this.#told.has(text)) return;
-    this.#told.add(text);
-    this.#note(text);
+    const { user } = this.#options.address;
+    if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode))
+      return `${message}. Over there: rabbitmqctl set_permissions -p ${vhost} ${user} '' '' '.*'`;
+    return `${message || code}${code === undefined ? '' : '. --from-amqp names another address for AMQP'}`;
   }
 }
-
-/** This cluster has no such queue. */
-class MissingQueue extends Error {}

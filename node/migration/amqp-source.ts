@@ -1,11 +1,13 @@
 // Reads the queues of another broker as an AMQP 0-9-1 client. Properties and bodies are passed on byte for byte.
 //
-//   open ──► consume ──► take (again and again) ──► settle ──► cancel ──► consume the next queue …
+//   open ──► count ──► get or consume a number of messages ──► take and settle, until none is left ──► count …  ──► closeChannel ──► the next queue …
 //
-// State owned: a socket, one channel, the deliveries that were not taken. Invariant: deliveries are taken in the order of the queue; what is not settled
-// when the connection ends returns to its place there.
+// State owned: a socket, one channel, the deliveries that were not taken.
+// Invariants: deliveries are taken in the order of the queue. The broker sends no more messages than were requested. Only an answer of the broker ends a
+// request: silence is an error. Messages that are not settled when the channel ends return to their queue.
 
 import { connect as connectPlainly, type Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
 import { connect as connectSecurely } from 'node:tls';
 import {
   contentHeaderFixedBytes,
@@ -27,10 +29,18 @@ export interface SourceAddress {
   readonly authorities: Buffer | undefined;
   readonly user: string;
   readonly password: string;
+  /** A connection fails if the broker owes an answer and sends nothing for this time. */
+  readonly timeoutMilliseconds: number;
+}
+
+export interface QueueCount {
+  readonly ready: number;
+  readonly consumers: number;
 }
 
 export interface Delivery {
   readonly tag: number;
+  readonly isRedelivered: boolean;
   /** Exchange and routing key as two short strings. */
   readonly key: Buffer;
   readonly properties: Buffer;
@@ -49,44 +59,40 @@ export class SourceRefusal extends Error {
   }
 }
 
-const openMilliseconds = 15_000;
-const heartbeatSeconds = 20;
 const frameBytesMax = 131_072;
-/** The most unacknowledged messages that the other broker sends ahead. */
-const prefetch = 2_000;
+/** A consumer that gets no message for this share of the timeout is cancelled: the counted messages have expired, or others took them. */
+const idleShare = 1 / 6;
 /** Reading from the socket pauses when this many bytes were not taken yet. */
 const waitingBytesMax = 16 * 1024 * 1024;
 
-/** Connects to the other broker. `name`: the name of this connection in its list. */
-export async function openSource(address: SourceAddress, vhost: string, name: string): Promise<AmqpSource> {
+const closing = { replyCode: 200, replyText: '', classId: 0, methodId: 0 };
+
+type MethodOf<Kind extends MethodName> = Extract<Method, { readonly kind: Kind }>;
+
+/** Connects to the other broker. `name`: the name of this connection in its list. `signal` destroys the connection. */
+export async function openSource(
+  address: SourceAddress,
+  vhost: string,
+  name: string,
+  signal: AbortSignal,
+): Promise<AmqpSource> {
   const { host, port, isSecure, authorities } = address;
   const socket = isSecure
     ? connectSecurely({ host, port, servername: host, ...(authorities === undefined ? {} : { ca: authorities }) })
     : connectPlainly({ host, port });
-  const source = new AmqpSource(socket);
-  const timer = setTimeout(
-    () => socket.destroy(new Error(`${host}:${port} does not answer as an AMQP broker`)),
-    openMilliseconds,
-  );
+  const source = new AmqpSource(addAbortSignal(signal, socket), address);
   try {
-    await source.open(address, vhost, name);
+    await source.open(vhost, name);
     return source;
   } catch (error) {
     source.destroy();
     throw error;
-  } finally {
-    clearTimeout(timer);
   }
-}
-
-interface Waiting {
-  readonly kinds: readonly MethodName[];
-  readonly resolve: (method: Method) => void;
-  readonly reject: (error: Error) => void;
 }
 
 interface Unfinished {
   readonly tag: number;
+  readonly isRedelivered: boolean;
   readonly key: Buffer;
   properties: Buffer;
   /** Bytes of the body that have not arrived; -1: the content header has not arrived either. */
@@ -97,20 +103,27 @@ interface Unfinished {
 
 export class AmqpSource {
   readonly #socket: Socket;
+  readonly #address: SourceAddress;
   readonly #reader: FrameReader;
   readonly #deliveries: Delivery[] = [];
   readonly #heartbeat: NodeJS.Timeout;
   #waitingBytes = 0;
   #unfinished: Unfinished | null = null;
-  #asking: Waiting | null = null;
+  #asking: { readonly kind: MethodName; answer: Method | null } | null = null;
   #error: Error | null = null;
-  /** Resumes a waiting `take`. */
-  #arrived: () => void = () => {};
+  /** Resumes `#until` after bytes or an error have arrived. */
+  #wake: () => void = () => {};
   #isChannelOpen = false;
-  #isCancelled = false;
+  /** Requested messages that have not arrived. */
+  #owed = 0;
+  #consumer: { readonly tag: string; isCancelling: boolean } | null = null;
+  #consumerCount = 0;
+  /** The highest settled tag whose acknowledgement is not sent yet; 0: none. */
+  #settledTag = 0;
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket, address: SourceAddress) {
     this.#socket = socket;
+    this.#address = address;
     this.#reader = new FrameReader(frameBytesMax, {
       protocolHeader: () => {},
       frame: (type, _channel, bytes, start, end) => this.#frame(type, bytes, start, end),
@@ -120,14 +133,18 @@ export class AmqpSource {
     // The reader expects what clients send first; servers send no header of their own.
     this.#reader.push(protocolHeader);
     socket.setNoDelay(true);
-    socket.on('data', (chunk: Buffer) => this.#reader.push(chunk));
+    socket.on('data', (chunk: Buffer) => {
+      this.#reader.push(chunk);
+      // A heartbeat is no answer.
+      if (!chunk.equals(heartbeatFrame)) this.#wake();
+    });
     socket.on('error', (error) => this.#fail(error));
     socket.on('close', () => this.#fail(new Error('the connection ended')));
-    socket.setTimeout(3 * heartbeatSeconds * 1000, () => socket.destroy(new Error('the broker is silent')));
-    this.#heartbeat = setInterval(() => socket.write(heartbeatFrame), (heartbeatSeconds * 1000) / 2);
+    this.#heartbeat = setInterval(() => socket.write(heartbeatFrame), address.timeoutMilliseconds / 4);
   }
 
-  async open({ user, password }: SourceAddress, vhost: string, name: string): Promise<void> {
+  async open(vhost: string, name: string): Promise<void> {
+    const { user, password, timeoutMilliseconds } = this.#address;
     this.#socket.write(protocolHeader);
     await this.#next('connection.start');
     const clientProperties = {
@@ -144,51 +161,47 @@ export class AmqpSource {
       locale: 'en_US',
     } as const;
     const tune = await this.#ask(0, login, 'connection.tune');
-    if (tune.kind !== 'connection.tune') return;
     const frameMax = tune.frameMax === 0 ? frameBytesMax : Math.min(tune.frameMax, frameBytesMax);
-    this.#send(0, { kind: 'connection.tune-ok', channelMax: 1, frameMax, heartbeat: heartbeatSeconds });
+    const heartbeat = Math.ceil(timeoutMilliseconds / 2000);
+    this.#send(0, { kind: 'connection.tune-ok', channelMax: 1, frameMax, heartbeat });
     const opening = { kind: 'connection.open', virtualHost: vhost, reserved1: '', reserved2: false } as const;
     await this.#ask(0, opening, 'connection.open-ok');
   }
 
-  /** Starts to read a queue. Rejects with a `SourceRefusal` if the broker does not allow it; another queue may be tried then. */
-  async consume(queue: string): Promise<void> {
-    await this.#openChannel();
-    this.#isCancelled = false;
-    await this.#ask(1, { kind: 'basic.qos', prefetchSize: 0, prefetchCount: prefetch, global: false }, 'basic.qos-ok');
-    await this.#ask(
-      1,
-      {
-        kind: 'basic.consume',
-        ticket: 0,
-        queue,
-        consumerTag: 'migration',
-        noLocal: false,
-        noAck: false,
-        exclusive: false,
-        nowait: false,
-        arguments: {},
-      },
-      'basic.consume-ok',
-    );
-  }
-
-  /** Returns the number of ready messages in a queue. */
-  async count(queue: string): Promise<number> {
-    await this.#openChannel();
+  /** Counts a queue. Rejects with a `SourceRefusal` if the broker does not allow it. */
+  async count(queue: string): Promise<QueueCount> {
+    if (!this.#isChannelOpen) await this.#ask(1, { kind: 'channel.open', reserved1: '' }, 'channel.open-ok');
+    this.#isChannelOpen = true;
     const flags = { passive: true, durable: false, exclusive: false, autoDelete: false, nowait: false };
     const declare = { kind: 'queue.declare', ticket: 0, queue, ...flags, arguments: {} } as const;
-    const state = await this.#ask(1, declare, 'queue.declare-ok');
-    return state.kind === 'queue.declare-ok' ? state.messageCount : 0;
+    const { messageCount, consumerCount } = await this.#ask(1, declare, 'queue.declare-ok');
+    return { ready: messageCount, consumers: consumerCount };
+  }
+
+  /** Requests at most `count` messages of a counted queue, without becoming its consumer. */
+  get(queue: string, count: number): void {
+    this.#owed = count;
+    for (let sent = 0; sent < count; sent++) this.#send(1, { kind: 'basic.get', ticket: 0, queue, noAck: false });
+  }
+
+  /** Requests at most `count` messages of a counted queue as a consumer, which is faster. The consumer is cancelled when they have arrived. */
+  async consume(queue: string, count: number): Promise<void> {
+    await this.#ask(1, { kind: 'basic.qos', prefetchSize: 0, prefetchCount: count, global: false }, 'basic.qos-ok');
+    const tag = `migration ${++this.#consumerCount}`;
+    this.#owed = count;
+    this.#consumer = { tag, isCancelling: false };
+    const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
+    this.#send(1, { kind: 'basic.consume', ticket: 0, queue, consumerTag: tag, ...flags, arguments: {} });
   }
 
   /**
-   * Takes the next messages: at most `count`, and at most `bytes` unless the first one is larger. Resolves with none if none comes within the time, or the
-   * queue is gone.
+   * Takes the next requested messages: at most `count`, and at most `bytes` unless the first one is larger. Resolves with none when the broker has
+   * answered the whole request. Messages that arrived before a failure are taken first, because the broker may drop them when they return.
    */
-  async take(count: number, bytes: number, milliseconds: number): Promise<readonly Delivery[]> {
-    if (this.#deliveries.length === 0 && !this.#isCancelled) await this.#arrival(milliseconds);
-    if (this.#error !== null) throw this.#error;
+  async take(count: number, bytes: number): Promise<readonly Delivery[]> {
+    const idle = setTimeout(() => this.#cancel(), this.#address.timeoutMilliseconds * idleShare);
+    const isAnswered = () => this.#owed <= 0 && this.#consumer === null;
+    await this.#until(() => this.#deliveries.length > 0 || isAnswered()).finally(() => clearTimeout(idle));
     const taken: Delivery[] = [];
     let total = 0;
     while (taken.length < count) {
@@ -202,71 +215,85 @@ export class AmqpSource {
     return taken;
   }
 
-  /** Deletes the taken messages up to this tag from their queue. Throws if they have returned to it. */
+  /** Deletes the taken messages up to this tag from their queue, unless the connection has failed. */
   settle(tag: number): void {
-    if (!this.#isChannelOpen) throw new Error('the broker took its messages back');
-    this.#send(1, { kind: 'basic.ack', deliveryTag: tag, multiple: true });
+    this.#settledTag = tag;
+    // A consumer would get further messages for an acknowledgement.
+    if (this.#consumer === null || this.#consumer.isCancelling) this.#acknowledge();
   }
 
-  /** Stops reading the queue. Messages that were not settled return to their places. */
-  async cancel(): Promise<void> {
-    if (!this.#isChannelOpen) return;
-    this.#isChannelOpen = false;
-    this.#socket.resume();
-    const close = { kind: 'channel.close', replyCode: 200, replyText: '', classId: 0, methodId: 0 } as const;
-    await this.#ask(1, close, 'channel.close-ok');
-    this.#forget();
+  /** Stops reading the queue. */
+  async closeChannel(): Promise<void> {
+    this.#stopReading();
+    await this.#ask(1, { kind: 'channel.close', ...closing }, 'channel.close-ok');
   }
 
+  /** Never rejects. */
   async close(): Promise<void> {
-    const close = { kind: 'connection.close', replyCode: 200, replyText: '', classId: 0, methodId: 0 } as const;
-    if (this.#error === null) await this.#ask(0, close, 'connection.close-ok').catch(() => {});
+    this.#stopReading();
+    await this.#ask(0, { kind: 'connection.close', ...closing }, 'connection.close-ok').catch(() => {});
     this.destroy();
   }
 
   destroy(): void {
-    clearInterval(this.#heartbeat);
-    this.#socket.destroy();
+    this.#fail(new Error('the connection was closed'));
   }
 
-  async #openChannel(): Promise<void> {
-    if (this.#isChannelOpen) return;
-    await this.#ask(1, { kind: 'channel.open', reserved1: '' }, 'channel.open-ok');
-    this.#isChannelOpen = true;
+  #cancel(): void {
+    const consumer = this.#consumer;
+    if (consumer === null || consumer.isCancelling) return;
+    consumer.isCancelling = true;
+    this.#send(1, { kind: 'basic.cancel', consumerTag: consumer.tag, nowait: false });
+    this.#acknowledge();
   }
 
-  #forget(): void {
+  #acknowledge(): void {
+    if (this.#settledTag > 0) this.#send(1, { kind: 'basic.ack', deliveryTag: this.#settledTag, multiple: true });
+    this.#settledTag = 0;
+  }
+
+  /** Discards the messages that were not taken, and those that still arrive. */
+  #stopReading(): void {
+    this.#cancel();
+    this.#isChannelOpen = false;
     this.#deliveries.length = 0;
     this.#waitingBytes = 0;
-    this.#unfinished = null;
+    this.#socket.resume();
   }
 
-  #arrival(milliseconds: number): Promise<void> {
-    if (this.#error !== null) return Promise.resolve();
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, milliseconds);
-      this.#arrived = () => {
-        clearTimeout(timer);
-        resolve();
-      };
-    });
+  /** Waits for a state. Rejects if the connection fails, or the broker sends nothing within the timeout. */
+  async #until(isReached: () => boolean): Promise<void> {
+    const { host, port, timeoutMilliseconds } = this.#address;
+    const silence = setTimeout(
+      () => this.#fail(new Error(`no AMQP answer from ${host}:${port} for ${timeoutMilliseconds / 1000} seconds`)),
+      timeoutMilliseconds,
+    );
+    try {
+      for (; !isReached(); silence.refresh()) {
+        if (this.#error !== null) throw this.#error;
+        await new Promise<void>((resolve) => {
+          this.#wake = resolve;
+        });
+      }
+    } finally {
+      clearTimeout(silence);
+    }
   }
 
   #send(channel: number, method: Method): void {
-    this.#socket.write(encodeFrame(FrameType.method, channel, encodeMethod(method)));
+    if (this.#error === null) this.#socket.write(encodeFrame(FrameType.method, channel, encodeMethod(method)));
   }
 
-  #ask(channel: number, method: Method, ...kinds: MethodName[]): Promise<Method> {
-    const answer = this.#next(...kinds);
+  #ask<Kind extends MethodName>(channel: number, method: Method, kind: Kind): Promise<MethodOf<Kind>> {
     this.#send(channel, method);
-    return answer;
+    return this.#next(kind);
   }
 
-  #next(...kinds: MethodName[]): Promise<Method> {
-    if (this.#error !== null) return Promise.reject(this.#error);
-    return new Promise((resolve, reject) => {
-      this.#asking = { kinds, resolve, reject };
-    });
+  async #next<Kind extends MethodName>(kind: Kind): Promise<MethodOf<Kind>> {
+    const asking = { kind, answer: null as Method | null };
+    this.#asking = asking;
+    await this.#until(() => asking.answer !== null);
+    return asking.answer as MethodOf<Kind>;
   }
 
   #frame(type: number, bytes: Buffer, start: number, end: number): void {
@@ -280,29 +307,19 @@ export class AmqpSource {
   }
 
   #method(method: Method): void {
-    if (method.kind === 'basic.deliver') {
+    if (method.kind === 'basic.deliver' || method.kind === 'basic.get-ok') {
+      const { deliveryTag: tag, redelivered: isRedelivered } = method;
       const key = Buffer.concat([encodeShortString(method.exchange), encodeShortString(method.routingKey)]);
-      this.#unfinished = { tag: method.deliveryTag, key, properties: key, missing: -1, bodyBytes: 0, body: [] };
-    } else if (method.kind === 'basic.cancel') {
-      this.#isCancelled = true;
-      this.#arrived();
-    } else if (method.kind === 'connection.close') {
-      this.#send(0, { kind: 'connection.close-ok' });
+      this.#unfinished = { tag, isRedelivered, key, properties: key, missing: -1, bodyBytes: 0, body: [] };
+    } else if (method.kind === 'basic.get-empty') this.#owed--;
+    else if (method.kind === 'basic.cancel-ok') {
+      this.#consumer = null;
+      this.#owed = 0;
+    } else if (method.kind === 'basic.cancel') this.#fail(new Error('the broker cancelled the consumer'));
+    else if (method.kind === 'connection.close' || method.kind === 'channel.close') {
+      if (method.kind === 'connection.close') this.#send(0, { kind: 'connection.close-ok' });
       this.#fail(new SourceRefusal(method.replyCode, method.replyText));
-    } else if (method.kind === 'channel.close') {
-      this.#send(1, { kind: 'channel.close-ok' });
-      this.#isChannelOpen = false;
-      this.#isCancelled = true;
-      this.#forget();
-      this.#answer()?.reject(new SourceRefusal(method.replyCode, method.replyText));
-      this.#arrived();
-    } else if (this.#asking?.kinds.includes(method.kind)) this.#answer()?.resolve(method);
-  }
-
-  #answer(): Waiting | null {
-    const asking = this.#asking;
-    this.#asking = null;
-    return asking;
+    } else if (this.#asking?.kind === method.kind) this.#asking.answer = method;
   }
 
   #header(bytes: Buffer, start: number, end: number): void {
@@ -324,18 +341,18 @@ export class AmqpSource {
   #finish(unfinished: Unfinished): void {
     if (unfinished.missing > 0) return;
     this.#unfinished = null;
+    if (!this.#isChannelOpen) return;
+    if (--this.#owed === 0) this.#cancel();
     this.#deliveries.push(unfinished);
     this.#waitingBytes += unfinished.bodyBytes + unfinished.properties.length;
     if (this.#waitingBytes >= waitingBytesMax) this.#socket.pause();
-    this.#arrived();
   }
 
   #fail(error: Error): void {
     if (this.#error !== null) return;
     this.#error = error;
     clearInterval(this.#heartbeat);
-    this.#answer()?.reject(error);
-    this.#arrived();
+    this.#wake();
     this.#socket.destroy();
   }
 }

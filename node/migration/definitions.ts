@@ -1,10 +1,12 @@
-// Finds the definitions of the other broker that this cluster lacks. Existing users, permissions and policies stay as they are, because they may have been
-// changed since an earlier run. PURE.
+// Compares the definitions of the other broker with those of this cluster. Existing users, permissions and policies stay as they are, because they may have
+// been changed since an earlier run. PURE.
+
+import { isDeepStrictEqual } from 'node:util';
 
 type Item = Readonly<Record<string, unknown>>;
 export type Definitions = Readonly<Record<string, unknown>>;
 
-/** The fields that name an item, by section. Bindings have no name, but importing an existing one changes nothing. */
+/** The fields that name an item, by section. */
 const names: Readonly<Record<string, readonly string[]>> = {
   vhosts: ['name'],
   users: ['name'],
@@ -16,6 +18,19 @@ const names: Readonly<Record<string, readonly string[]>> = {
   operator_policies: ['vhost', 'name'],
   queues: ['vhost', 'name'],
   exchanges: ['vhost', 'name'],
+  bindings: ['vhost', 'source', 'destination_type', 'destination', 'routing_key', 'arguments'],
+};
+
+/** The fields that two items of one name must share, by section. */
+const contents: Readonly<Record<string, readonly string[]>> = {
+  users: ['tags', 'limits', 'password_hash'],
+  permissions: ['configure', 'write', 'read'],
+  topic_permissions: ['write', 'read'],
+  parameters: ['value'],
+  global_parameters: ['value'],
+  policies: ['pattern', 'apply-to', 'priority', 'definition'],
+  queues: ['durable', 'auto_delete', 'arguments'],
+  exchanges: ['type', 'durable', 'auto_delete', 'internal', 'arguments'],
 };
 
 /** Returns what another broker's definitions have and this cluster lacks. `vhost`: only that virtual host; undefined: all. */
@@ -24,12 +39,54 @@ export function missingDefinitions(there: Definitions, here: Definitions, vhost:
   return Object.fromEntries(
     Object.entries(there).flatMap(([section, items]) => {
       if (!Array.isArray(items)) return [[section, items]];
-      const fields = names[section] ?? null;
       const wanted = ['users', 'global_parameters'].includes(section) ? items : items.filter(isWanted);
-      if (fields === null) return [[section, wanted]];
-      const nameOf = (item: Item) => JSON.stringify(fields.map((field) => item[field]));
-      const known = new Set(((here[section] ?? []) as readonly Item[]).map(nameOf));
-      return [[section, wanted.filter((item) => !known.has(nameOf(item)))]];
+      if (names[section] === undefined) return [[section, wanted]];
+      const known = byName(here, section);
+      return [[section, wanted.filter((item) => !known.has(nameOf(section, item)))]];
     }),
   );
+}
+
+/** Describes the items that both brokers have with different contents. `login`: a user who was made here, and so has a password of its own. */
+export function differentDefinitions(
+  there: Definitions,
+  here: Definitions,
+  vhost: string | undefined,
+  login: string,
+): readonly string[] {
+  const wanted = missingDefinitions(there, {}, vhost);
+  return Object.entries(contents).flatMap(([section, fields]) => {
+    const known = byName(here, section);
+    return itemsOf(wanted, section).flatMap((item) => {
+      const own = known.get(nameOf(section, item));
+      if (own === undefined) return [];
+      // Hashes of different algorithms say nothing about the passwords.
+      const hasOwnPassword = item.name === login || item.hashing_algorithm !== own.hashing_algorithm;
+      const different = fields
+        .filter((field) => field !== 'password_hash' || !hasOwnPassword)
+        .filter((field) => !isDeepStrictEqual(contentOf(item, field), contentOf(own, field)));
+      const name = names[section]!.map((field) => `${field} '${item[field]}'`).join(', ');
+      return different.length === 0 ? [] : [`${section}, ${name}: this cluster has other ${different.join(', ')}`];
+    });
+  });
+}
+
+export const hasItems = (definitions: Definitions): boolean =>
+  Object.keys(names).some((section) => itemsOf(definitions, section).length > 0);
+
+const itemsOf = (definitions: Definitions, section: string) => (definitions[section] ?? []) as readonly Item[];
+
+const nameOf = (section: string, item: Item): string => JSON.stringify(names[section]!.map((field) => item[field]));
+
+const byName = (definitions: Definitions, section: string): ReadonlyMap<string, Item> =>
+  new Map(itemsOf(definitions, section).map((item) => [nameOf(section, item), item]));
+
+/** Returns a field in one form for all brokers and their versions. */
+function contentOf(item: Item, field: string): unknown {
+  const value = item[field];
+  if (field === 'tags') return `${value}`.split(',').sort();
+  if (field === 'limits') return { ...Object(value) };
+  if (field !== 'arguments') return value;
+  // Some versions write the default type into the arguments.
+  return { 'x-queue-type': 'classic', ...Object(value) };
 }

@@ -1,41 +1,60 @@
-// Moves the ready messages of one queue, in order: a batch is deleted from the other broker once this cluster has it on a majority's disks.
+// Moves the ready messages of one queue, in order: a message is deleted from the other broker once this cluster has it on a majority's disks.
 //
-//   take a batch ──► store it ──► settle it ──► take the next …       (meanwhile the next messages arrive)
+//   count ──► request a window of messages ──► take a batch ──► store it ──► settle it ──► … until the broker has answered the request ──► count …
+//
+// Invariant: the mover stops only between two windows, when it holds no message. So only a failure returns messages to their queue.
 
 import { encodeMoved } from '../message/moved.ts';
 import type { AmqpSource, Delivery } from './amqp-source.ts';
+import { allowsConsumer, needsConsumer, obstacleOf, type QueueRow } from './queue-rules.ts';
 
+/** The most messages in flight. */
+const windowMax = 1_000;
 /** A batch of at most this size is stored as one transaction. */
-const batchMessages = 1_000;
 const batchBytes = 384 * 1024;
-/** A queue without a message for this time is empty, or others hold its messages. */
-const idleMilliseconds = 300;
+/** A window that takes longer is halved, so that a stop is quick on a slow link. */
+const windowMilliseconds = 4_000;
 
-/** Resolves when the cluster has stored all these messages. `batch`: a name, so that a repeated batch is stored once. */
-export type Store = (batch: string, body: Buffer) => Promise<void>;
+/** Resolves when the cluster has stored these messages. `body`: their encoding. */
+export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<void>;
 
-/** Moves messages until the queue is empty or `isStopped` returns true. Calls `moved` with the size of each stored batch. */
+/** Moves messages until the queue has none to give, or `isStopped` returns true. Returns true if no ready message is left. */
 export async function moveQueue(
   source: AmqpSource,
-  queue: string,
+  queue: QueueRow,
   store: Store,
-  name: string,
-  moved: (messages: number, bytes: number) => void,
   isStopped: () => boolean,
-): Promise<void> {
-  await source.consume(queue);
-  try {
-    for (let batch = 0; !isStopped(); batch++) {
-      const taken = await source.take(batchMessages, batchBytes, idleMilliseconds);
-      const last = taken.at(-1);
-      if (last === undefined) return;
-      const body = encodeBatch(taken);
-      await store(`${name} ${batch}`, body);
-      source.settle(last.tag);
-      moved(taken.length, body.length);
-    }
-  } finally {
-    await source.cancel().catch(() => {});
+): Promise<boolean> {
+  // Only the first count tells of other consumers, because a quorum queue counts a cancelled consumer for a moment longer.
+  let count = await source.count(queue.name);
+  const isFree = obstacleOf(queue, count) === null;
+  // A consumer gets no answer for "empty", so it is used only while the counted messages are sure to come.
+  let isCountExact = count.consumers === 0;
+  for (let window = 1; isFree && count.ready > 0 && !isStopped(); count = await source.count(queue.name)) {
+    const wanted = Math.min(window, count.ready);
+    const startedAt = performance.now();
+    if (needsConsumer(queue) || (allowsConsumer(queue) && isCountExact && wanted > 1))
+      await source.consume(queue.name, wanted);
+    else source.get(queue.name, wanted);
+    const messages = await moveWindow(source, store);
+    if (messages === 0) break;
+    isCountExact &&= messages === wanted;
+    const isSlow = performance.now() - startedAt > windowMilliseconds;
+    window = isSlow ? Math.ceil(messages / 2) : Math.min(2 * messages, windowMax);
+  }
+  await source.closeChannel();
+  return count.ready === 0;
+}
+
+/** Stores and settles the requested messages, and returns their number. */
+async function moveWindow(source: AmqpSource, store: Store): Promise<number> {
+  for (let messages = 0; ; ) {
+    const taken = await source.take(windowMax, batchBytes);
+    const last = taken.at(-1);
+    if (last === undefined) return messages;
+    await store(encodeBatch(taken), taken);
+    source.settle(last.tag);
+    messages += taken.length;
   }
 }
 

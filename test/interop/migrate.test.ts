@@ -1,16 +1,12 @@
 // `warren migrate` with a real RabbitMQ: everything that waits there comes over, in order and unchanged, while its clients go on.
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { text } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
 import { type ChannelModel, type ConsumeMessage, connect } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { useCluster } from '../processes/support.ts';
 import { until } from './brokers.ts';
+import { amqpAddressOf, askApi, startMigrate } from './migration.ts';
 import { isRabbitMissing, useRabbit } from './rabbitmq.ts';
 
-const program = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url));
 const count = 3_000;
 
 describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
@@ -18,28 +14,9 @@ describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
   const cluster = useCluster({});
   let old: ChannelModel;
 
-  const migrate = (...flags: readonly string[]): ChildProcess => {
-    return spawn(process.execPath, [
-      program,
-      'migrate',
-      rabbit(),
-      '--http',
-      new URL(cluster().nodes[0]!.http).host,
-      ...flags,
-    ]);
-  };
-  const endOf = async (command: ChildProcess) => {
-    const [out, errors, [code]] = await Promise.all([
-      text(command.stdout!),
-      text(command.stderr!),
-      once(command, 'exit'),
-    ]);
-    return { code, out, errors };
-  };
-  const hasQueue = async (name: string) => {
-    const headers = { authorization: `Basic ${btoa('guest:guest')}` };
-    return (await fetch(`${cluster().nodes[1]!.http}/api/queues/%2F/${name}`, { headers })).status === 200;
-  };
+  const migrate = (...flags: readonly string[]) => startMigrate(rabbit(), cluster().nodes[0]!.http, flags);
+  const hasQueue = async (name: string) =>
+    (await askApi(cluster().nodes[1]!.http, 'GET', `queues/%2F/${name}`)).status === 200;
   /** Consumes `queue` from Warren until it has this many messages. */
   async function received(queue: string, wanted: number): Promise<readonly ConsumeMessage[]> {
     const connection = await connect(cluster().urls[1]!);
@@ -52,12 +29,8 @@ describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
   }
 
   beforeAll(async () => {
-    const overview = await fetch(`${rabbit()}/api/overview`, {
-      headers: { authorization: `Basic ${btoa('guest:guest')}` },
-    });
-    const { listeners } = (await overview.json()) as { listeners: { protocol: string; port: number }[] };
-    const { port } = listeners.find(({ protocol }) => protocol === 'amqp')!;
-    old = await connect(`amqp://guest:guest@127.0.0.1:${port}`, { clientProperties: { connection_name: 'old shop' } });
+    const url = `amqp://guest:guest@${await amqpAddressOf(rabbit())}`;
+    old = await connect(url, { clientProperties: { connection_name: 'old shop' } });
     const channel = await old.createConfirmChannel();
     await channel.assertExchange('events', 'topic');
     for (const [queue, type] of [
@@ -85,16 +58,14 @@ describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
 
   test('can be stopped in between, and loses and reorders nothing', async () => {
     const command = migrate();
-    const ended = endOf(command);
-    let out = '';
-    command.stdout!.on('data', (piece) => {
-      out += piece;
-    });
-    await until(() => /taken: .*queues 2/.test(out), 20_000);
+    await until(() => /taken: .*queues 2/.test(command.out()), 20_000);
     command.kill('SIGINT');
-    expect(await ended).toMatchObject({ code: 1, errors: expect.stringContaining('start the same command again') });
+    expect(await command.ended).toMatchObject({
+      code: 1,
+      errors: expect.stringContaining('start the same command again'),
+    });
 
-    const { code, out: said, errors } = await endOf(migrate('--once'));
+    const { code, out: said, errors } = await migrate('--once').ended;
     expect([code, errors]).toEqual([0, '']);
     expect(said).toContain('Run this again after the last client has moved');
     const orders = await received('orders', count);
@@ -112,15 +83,24 @@ describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
 
   test('is followed until its last client has gone', async () => {
     const command = migrate();
-    const ended = endOf(command);
     const channel = await old.createConfirmChannel();
     await channel.assertQueue('late');
     for (const body of ['1', '2', '3']) channel.sendToQueue('late', Buffer.from(body));
     await channel.waitForConfirms();
     await until(() => hasQueue('late'), 30_000);
     expect((await received('late', 3)).map(({ content }) => content.toString())).toEqual(['1', '2', '3']);
-    expect(command.exitCode).toBeNull();
+    expect(command.hasEnded()).toBe(false);
+    // No message shows that these were made.
+    await channel.bindQueue('late', 'events', 'late.#');
+    await askApi(rabbit(), 'PUT', 'users/clerk', { password: 'clerk', tags: '' });
     await old.close();
-    expect(await ended).toMatchObject({ code: 0, out: expect.stringContaining('done: no message waits there') });
+    expect(await command.ended).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('done: no message waits there'),
+    });
+    expect((await askApi(cluster().nodes[0]!.http, 'GET', 'definitions')).value).toMatchObject({
+      users: expect.arrayContaining([expect.objectContaining({ name: 'clerk' })]),
+      bindings: expect.arrayContaining([expect.objectContaining({ routing_key: 'late.#' })]),
+    });
   });
 });

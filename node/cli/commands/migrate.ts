@@ -1,33 +1,32 @@
 // `warren migrate`: moves everything from a running RabbitMQ to this cluster. It imports the definitions first. Then it moves the ready messages of
 // all queues, again and again until the last client has disconnected from RabbitMQ.
 //
-// Stateless: messages that have arrived are deleted from RabbitMQ, so the command can be stopped and started again at any time.
+// Messages that have arrived are deleted from RabbitMQ, so the command can be stopped and started again at any time.
+// Invariant: it ends with 0 only after it found every queue empty and all definitions here. It names all that it leaves.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../../exit-codes.ts';
 import type { SourceAddress } from '../../migration/amqp-source.ts';
-import { type Definitions, missingDefinitions } from '../../migration/definitions.ts';
-import { type Api, pathOf } from '../api.ts';
+import { type Definitions, differentDefinitions, hasItems, missingDefinitions } from '../../migration/definitions.ts';
+import { labelOf } from '../../migration/queue-rules.ts';
+import type { Api } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
-import { usageError } from '../errors.ts';
+import { CommandError, usageError } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
+import { MigrateTarget } from '../migrate-target.ts';
 import { openOther } from '../other-broker.ts';
-import { QueueMoves, type WaitingQueue } from '../queue-moves.ts';
+import { QueueMoves } from '../queue-moves.ts';
+import { type Survey, surveyQueues } from '../queue-survey.ts';
 import { importDefinitions, printImported } from './definitions.ts';
 
-const roundMilliseconds = 2_000;
-/** Without clients and messages for this time, RabbitMQ is no longer used: it lists new connections after some seconds. */
-const quietMilliseconds = 10_000;
+/** The pause after a round, as a share of the age of statistics. */
+const pauseShares = { idle: 1 / 8, moving: 1 / 50 };
+const progressMilliseconds = 2_000;
+/** Signals within this time count as one, because a parent process may pass on the Ctrl-C that the terminal sent to both. */
+const sameSignalMilliseconds = 1_000;
 /** An unchanged line of progress is repeated after this time. */
 const silenceMilliseconds = 60_000;
 
-interface QueueRow {
-  readonly name: string;
-  readonly vhost: string;
-  readonly type?: string;
-  readonly exclusive?: boolean;
-  readonly messages?: number;
-}
 interface ConnectionRow {
   readonly name: string;
   readonly client_properties?: { readonly connection_name?: string };
@@ -36,14 +35,28 @@ interface ConnectionRow {
 export const migrate: Programs = {
   '': async (call) => {
     const { given, printer, words } = call;
+    const ageMilliseconds = 1000 * given.whole('statistics-age', 15, 1, 3600);
     const here = await call.api();
     const { api: there, address } = await openOther(words[0]!, given);
-    const stopping = new AbortController();
-    const stop = () => stopping.abort();
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);
+    const [stopping, aborting] = [new AbortController(), new AbortController()];
+    const abort = () => {
+      aborting.abort();
+      for (const api of [here, there]) api.close();
+    };
+    let stoppedAt = Number.POSITIVE_INFINITY;
+    const stop = () => {
+      if (performance.now() - stoppedAt > sameSignalMilliseconds) abort();
+      if (stopping.signal.aborted) return;
+      stoppedAt = performance.now();
+      stopping.abort();
+      printer.note('stopping: messages in flight are stored first. A second Ctrl-C returns them to their queues');
+      setTimeout(abort, address.timeoutMilliseconds).unref();
+    };
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, stop);
     try {
       await refuseSameCluster(here, there);
-      await new Migration(call, here, there, address, stopping.signal).run();
+      const options = { address, ageMilliseconds, stopping: stopping.signal, aborting: aborting.signal };
+      await new Migration(call, here, there, options).run();
       return CommandExit.done;
     } catch (error) {
       if (!stopping.signal.aborted) throw error;
@@ -64,86 +77,127 @@ async function refuseSameCluster(here: Api, there: Api): Promise<void> {
     throw usageError(`${there.name} and ${here.name} are nodes of one cluster: --http names the one to fill`);
 }
 
+interface MigrationOptions {
+  readonly address: SourceAddress;
+  /** How long the management API may take to list a new connection or count. */
+  readonly ageMilliseconds: number;
+  readonly stopping: AbortSignal;
+  readonly aborting: AbortSignal;
+}
+
 class Migration {
   readonly #call: Call;
   readonly #here: Api;
   readonly #there: Api;
+  readonly #options: MigrationOptions;
   readonly #moves: QueueMoves;
-  readonly #signal: AbortSignal;
+  readonly #noted = new Set<string>();
+  /** The definitions there at the last import. */
+  #imported: Definitions = {};
+  #importedAt = 0;
+  #importing: Promise<unknown> = Promise.resolve();
+  /** When a message last moved or, without --once, a client was last connected. */
+  #activeAt = 0;
+  /** When messages could last be in flight without being listed: at the start, and at a failed move. */
+  #unsureAt = 0;
   #told = '';
-  #hasToldOfStreams = false;
   #toldAt = 0;
 
-  constructor(call: Call, here: Api, there: Api, address: SourceAddress, signal: AbortSignal) {
+  constructor(call: Call, here: Api, there: Api, options: MigrationOptions) {
     this.#call = call;
     this.#here = here;
     this.#there = there;
-    this.#signal = signal;
-    this.#moves = new QueueMoves(here, address, signal, (text) => call.printer.note(text));
+    this.#options = options;
+    const note = (text: string) => this.#noteOnce(text);
+    const target = new MigrateTarget(here, options.aborting, note, () => this.#import('missing'));
+    const ignoresDeliveryLimits = call.given.has('ignore-delivery-limits');
+    this.#moves = new QueueMoves({ ...options, target, ignoresDeliveryLimits });
   }
 
   async run(): Promise<void> {
-    await this.#bringDefinitions();
-    for (let usedAt = performance.now(); ; ) {
-      const waiting = await this.#waiting();
-      const clients = await this.#clients();
-      // A count that was stopped found fewer messages than there are.
-      this.#signal.throwIfAborted();
-      this.#tell(waiting, clients);
-      const isEmpty = waiting.length === 0;
-      if (!isEmpty || clients.length > 0) usedAt = performance.now();
-      const isOver = performance.now() - usedAt >= quietMilliseconds;
-      if (isEmpty && (isOver || this.#call.given.has('once'))) return this.#finish(isOver);
-      if (isEmpty) await sleep(roundMilliseconds, undefined, { signal: this.#signal });
-      else await this.#move(waiting);
+    const { address, ageMilliseconds, stopping } = this.#options;
+    await this.#import('missing');
+    this.#activeAt = this.#unsureAt = performance.now();
+    for (let answeredAt = this.#activeAt; ; ) {
+      const before = this.#moves.moved;
+      try {
+        if (await this.#runRound()) return;
+        answeredAt = performance.now();
+      } catch (error) {
+        const isSilent = error instanceof CommandError && error.exitCode === CommandExit.noAnswer;
+        if (!isSilent || performance.now() - answeredAt > address.timeoutMilliseconds) throw error;
+        this.#noteOnce(`${error.message}; it is asked again`);
+        // A client may have come and gone unseen.
+        this.#unsureAt = performance.now();
+      }
+      const share = this.#moves.moved === before ? pauseShares.idle : pauseShares.moving;
+      await sleep(ageMilliseconds * share, undefined, { signal: stopping });
     }
   }
 
-  async #move(waiting: readonly WaitingQueue[]): Promise<void> {
-    const timer = setInterval(() => this.#tell(waiting, null), roundMilliseconds);
-    try {
-      const before = this.#moves.moved.messages;
-      const { missing } = await this.#moves.move(waiting);
-      this.#signal.throwIfAborted();
-      // A client has declared a queue in RabbitMQ since the import.
-      if (missing.length > 0) await this.#bringDefinitions();
-      if (this.#moves.moved.messages === before) await sleep(roundMilliseconds, undefined, { signal: this.#signal });
-    } finally {
-      clearInterval(timer);
-    }
+  /** Counts all queues and moves what waits. Returns true if the migration is complete; throws if it cannot be completed. */
+  async #runRound(): Promise<boolean> {
+    const { address, ageMilliseconds, stopping } = this.#options;
+    const { given } = this.#call;
+    const isOnce = given.has('once');
+    stopping.throwIfAborted();
+    // A new item may need one that was deleted here.
+    if (performance.now() - this.#importedAt > ageMilliseconds)
+      await this.#import('new').catch(() => this.#import('missing'));
+    const startedAt = performance.now();
+    const staleSince = isOnce ? startedAt - ageMilliseconds : Number.POSITIVE_INFINITY;
+    const survey = await surveyQueues(this.#there, this.#moves, given.text('vhost'), staleSince);
+    const clients = await this.#clients();
+    // A count that was stopped found fewer messages than there are.
+    stopping.throwIfAborted();
+    this.#tell(survey, clients);
+    if (!isOnce && clients.length > 0) this.#activeAt = performance.now();
+    const before = this.#moves.moved;
+    const pending = [...survey.pending, ...(await this.#move(survey))];
+    stopping.throwIfAborted();
+    if (this.#moves.moved > before) this.#activeAt = performance.now();
+    const quietMilliseconds = startedAt - Math.max(this.#unsureAt, isOnce ? 0 : this.#activeAt);
+    const idleMilliseconds = startedAt - this.#activeAt;
+    const isEnd =
+      pending.length === 0
+        ? quietMilliseconds >= ageMilliseconds
+        : idleMilliseconds >= Math.max(ageMilliseconds, address.timeoutMilliseconds);
+    if (isEnd) await this.#finish(survey, pending);
+    return isEnd;
   }
 
-  async #bringDefinitions(): Promise<void> {
-    const { given, printer, isJson } = this.#call;
-    const vhost = given.text('vhost');
-    const [there, here] = await Promise.all(
-      [this.#there, this.#here].map((api) => api.read<Definitions>('/api/definitions')),
+  /** Returns a line for each queue that had messages to move: it is not known to be empty before its next count. */
+  async #move(survey: Survey): Promise<readonly string[]> {
+    const timer = setInterval(() => this.#tell(survey, null), progressMilliseconds);
+    const problems = await this.#moves.move([...survey.waiting.keys()]).finally(() => clearInterval(timer));
+    if (problems.size > 0) this.#unsureAt = performance.now();
+    for (const [queue, problem] of problems) this.#noteOnce(`${labelOf(queue)}: ${problem}`);
+    return [...survey.waiting].map(
+      ([queue, ready]) =>
+        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? 'the broker delivered none of them'}`,
     );
-    const missing = missingDefinitions(there!, here!, vhost);
-    const taken = await importDefinitions(this.#here, '/api/definitions', missing, given.has('skip-unsupported'));
-    if (isJson) printer.json(taken);
-    else printImported(taken, printer);
   }
 
-  /** Returns RabbitMQ's queues with ready messages. Asks each queue, because lists of the management API are some seconds old. */
-  async #waiting(): Promise<readonly WaitingQueue[]> {
-    const vhost = this.#call.given.text('vhost');
-    const path = vhost === undefined ? '/api/queues' : pathOf('queues', vhost);
-    const rows = await this.#there.read<readonly QueueRow[]>(path, { columns: 'name,vhost,type,exclusive,messages' });
-    this.#tellOfStreams(rows);
-    // An exclusive queue goes with its client.
-    const queues = rows.filter(({ exclusive, type }) => exclusive !== true && type !== 'stream');
-    const listed = await this.#moves.waiting(queues.filter(({ messages = 0 }) => messages > 0));
-    return listed.length > 0 ? listed : this.#moves.waiting(queues);
-  }
-
-  #tellOfStreams(rows: readonly QueueRow[]): void {
-    const full = rows.filter(({ type, messages = 0 }) => type === 'stream' && messages > 0);
-    if (full.length === 0 || this.#hasToldOfStreams) return;
-    this.#hasToldOfStreams = true;
-    this.#call.printer.note(
-      `records of streams stay in RabbitMQ: ${some(full.map(({ name }) => name))}. Readers that need them must read them there`,
-    );
+  /** Imports what this cluster lacks, one import at a time. `new`: only what was made there since the last import, so items that were deleted here stay so. */
+  #import(which: 'missing' | 'new'): Promise<{ readonly there: Definitions; readonly here: Definitions }> {
+    const run = async () => {
+      const { given, printer, isJson } = this.#call;
+      const vhost = given.text('vhost');
+      const [there, here] = await Promise.all([readDefinitions(this.#there), readDefinitions(this.#here)]);
+      const wanted = which === 'new' ? missingDefinitions(there, this.#imported, vhost) : there;
+      const missing = missingDefinitions(wanted, here, vhost);
+      if (which === 'missing' || hasItems(missing)) {
+        const taken = await importDefinitions(this.#here, '/api/definitions', missing, given.has('skip-unsupported'));
+        if (isJson) printer.json(taken);
+        else printImported(taken, printer);
+      }
+      this.#imported = there;
+      this.#importedAt = performance.now();
+      return { there, here };
+    };
+    const importing = this.#importing.then(run, run);
+    this.#importing = importing;
+    return importing;
   }
 
   /** Returns RabbitMQ's clients, without this command. */
@@ -156,13 +210,15 @@ class Migration {
   }
 
   /** Prints the progress. `clients` null: unknown. */
-  #tell(waiting: readonly WaitingQueue[], clients: readonly string[] | null): void {
+  #tell({ waiting, pending, streams }: Survey, clients: readonly string[] | null): void {
     const { printer, isJson } = this.#call;
-    const { messages } = this.#moves.moved;
-    const left = waiting.reduce((sum, queue) => sum + queue.messages, 0);
+    const messages = this.#moves.moved;
+    const left = [...waiting.values()].reduce((sum, ready) => sum + ready, 0);
     const parts = [`${countOf(messages, 'message')} moved`];
     if (clients !== null) {
-      if (left > 0) parts.push(`${counted(left)} wait in ${countOf(waiting.length, 'queue')}`);
+      if (left > 0) parts.push(`${counted(left)} wait in ${countOf(waiting.size, 'queue')}`);
+      if (pending.length > 0) parts.push(`${countOf(pending.length, 'queue')} pending (${pending[0]})`);
+      if (streams.length > 0) parts.push(`the records of ${countOf(streams.length, 'stream')} stay there`);
       if (clients.length > 0)
         parts.push(`${countOf(clients.length, 'client')} still connected there: ${some(clients)}`);
     }
@@ -176,17 +232,42 @@ class Migration {
     else printer.line(text);
   }
 
-  /** `isOver`: the last client has gone, too. */
-  #finish(isOver: boolean): void {
-    const { printer, isJson } = this.#call;
+  #noteOnce(text: string): void {
+    if (this.#noted.has(text) || this.#options.stopping.aborted) return;
+    this.#noted.add(text);
+    this.#call.printer.note(text);
+  }
+
+  /** Imports the last definitions, and names all that is left. Throws unless the user's flags accept all of that. */
+  async #finish({ left, streams }: Survey, pending: readonly string[]): Promise<void> {
+    const { given, printer, isJson } = this.#call;
+    const { there, here } = await this.#import('missing');
+    const { name: login } = await this.#here.read<{ readonly name: string }>('/api/whoami');
+    const different = differentDefinitions(there, here, given.text('vhost'), login);
+    const all = [...left, ...pending, ...streams, ...different];
+    if (isJson) printer.json({ moved: this.#moves.moved, left: all });
+    else for (const line of all) printer.line(`left there: ${line}`);
+    const reasons = [
+      left.length + pending.length > 0 && `${countOf(left.length + pending.length, 'queue')} may still have messages`,
+      streams.length > 0 &&
+        !given.has('leave-streams') &&
+        'records of streams are not moved: read them there, then add --leave-streams',
+      different.length > 0 &&
+        !given.has('skip-unsupported') &&
+        'definitions differ: make them equal, or keep those here with --skip-unsupported',
+    ].filter((reason) => reason !== false);
+    if (reasons.length > 0) throw new CommandError(`not done: ${reasons.join('; ')}`);
     if (isJson) return;
+    const empty = `no message waits there${streams.length > 0 ? ' but the records of streams' : ''}`;
     printer.line(
-      isOver
-        ? 'done: no message waits there, and no client is connected'
-        : 'no message waits there. Run this again after the last client has moved',
+      given.has('once')
+        ? `${empty}. Run this again after the last client has moved`
+        : `done: ${empty}, and no client is connected`,
     );
   }
 }
+
+const readDefinitions = (api: Api) => api.read<Definitions>('/api/definitions');
 
 const shownMax = 5;
 

@@ -1,0 +1,84 @@
+// This cluster as the target of `warren migrate`: stores batches, and keeps the count of failed tries of queues with a delivery limit.
+//
+// State owned: the number of batches. The count of tries is a global parameter of the cluster, so that it outlasts a killed command.
+
+import { createHash, randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CommandExit } from '../exit-codes.ts';
+import { labelOf, type QueueRow } from '../migration/queue-rules.ts';
+import { type Answer, type Api, pathOf, type Question } from './api.ts';
+import { CommandError } from './errors.ts';
+
+const retryMilliseconds = { first: 100, most: 3_000 };
+const storeMilliseconds = 60_000;
+/** A batch gets more time for its size, as for a link of 10 kB/s. */
+const storeBytesPerMillisecond = 10;
+const notFound = 404;
+/** Statuses that mean: try again later. */
+const laterStatus = [429, 500, 502, 503, 504];
+
+/** Further tries cannot empty a queue. The message says why. */
+export class QueueLeft extends Error {}
+
+export class MigrateTarget {
+  readonly #here: Api;
+  readonly #signal: AbortSignal;
+  readonly #note: (text: string) => void;
+  readonly #importMissing: () => Promise<unknown>;
+  readonly #id = randomUUID();
+  #batches = 0;
+
+  /** Requests are repeated until `signal` aborts. `importMissing`: imports the definitions that this cluster lacks. */
+  constructor(here: Api, signal: AbortSignal, note: (text: string) => void, importMissing: () => Promise<unknown>) {
+    this.#here = here;
+    this.#signal = signal;
+    this.#note = note;
+    this.#importMissing = importMissing;
+  }
+
+  /** Resolves when the cluster has stored the messages. A repeated request stores nothing twice, because the batch has a name. */
+  async store(queue: QueueRow, body: Buffer): Promise<void> {
+    const path = `${pathOf('queues', queue.vhost, queue.name)}/restore`;
+    const query = { batch: `${this.#id} ${++this.#batches}` };
+    const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
+    const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds });
+    if ((await send()).status !== notFound) return;
+    // The queue was declared there after the last import, or was deleted here.
+    await this.#importMissing();
+    if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
+  }
+
+  /** Returns how many failed tries may have returned a message that is still in the queue. */
+  async readTries(queue: QueueRow): Promise<number> {
+    const { status, value } = await this.#ask(queue, triesPath(queue), {});
+    return status === notFound ? 0 : (value as { readonly value: { readonly tries: number } }).value.tries;
+  }
+
+  async writeTries(queue: QueueRow, tries: number): Promise<void> {
+    const body = { value: { vhost: queue.vhost, queue: queue.name, tries } };
+    await this.#ask(queue, triesPath(queue), tries === 0 ? { method: 'DELETE' } : { method: 'PUT', body });
+  }
+
+  /** Returns a success or "not found". Throws `QueueLeft` for a refusal. */
+  async #ask(queue: QueueRow, path: string, question: Question): Promise<Answer> {
+    for (let wait = retryMilliseconds.first; ; wait = Math.min(2 * wait, retryMilliseconds.most)) {
+      this.#signal.throwIfAborted();
+      const answer = await this.#here.answer(path, question).catch((error: unknown) => {
+        if (error instanceof CommandError && error.exitCode === CommandExit.noAnswer) return null;
+        throw error;
+      });
+      if (answer === null) this.#note(`no answer from ${this.#here.name}; it is asked again`);
+      else if (answer.status < 300 || answer.status === notFound) return answer;
+      else if (laterStatus.includes(answer.status))
+        this.#note(`${labelOf(queue)} waits: ${this.#here.refusalOf(answer)}`);
+      else throw new QueueLeft(`this cluster refuses its next message: ${this.#here.refusalOf(answer)}`);
+      await sleep(wait, undefined, { signal: this.#signal });
+    }
+  }
+}
+
+/** A hash names the queue, because its virtual host and name together can be too long for a parameter. */
+function triesPath({ vhost, name }: QueueRow): string {
+  const hash = createHash('sha256').update(`${vhost}\0${name}`).digest('hex');
+  return pathOf('global-parameters', `migrate_tries_${hash}`);
+}

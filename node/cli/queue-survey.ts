@@ -1,0 +1,84 @@
+// Finds out what each queue of the other broker still has. Stateless.
+//
+// AMQP counts only ready messages, and RabbitMQ answers 0 for a quorum queue that does not respond. The management API counts all messages, but some
+// seconds late. Invariant: a queue is empty only if both say so.
+
+import { isPolicyKnown, labelOf, obstacleOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
+import { type Api, pathOf } from './api.ts';
+import { countOf } from './format.ts';
+import type { QueueMoves } from './queue-moves.ts';
+
+export interface Survey {
+  /** The queues whose messages can be moved now, with their numbers of ready messages. */
+  readonly waiting: Map<QueueRow, number>;
+  /** Queues that may be emptied later, each with its reason. Complete only if none is waiting. */
+  readonly pending: string[];
+  /** Queues that this run does not empty, each with its reason. */
+  readonly left: string[];
+  /** Streams with records. */
+  readonly streams: string[];
+}
+
+/** `staleSince`: the list may still count ready messages that were moved after this time. Infinite: all that it counts must be gone. */
+export async function surveyQueues(
+  there: Api,
+  moves: QueueMoves,
+  vhost: string | undefined,
+  staleSince: number,
+): Promise<Survey> {
+  const survey: Survey = { waiting: new Map(), pending: [], left: [], streams: [] };
+  const queues: QueueRow[] = [];
+  for (const row of await listQueues(there, vhost)) {
+    const { type, exclusive, messages } = row;
+    if (type !== 'stream' && exclusive !== true) queues.push(row);
+    else if (messages === undefined) survey.pending.push(`${labelOf(row)}: ${uncounted}`);
+    else if (messages === 0) continue;
+    else if (type === 'stream') survey.streams.push(`stream ${labelOf(row)}: ${countOf(messages, 'record')}`);
+    else survey.pending.push(`${labelOf(row)}: only its own client can read the messages of an exclusive queue`);
+  }
+  // With many queues it is faster to ask the others only when these have nothing to move.
+  await countQueues(survey, moves, queues.filter(isListedWithMessages), staleSince);
+  const others = queues.filter((queue) => !isListedWithMessages(queue));
+  if (survey.waiting.size === 0) await countQueues(survey, moves, others, staleSince);
+  return survey;
+}
+
+const uncounted = 'the management API has no count for it: check that the queue is running';
+
+const isListedWithMessages = ({ messages = 0 }: QueueRow): boolean => messages > 0;
+
+async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly QueueRow[], staleSince: number) {
+  const { counts, problems } = await moves.count(queues);
+  for (const [queue, problem] of problems) survey.pending.push(`${labelOf(queue)}: not counted: ${problem}`);
+  for (const [queue, count] of counts) {
+    const label = labelOf(queue);
+    const { messages, messages_ready: listedReady = 0 } = queue;
+    if (count.ready > 0) {
+      const left = moves.left.get(label);
+      const obstacle = isPolicyKnown(queue) ? obstacleOf(queue, count) : 'the management API does not show its policy';
+      if (left !== undefined) survey.left.push(`${label}: ${countOf(count.ready, 'message')}: ${left}`);
+      else if (obstacle !== null) survey.pending.push(`${label}: ${countOf(count.ready, 'message')}: ${obstacle}`);
+      else survey.waiting.set(queue, count.ready);
+    } else if (messages === undefined) survey.pending.push(`${label}: ${uncounted}`);
+    else {
+      const held = messages - ((moves.movedAt.get(label) ?? Number.NEGATIVE_INFINITY) > staleSince ? listedReady : 0);
+      if (held > 0)
+        survey.pending.push(`${label}: ${countOf(held, 'message')}: unacknowledged, delayed or unavailable`);
+    }
+  }
+}
+
+/** Asks the queues directly, which also works without statistics. Only the statistics have RabbitMQ's counts of streams, and before version 4 its policies. */
+async function listQueues(there: Api, vhost: string | undefined): Promise<readonly QueueRow[]> {
+  const path = vhost === undefined ? '/api/queues' : pathOf('queues', vhost);
+  const list = (query: object) => there.read<readonly QueueRow[]>(path, { columns: queueColumns, ...query });
+  const rows = await list({ disable_stats: 'true', enable_queue_totals: 'true' });
+  if (rows.every((row) => row.messages !== undefined && isPolicyKnown(row))) return rows;
+  const statistics = new Map((await list({})).map((row) => [labelOf(row), row]));
+  return rows.map((row) => {
+    const known = statistics.get(labelOf(row));
+    // Old statistics of a queue that is down are no count.
+    const { messages: _, ...withoutCount } = known ?? row;
+    return { ...(row.type === 'stream' ? known : withoutCount), ...row };
+  });
+}

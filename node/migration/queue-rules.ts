@@ -1,0 +1,65 @@
+// What the other broker's list says about a queue: how its messages can be taken without loss, and how many it still has. PURE.
+
+import type { QueueCount } from './amqp-source.ts';
+
+type Settings = Readonly<Record<string, unknown>>;
+
+/** A queue in the words of the management API. RabbitMQ leaves out the fields for which it has no statistics yet. */
+export interface QueueRow {
+  readonly name: string;
+  readonly vhost: string;
+  readonly type?: string;
+  readonly exclusive?: boolean | null;
+  readonly auto_delete?: boolean;
+  readonly arguments?: Settings;
+  readonly policy?: string | null;
+  readonly operator_policy?: string | null;
+  readonly effective_policy_definition?: Settings;
+  readonly messages?: number;
+  readonly messages_ready?: number;
+}
+
+export const queueColumns =
+  'name,vhost,type,exclusive,auto_delete,arguments,policy,operator_policy,effective_policy_definition,messages,messages_ready';
+
+/** The limit of RabbitMQ 4 for quorum queues that name none. Other brokers are treated alike. */
+const defaultDeliveryLimit = 20;
+/** Settings by which a queue without consumers drops messages. */
+const droppingSettings = ['expires', 'message-ttl', 'max-length', 'max-length-bytes'];
+
+export const labelOf = ({ vhost, name }: QueueRow): string => `'${name}' in '${vhost}'`;
+
+/** Returns the values that the queue's arguments and its policies give to a setting. */
+const valuesOf = (queue: QueueRow, setting: string): readonly unknown[] =>
+  [queue.arguments?.[`x-${setting}`], queue.effective_policy_definition?.[setting]].filter((value) => value != null);
+
+const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-active-consumer').includes(true);
+
+export const isPolicyKnown = (queue: QueueRow): boolean =>
+  queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
+
+/** Returns after how many failed deliveries the queue may drop a message. Infinite: never. */
+export function deliveryLimitOf(queue: QueueRow): number {
+  const limits = valuesOf(queue, 'delivery-limit').map(Number);
+  if (limits.length === 0) return queue.type === 'quorum' ? defaultDeliveryLimit : Number.POSITIVE_INFINITY;
+  return Math.min(...limits.filter((limit) => limit >= 0));
+}
+
+/** Returns how many failures the migration may cause for one message. The rest of the limit is for failures that the message had before. */
+export const triesMaxOf = (limit: number): number => Math.ceil(limit / 2);
+
+/** RabbitMQ refuses `basic.get` for these queues. */
+export const needsConsumer = (queue: QueueRow): boolean =>
+  queue.type === 'quorum' && hasSingleConsumer(queue) && allowsConsumer(queue);
+
+/** An auto-delete queue is deleted with its messages when its last consumer goes. */
+export const allowsConsumer = (queue: QueueRow): boolean => queue.auto_delete === false;
+
+/** Returns why no message may be taken from the queue now, or null. */
+export function obstacleOf(queue: QueueRow, { consumers }: QueueCount): string | null {
+  if (consumers === 0) return null;
+  if (hasSingleConsumer(queue)) return 'its single active consumer is connected there: move that consumer';
+  const setting = droppingSettings.find((one) => valuesOf(queue, one).length > 0);
+  if (setting === undefined) return null;
+  return `its consumers are connected there, and without them ${setting} would drop its messages here: move the consumers`;
+}

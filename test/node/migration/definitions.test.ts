@@ -1,0 +1,34 @@
+// The comparison of another broker's definitions with this cluster's.
+
+import { describe, expect, it } from 'vitest';
+import { differentDefinitions, missingDefinitions } from '../../../node/migration/definitions.ts';
+
+const user = (name: string, hash: string, algorithm = 'sha256') => ({
+  name,
+  password_hash: hash,
+  hashing_algorithm: algorithm,
+  tags: [],
+});
+const queue = (declared: object) => ({ queues: [{ vhost: '/', name: 'q', durable: true, arguments: declared }] });
+
+describe('definitions of another broker', () => {
+  it('lack a binding that differs only in its arguments', () => {
+    const [known, other] = [1, 2].map((a) => ({ vhost: '/', source: 'e', destination: 'q', arguments: { a } }));
+    expect(missingDefinitions({ bindings: [known, other] }, { bindings: [known] }, '/')).toEqual({ bindings: [other] });
+  });
+
+  it('differ in a password only if its hashes can be compared', () => {
+    const there = { users: [user('clerk', 'a'), user('admin', 'a'), user('made here', 'a')] };
+    const here = { users: [user('clerk', 'b'), user('admin', 'b'), user('made here', 'b', 'scrypt')] };
+    expect(differentDefinitions(there, here, undefined, 'admin')).toEqual([
+      "users, name 'clerk': this cluster has other password_hash",
+    ]);
+  });
+
+  it('differ in the arguments of a queue, but not in their order or the default type', () => {
+    const there = queue({ a: 1, b: 2, 'x-queue-type': 'classic' });
+    expect(differentDefinitions(there, queue({ b: 2, a: 1 }), undefined, '')).toEqual([]);
+    expect(differentDefinitions(there, queue({ a: 1 }), undefined, '')).toHaveLength(1);
+    expect(differentDefinitions(there, queue({ a: 1 }), 'other', '')).toEqual([]);
+  });
+});
