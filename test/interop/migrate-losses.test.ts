@@ -1,0 +1,236 @@
+// `warren migrate` loses no message of a real RabbitMQ, and says what it leaves. Each test has a virtual host of its own.
+
+import { createHash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect, type Options } from 'amqplib';
+import { describe, type TestContext, test } from 'vitest';
+import { useCluster } from '../processes/support.ts';
+import { createMemoryRandom } from '../support/memory-random.ts';
+import { testSeed } from '../support/seed.ts';
+import { until } from './brokers.ts';
+import { amqpAddressOf, askApi, drain, openLink, startMigrate, toxicOf } from './migration.ts';
+import { isRabbitMissing, useRabbit } from './rabbitmq.ts';
+
+const quorum = (more: object = {}): Options.AssertQueue => ({ arguments: { 'x-queue-type': 'quorum', ...more } });
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`);
+const megabyte = 1024 * 1024;
+/** Long enough that a stall of the machine is not taken for silence. */
+const shortTimeout = ['--timeout', '4'];
+
+describe.skipIf(isRabbitMissing())('warren migrate', () => {
+  const rabbit = useRabbit();
+  const cluster = useCluster({ nodes: 1, settings: { 'amqp.message.bytes.max': '4MiB' } });
+
+  async function prepare(vhost: string, { onTestFinished }: TestContext) {
+    await askApi(rabbit(), 'PUT', `vhosts/${vhost}`, {});
+    await askApi(rabbit(), 'PUT', `permissions/${vhost}/guest`, { configure: '.*', write: '.*', read: '.*' });
+    const address = await amqpAddressOf(rabbit());
+    const connection = await connect(`amqp://guest:guest@${address}/${vhost}`);
+    const channel = await connection.createConfirmChannel();
+    const link = await openLink(address);
+    onTestFinished(async () => void (await Promise.all([connection.close(), link.stop()])));
+    const { http, url } = cluster().nodes[0]!;
+    const flags = ['--vhost', vhost, '--once', '--from-amqp', link.listen];
+    const urlHere = new URL(vhost, url).href;
+    return {
+      channel,
+      link,
+      http,
+      flags,
+      urlHere,
+      migrate: (...more: readonly string[]) => startMigrate(rabbit(), http, [...flags, ...more]),
+      fill: async (queue: string, options: Options.AssertQueue, bodies: readonly (string | Buffer)[]) => {
+        await channel.assertQueue(queue, options);
+        for (const body of bodies) channel.sendToQueue(queue, Buffer.from(body), { persistent: true });
+        await channel.waitForConfirms();
+      },
+      countThere: async (queue: string) => (await channel.checkQueue(queue)).messageCount,
+      textsHere: async (queue: string) => (await drain(urlHere, queue)).map(String),
+    };
+  }
+
+  test.concurrent('empties queues of every kind, and an auto-delete queue stays there', async (context) => {
+    const { fill, migrate, countThere, textsHere } = await prepare('kinds', context);
+    const kinds = {
+      brief: { autoDelete: true },
+      single: quorum({ 'x-single-active-consumer': true }),
+      singleClassic: { arguments: { 'x-single-active-consumer': true } },
+      expiring: { expires: 600_000, messageTtl: 600_000 },
+      ranked: { maxPriority: 5 },
+    };
+    for (const [queue, options] of Object.entries(kinds)) await fill(queue, options, numbers(50));
+    context.expect(await migrate().ended).toMatchObject({ code: 0, errors: '' });
+    for (const queue of Object.keys(kinds))
+      context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);
+  });
+
+  test.concurrent('waits for a slow message, also when it is told to stop, and returns none', async (context) => {
+    const { channel, link, fill, migrate, urlHere } = await prepare('slow', context);
+    await fill('jobs', quorum({ 'x-delivery-limit': 5 }), [
+      Buffer.alloc(3 * megabyte),
+      Buffer.alloc(megabyte),
+      'a',
+      'b',
+    ]);
+    link.addToxic(toxicOf('bandwidth', { rate: 1_000 }));
+    const command = migrate();
+    await until(async () => (await channel.checkQueue('jobs')).messageCount < 4);
+    command.kill('SIGTERM');
+    await command.ended;
+    const sizes = (await drain(urlHere, 'jobs')).map(({ length }) => length);
+    context.expect(sizes[0]).toBe(3 * megabyte);
+    for (let got = await channel.get('jobs'); got !== false; got = await channel.get('jobs')) {
+      context.expect(got.fields.redelivered).toBe(false);
+      sizes.push(got.content.length);
+    }
+    context.expect(sizes).toEqual([3 * megabyte, megabyte, 1, 1]);
+  });
+
+  test.concurrent('never uses up a delivery limit, however often it is started', async (context) => {
+    const { link, fill, migrate, urlHere } = await prepare('limits', context);
+    // The link never carries the large message. The small ones around it make each try look like progress.
+    await fill('cut', quorum({ 'x-delivery-limit': 3 }), [...numbers(4), Buffer.alloc(megabyte), 'y', 'z']);
+    await fill('strict', quorum({ 'x-delivery-limit': 0 }), [Buffer.alloc(megabyte)]);
+    const cut = toxicOf('limit_data', { bytes: megabyte / 2 });
+    link.addToxic(cut);
+    for (let run = 0; run < 3; run++) {
+      const command = migrate();
+      await until(() => /'cut'.*2 tries failed.*--ignore-delivery-limits/.test(command.errors()));
+      command.kill('SIGKILL');
+      await command.ended;
+    }
+    link.removeToxic(cut);
+    context.expect((await migrate('--ignore-delivery-limits').ended).code).toBe(0);
+    for (const queue of ['cut', 'strict'])
+      context.expect((await drain(urlHere, queue)).map(({ length }) => length)).toContain(megabyte);
+  });
+
+  test.concurrent('ends with 1 if the broker does not answer a count', async (context) => {
+    const { link, fill, migrate } = await prepare('silent', context);
+    await fill('orders', {}, []);
+    link.addToxic(toxicOf('timeout', { timeout: 0 }));
+    const out = context.expect.stringContaining("left there: 'orders' in 'silent': not counted: no AMQP answer");
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+  });
+
+  test.concurrent('ends with 1 and names each queue that still has messages', async (context) => {
+    const { channel, fill, migrate, countThere, textsHere } = await prepare('left', context);
+    await fill('held', {}, ['a']);
+    await channel.get('held');
+    await fill('own', { exclusive: true }, ['a']);
+    await fill('large', {}, ['a', Buffer.alloc(6 * megabyte)]);
+    await channel.prefetch(1);
+    const busy = { single: quorum({ 'x-single-active-consumer': true }), short: { maxLength: 5 } };
+    for (const [queue, options] of Object.entries(busy)) {
+      await fill(queue, options, numbers(3));
+      await channel.consume(queue, () => {});
+    }
+    const { code, out, errors } = await migrate(...shortTimeout).ended;
+    context.expect([code, errors]).toEqual([1, context.expect.stringContaining('5 queues may still have messages')]);
+    for (const line of [
+      "'held' in 'left': 1 message: unacknowledged",
+      "'own' in 'left': only its own client",
+      "'large' in 'left': 1 message: this cluster refuses",
+      "'single' in 'left': 2 messages: its single active consumer",
+      "'short' in 'left': 2 messages: its consumers are connected",
+    ])
+      context.expect(out).toContain(`left there: ${line}`);
+    context.expect([await textsHere('large'), await countThere('large')]).toEqual([['a'], 1]);
+  });
+
+  test.concurrent('names streams and different definitions, and ends with 0 only if flags accept them', async (context) => {
+    const { http, fill, migrate } = await prepare('streams', context);
+    await fill('log', { arguments: { 'x-queue-type': 'stream' } }, numbers(3));
+    await until(async () => (await askApi(rabbit(), 'GET', 'queues/streams/log')).value.messages === 3);
+    await askApi(http, 'PUT', 'vhosts/streams', {});
+    for (const [at, length] of [
+      [rabbit(), 1],
+      [http, 2],
+    ] as const)
+      await askApi(at, 'PUT', 'policies/streams/short', { pattern: '^short', definition: { 'max-length': length } });
+    const both = ['--leave-streams', '--skip-unsupported'];
+    const ends = await Promise.all([[both[0]!], [both[1]!], both].map((flags) => migrate(...flags).ended));
+    context.expect(ends.map(({ code }) => code)).toEqual([1, 1, 0]);
+    for (const { out } of ends) {
+      context.expect(out).toContain("left there: stream 'log' in 'streams': 3 records");
+      context
+        .expect(out)
+        .toContain("left there: policies, vhost 'streams', name 'short': this cluster has other definition");
+    }
+  });
+
+  test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {
+    const { channel, link, http, flags, urlHere, countThere } = await prepare('ledger', context);
+    const random = createMemoryRandom(testSeed);
+    const kinds: Readonly<Record<string, Options.AssertQueue>> = {
+      classic: {},
+      brief: { autoDelete: true },
+      quorum: quorum(),
+      limited: quorum({ 'x-delivery-limit': 3 }),
+      single: quorum({ 'x-single-active-consumer': true }),
+    };
+    const hashOf = (body: Buffer) => createHash('sha256').update(body).digest('base64');
+    /** The hashes of the confirmed messages of each queue, in order. */
+    const ledger = new Map(Object.keys(kinds).map((queue) => [queue, [] as string[]]));
+    const publish = async (count: number) => {
+      for (const [queue, hashes] of ledger)
+        for (let sent = 0; sent < count; sent++) {
+          const bytes = random.integer(200) === 0 ? random.integer(megabyte) : random.integer(4_000);
+          const body = Buffer.alloc(20 + bytes, `${hashes.length} ${queue};`);
+          channel.sendToQueue(queue, body, { persistent: true });
+          hashes.push(hashOf(body));
+        }
+      await channel.waitForConfirms();
+    };
+    for (const [queue, options] of Object.entries(kinds)) await channel.assertQueue(queue, options);
+    const there = await openLink(new URL(rabbit()).host);
+    const here = await openLink(new URL(http).host);
+    context.onTestFinished(async () => void (await Promise.all([there.stop(), here.stop()])));
+    const migrate = (...more: readonly string[]) =>
+      startMigrate(`http://${there.listen}`, `http://${here.listen}`, [...flags, ...more]);
+    const countHere = async () => {
+      const { status, value } = await askApi(http, 'GET', 'queues/ledger?columns=messages');
+      return status === 200
+        ? (Object.values(value) as { messages?: number }[]).reduce((sum, { messages = 0 }) => sum + messages, 0)
+        : 0;
+    };
+    link.addToxic(toxicOf('bandwidth', { rate: 1_000 }));
+    for (const one of [link, here]) one.addToxic(toxicOf('latency', { latency: 2, jitter: 0 }));
+
+    for (let run = 0; run < Number(process.env.MIGRATE_STOPS ?? 5); run++) {
+      await publish(150);
+      const command = migrate(...shortTimeout);
+      const awaitProgress = async () => {
+        const wanted = (await countHere()) + 1 + random.integer(200);
+        await until(async () => command.hasEnded() || (await countHere()) >= wanted, 60_000);
+      };
+      for (let faults = random.integer(4); faults > 0; faults--) {
+        await awaitProgress();
+        const broken = [link, link, here, there][random.integer(4)]!;
+        // Answers are lost for a while, then the connections end.
+        const silence = toxicOf('timeout', { timeout: 0 });
+        broken.addToxic(silence);
+        await sleep(random.integer(200));
+        await broken.stop();
+        broken.removeToxic(silence);
+        await broken.start();
+      }
+      await awaitProgress();
+      command.kill((['SIGKILL', 'SIGKILL', 'SIGTERM', 'SIGINT'] as const)[random.integer(4)]!);
+      await command.ended;
+    }
+
+    // The faults may have used up the tries of a queue.
+    context.expect(await migrate('--ignore-delivery-limits').ended).toMatchObject({ code: 0 });
+    for (const [queue, confirmed] of ledger) {
+      const arrived = (await drain(urlHere, queue)).map(hashOf);
+      const distinct = new Set(arrived);
+      const lost = confirmed.filter((hash) => !distinct.has(hash)).length;
+      console.log(`${queue}: ${confirmed.length} confirmed, ${lost} lost, ${arrived.length - distinct.size} twice`);
+      context.expect({ queue, lost, there: await countThere(queue) }).toEqual({ queue, lost: 0, there: 0 });
+      // A quorum queue puts a message that returns again behind the other returned ones.
+      if (kinds[queue]!.arguments !== undefined) context.expect(distinct.size).toBe(confirmed.length);
+      else context.expect([...distinct], `the order of ${queue}`).toEqual(confirmed);
+    }
+  });
+});
