@@ -278,7 +278,7 @@ const zones: readonly Zone[] = [
   {
     name: 'test',
     files: /^test\//,
-    imports: [...inCluster, ...inNode, 'client', 'pages', 'os', 'cli', 'history', 'chaos', 'test'],
+    imports: [...inCluster, ...inNode, 'client', 'pages', 'os', 'cli', 'migration', 'history', 'chaos', 'test'],
     modules: 'all',
     globals: 'all',
   },
