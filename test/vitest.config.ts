@@ -98,7 +98,7 @@ export default defineConfig({
       // Packs, and installs from the npm registry.
       project('full package', ['test/package/**/*.test.ts'], { ...alone, testTimeout: 300_000, hookTimeout: 300_000 }),
       // The files with random input once more, for other seeds: `SEED=N npm run test:random`.
-      project('random', [...seededFiles], { testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
+      project('random', [...seededFiles], { ...processes, testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
       project('long', ['test/long/**/*.test.ts'], { ...alone, testTimeout: 1_800_000 }),
     ],
   },

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Options } from 'amqplib';
 import { describe, type TestContext, test } from 'vitest';
+import { directions } from '../../chaos/toxiproxy/toxics.ts';
 import { useCluster } from '../processes/support.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
 import { testSeed } from '../support/seed.ts';
@@ -13,6 +14,7 @@ import { isRabbitMissing, useRabbit } from './rabbitmq.ts';
 
 const quorum = (more: object = {}): Options.AssertQueue => ({ arguments: { 'x-queue-type': 'quorum', ...more } });
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`);
+const signals = ['SIGKILL', 'SIGKILL', 'SIGTERM', 'SIGINT'] as const;
 const megabyte = 1024 * 1024;
 /** Long enough that a stall of the machine is not taken for silence. */
 const shortTimeout = ['--timeout', '4'];
@@ -197,26 +199,25 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     link.addToxic(toxicOf('bandwidth', { rate: 1_000 }));
     for (const one of [link, here]) one.addToxic(toxicOf('latency', { latency: 2, jitter: 0 }));
 
-    for (let run = 0; run < Number(process.env.MIGRATE_STOPS ?? 5); run++) {
+    for (let run = 0; run < Number(process.env.MIGRATE_STOPS ?? 6); run++) {
       await publish(150);
       const command = migrate(...shortTimeout);
       const awaitProgress = async () => {
         const wanted = (await countHere()) + 1 + random.integer(200);
         await until(async () => command.hasEnded() || (await countHere()) >= wanted, 60_000);
       };
-      for (let faults = random.integer(4); faults > 0; faults--) {
+      for (let faults = 1 + random.integer(4); faults > 0; faults--) {
         await awaitProgress();
-        const broken = [link, link, here, there][random.integer(4)]!;
-        // Answers are lost for a while, then the connections end.
-        const silence = toxicOf('timeout', { timeout: 0 });
+        // The bytes of one direction are lost for a while, then the connections end. The signal comes during the last fault.
+        const broken = [link, link, here, here, there][random.integer(5)]!;
+        const silence = { ...toxicOf('timeout', { timeout: 0 }), stream: directions[random.integer(2)]! };
         broken.addToxic(silence);
-        await sleep(random.integer(200));
+        await sleep(random.integer(300));
+        if (faults === 1) command.kill(signals[random.integer(signals.length)]!);
         await broken.stop();
         broken.removeToxic(silence);
         await broken.start();
       }
-      await awaitProgress();
-      command.kill((['SIGKILL', 'SIGKILL', 'SIGTERM', 'SIGINT'] as const)[random.integer(4)]!);
       await command.ended;
     }
 
