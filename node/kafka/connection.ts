@@ -199,8 +199,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
 
   #mayBegin(frame: Buffer): boolean {
     if (this.#pending.length === 0) return true;
-    const isProduce = frame.length >= 2 && frame.readInt16BE(0) === produce.key;
-    if (!isProduce || this.#pending.length >= togetherMax) return false;
+    if (!isProduce(frame) || this.#pending.length >= togetherMax) return false;
     const bytes = this.#pending.reduce((sum, other) => sum + other.bytes, frame.length);
     return bytes <= this.options.requestBytesMax && this.#pending.every((other) => other.isProduce);
   }
@@ -494,6 +493,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     } else this.lost(error);
   }
   lost(error: BrokerError | null): void {
+    if (error === null) this.#takeLastBatches();
     if (this.life === 'closed') return;
     this.#giveUpLogin();
     this.#frames.clear();
@@ -504,6 +504,17 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     this.#session?.close();
   }
 
+  /** A producer that asks for no acknowledgement may leave as soon as it has sent its batches, while some of them still wait for their turn. */
+  #takeLastBatches(): void {
+    const frames: Buffer[] = [];
+    let frame = this.life === 'running' ? (this.#held ?? this.#frames.next()) : null;
+    for (; frame !== null && frame !== 'too large'; frame = this.#frames.next())
+      if (isProduce(frame)) frames.push(frame);
+    this.#held = null;
+    this.#frames.clear();
+    for (const one of frames) if (this.life === 'running' && !this.#isWaiting) this.#take(one);
+  }
+
   #setLife(life: ClientLife, error: BrokerError | null = null): void {
     this.life = life;
     this.#host.lifeChanged(life, error);
@@ -512,6 +523,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
 
 const protocol = 'Kafka';
 const nothing = Buffer.alloc(0);
+const isProduce = (frame: Buffer): boolean => frame.length >= 2 && frame.readInt16BE(0) === produce.key;
 function lengthOf({ length }: Buffer): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32BE(length);

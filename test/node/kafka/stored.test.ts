@@ -173,3 +173,19 @@ test('no reader gets deleted records, wherever it begins', async () => {
   }
   expect(await firstFrom('last')).toBe(11);
 });
+
+test('batches without acknowledgement are stored, also if their client leaves at once', async () => {
+  const client = await withTopic('hasty');
+  const topics = [{ name: 'hasty', partitions: [{ partition: 0, records: rawBatch(rawRecord({}), 1) }] }];
+  const request = requestOf(produce, 9, { transactionalId: null, acks: 0, timeout: 1_000, topics }, 1);
+  client.send(Buffer.concat(new Array(500).fill(request)));
+  client.end();
+  const asked = {
+    replica: -1,
+    isolation: 0,
+    topics: [{ name: 'hasty', partitions: [{ partition: 0, epoch: -1, time: -1 }] }],
+  };
+  const other = world.connect();
+  const end = async () => (await other.ask(listOffsets, 7, asked))!.topics[0]!.partitions[0]!.offset;
+  await expect.poll(end, { timeout: 5_000 }).toBe(500);
+});
