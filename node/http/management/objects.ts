@@ -84,7 +84,7 @@ export function queueKind(cluster: Cluster, statistics: ClusterStatistics): Kind
     keysOf: async (column) => {
       const field = column.join('.');
       if (field === 'name' || field === 'vhost') return (queue) => queue[field];
-      const depthField = depthColumns[field];
+      const depthField = Object.hasOwn(depthColumns, field) ? depthColumns[field] : undefined;
       const counted = countedColumn(column);
       if (depthField === undefined && counted === null) return null;
       await statistics.objects();

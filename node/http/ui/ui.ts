@@ -12,6 +12,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { accessOf } from '../../access/operations.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Health } from '../../process/status.ts';
+import { receive } from '../management/body.ts';
 import type { Management } from '../management/management.ts';
 import { checkTag, mayDo } from '../management/roles.ts';
 import { type Asset, assets } from './assets.ts';
@@ -195,15 +196,12 @@ async function readCredentials(
   request: IncomingMessage,
   bytesMax: number,
 ): Promise<{ readonly user: string; readonly password: string }> {
-  let text = '';
-  request.setEncoding('utf8');
-  for await (const piece of request) {
-    text += piece;
-    if (text.length > bytesMax) throw new BrokerError('content-too-large', 'name and password are too long');
-  }
+  const body = await receive(request, bytesMax).catch((error: BrokerError) => {
+    throw error.code === 'content-too-large' ? new BrokerError(error.code, 'name and password are too long') : error;
+  });
   let given: unknown;
   try {
-    given = JSON.parse(text);
+    given = JSON.parse(body.toString('utf8'));
   } catch {
     given = null;
   }

@@ -1,7 +1,9 @@
 // The table of rights: a real node's HTTP port answers each route as the table says, whoever asks from wherever; and no door has an entry that the table
 // lacks, or lacks one that the table has.
 
+import { once } from 'node:events';
 import { request } from 'node:http';
+import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isInForce, type TenantCommand } from '../../../cluster/index.ts';
 import { KeySealer } from '../../../node/access/access-keys.ts';
@@ -301,6 +303,16 @@ it('the web UI removes a node for an administrator, and no other page does with 
 it('an export of definitions has a line in the audit log', async () => {
   await ask({ method: 'GET', path: '/api/definitions' }, { ...as('own-administrator'), host: '127.0.0.1' });
   expect(audit.at(-1)).toMatchObject({ event: 'exportDefinitions', user: 'own-administrator' });
+});
+
+it('a sign-in that breaks off is no internal error', async () => {
+  const socket = connect(port, '127.0.0.1');
+  const headers = 'host: 127.0.0.1\r\ncontent-length: 100\r\nexpect: 100-continue';
+  socket.write(`POST /ui/session HTTP/1.1\r\n${headers}\r\n\r\n{"user"`);
+  await once(socket, 'data');
+  socket.resetAndDestroy();
+  expect((await signIn('own-management')).status).toBe(200);
+  expect(failures).toEqual([]);
 });
 
 it('live figures take the tag of the table', async () => {

@@ -38,6 +38,7 @@ describe('a list', () => {
     ['name=ORDERS', ['Orders', 'orders-2', 'back-Orders']],
     ['name=%5Eorders&use_regex=true', ['Orders', 'orders-2']],
     ['name=ORDERS&sort=name&sort_reverse=true', ['orders-2', 'back-Orders', 'Orders']],
+    ['name=ORDERS-&sort=__proto__', ['orders-2']],
     ['name=&sort=messages', ['b', 'Orders', 'invoices', 'orders-2', 'back-Orders']],
     ['sort=arguments', names],
   ])('by %s has %o', async (query, expected) => {

@@ -113,6 +113,16 @@ describe('a user', () => {
     expect(await errorOf('CreateQueue', { QueueName: 'orders' }, 'reader')).toBe('none');
   });
 
+  it('has his messages counted like those of all protocols', async () => {
+    const { tallies } = world.brokers[0]!;
+    const counts = () => [tallies.sizes[0]!, tallies.confirmed, tallies.deliveries().all, tallies.settled.accept];
+    const before = counts();
+    await errorOf('SendMessage', { QueueUrl: 'own', MessageBody: 'x' }, 'sender');
+    const { Messages } = await world.sqs('ReceiveMessage', { QueueUrl: 'own', WaitTimeSeconds: 5 }, 1, keys.sender);
+    await errorOf('DeleteMessage', { QueueUrl: 'own', ReceiptHandle: Messages[0].ReceiptHandle }, 'sender');
+    expect(counts()).toEqual(before.map((count) => count + 1));
+  });
+
   it('is refused before the body of the request is read for its meaning', async () => {
     const response = await fetch(world.urls[0]!, {
       method: 'POST',
