@@ -141,6 +141,7 @@ const zones: readonly Zone[] = [
     globals: 'pure',
   },
   // Batches in the format of Kafka.
+  { name: 'records', files: /^node\/records\/libzstd\.ts$/, imports: [], modules: 'all', globals: 'all' },
   {
     name: 'records',
     files: /^node\/records\//,
@@ -286,8 +287,7 @@ const zones: readonly Zone[] = [
 
 /** Modules without side effects; of `node:crypto` only deterministic functions. */
 const computingModules = new Map<string, readonly string[]>([
-  ['node:zlib', ['crc32', 'gunzipSync', 'gzipSync']],
-  ['fzstd', ['Decompress']],
+  ['node:zlib', ['crc32', 'gunzipSync', 'gzipSync', 'inflateRawSync']],
   ['re2js', ['RE2JS']],
   ['node:crypto', ['createCipheriv', 'createDecipheriv', 'createHash', 'createHmac', 'hkdfSync', 'timingSafeEqual']],
 ]);

@@ -3,6 +3,7 @@
 
 import type { Clock, Cluster, ConnectionId, NewLease, Pipe, QueueRecord, Random } from '../../cluster/index.ts';
 import type { BrokerError } from '../errors.ts';
+import type { BatchLimits } from '../records/batch.ts';
 import type {
   AuditEntry,
   LeasedMessage,
@@ -40,8 +41,8 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly parkedMilliseconds: number;
   /** After rejections, an empty result waits up to this time for dead letters in flight. */
   readonly lettersMilliseconds: number;
-  /** Batches of Kafka's producers that are larger than this when unpacked reach readers of AMQP and HTTP as they are. */
-  readonly unpackedBytesMax: number;
+  /** What is unpacked of Kafka's batches for readers of other protocols. */
+  readonly batchLimits: BatchLimits;
   /** Largest arguments of a queue, exchange or binding. */
   readonly argumentsBytesMax: number;
   /** Longest time that a consumer of a durable queue may keep a message, unless an argument sets another; 0: no limit. */

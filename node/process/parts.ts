@@ -259,7 +259,7 @@ class Parts implements NodeParts {
       consumerWindow: settings['consumer.window'],
       consumerRestMillisecondsMax: settings['consumer.rest.milliseconds.max'],
       reserveMax: settings['consumer.reserve.max'],
-      unpackedBytesMax: settings['kafka.unpacked.bytes.max'],
+      batchLimits: batchLimits(settings),
       reserveMilliseconds: settings['consumer.reserve.milliseconds'],
       parkedMilliseconds: settings['consumer.parked.milliseconds'],
       lettersMilliseconds: settings['get.letters.milliseconds'],

@@ -6,7 +6,7 @@
 import { gzipSync } from 'node:zlib';
 import { batchHeadBytes, recordsPerByteMax } from '../../cluster/index.ts';
 import { crc32c } from './crc32c.ts';
-import { RecordScan } from './record-scan.ts';
+import { type Header, RecordScan } from './record-scan.ts';
 import { type Codec, codecs, unpack } from './unpack.ts';
 import { add64, type Int64, int64Of, signedBytes, writeSigned } from './varints.ts';
 
@@ -33,7 +33,12 @@ export interface KafkaRecord {
   readonly time: Int64;
   readonly key: Buffer | null;
   readonly value: Buffer | null;
-  readonly headers: readonly (readonly [name: string, value: Buffer | null])[];
+  readonly headers: readonly Header[];
+}
+
+/** A record whose headers may still be encoded. */
+export interface WrittenRecord extends Omit<KafkaRecord, 'headers'> {
+  readonly headers: KafkaRecord['headers'] | Buffer;
 }
 
 /** `packing`: the records cannot be unpacked. `records`: they are not those that the head announces. `places`: their offsets do not count up from 0. */
@@ -45,6 +50,7 @@ export type BatchProblem =
   | 'packing'
   | 'too-large'
   | 'too-many'
+  | 'headers'
   | 'records'
   | 'places'
   | 'time'
@@ -54,7 +60,11 @@ export interface BatchLimits {
   /** Bytes of a compressed batch's records. */
   readonly unpackedBytesMax: number;
   readonly batchRecordsMax: number;
+  readonly recordHeadersMax: number;
 }
+
+/** The most headers of all records of a batch. */
+export const batchHeadersMax = ({ batchRecordsMax }: BatchLimits): number => 10 * batchRecordsMax;
 
 /** Returns why a producer's bytes are not one whole batch that every reader can read, or null. `needsKeys`: the topic is compacted. */
 export const batchProblem = (bytes: Buffer, limits: BatchLimits, needsKeys: boolean): BatchProblem | null =>
@@ -88,8 +98,13 @@ function recordsProblem(batch: Buffer, limits: BatchLimits, needsKeys: boolean):
   const bytes = unpack(codecOf(batch, 0), batch.subarray(batchHeadBytes), limits.unpackedBytesMax, true);
   if (typeof bytes === 'string') return bytes === 'damaged' ? 'packing' : bytes;
   const scan = new RecordScan(bytes);
+  let headersLeft = batchHeadersMax(limits);
   for (let number = 0; number < count; number++) {
-    if (!scan.next() || !scan.isExact) return 'records';
+    if (!scan.next()) return 'records';
+    if (scan.headerCount > limits.recordHeadersMax) return 'headers';
+    headersLeft -= scan.headerCount;
+    if (headersLeft < 0) return 'too-many';
+    if (!scan.hasExactHeaders()) return 'records';
     if (scan.place !== number) return 'places';
     if (typeof add64(firstTime, scan.time) !== 'number') return 'time';
     if (needsKeys && !scan.hasKey) return 'keyless';
@@ -108,47 +123,28 @@ const codecOf = (head: Buffer, start: number): Codec =>
 /** Highest time of a batch whose head begins at `start`. */
 export const highestTimeOf = (head: Buffer, start: number): Int64 => timeAt(head, start + at.highestTime);
 
-/** A record and its offset, counted from that of its batch. */
-export interface PlacedRecord extends KafkaRecord {
-  readonly place: number;
-}
-
-/** Some records of a batch: the first `count` from this place on. */
-export interface RecordChoice {
-  readonly from: number;
-  readonly count: number;
-}
-const all: RecordChoice = { from: 0, count: Number.POSITIVE_INFINITY };
+/** Gets each record with its offset, counted from that of its batch, and its time. Returns false to stop. */
+export type RecordVisit = (scan: RecordScan, place: number, time: Int64) => boolean;
 
 /**
- * The records of a stored batch. `head`: its bytes from `start` on; `body`: those after the head. Null: any of them is damaged, or they are too large when
- * unpacked. Only earlier releases have stored damaged ones.
+ * Passes over the records of a stored batch. `head`: its bytes from `start` on; `body`: those after the head. False: the next record is damaged, or they are
+ * too large when unpacked. Only earlier releases have stored damaged ones.
  */
-export function readRecords(
-  head: Buffer,
-  start: number,
-  body: Buffer,
-  bytesMax: number,
-  choice = all,
-): PlacedRecord[] | null {
+export function eachRecord(head: Buffer, start: number, body: Buffer, bytesMax: number, visit: RecordVisit): boolean {
   const bytes = unpack(codecOf(head, start), body, bytesMax);
-  if (typeof bytes === 'string') return null;
+  if (typeof bytes === 'string') return false;
   const count = recordsIn(head, start);
   const firstTime = timeAt(head, start + at.firstTime);
   const hasAppendTime = (head.readInt16BE(start + at.attributes) & attribute.appendTime) !== 0;
   const appendTime = hasAppendTime ? highestTimeOf(head, start) : null;
   // Only compaction leaves gaps. Producers' own numbers count for nothing.
   const hasGaps = head.readInt32BE(start + at.lastDelta) !== count - 1;
-  const records: PlacedRecord[] = [];
   const scan = new RecordScan(bytes);
   for (let number = 0; number < count; number++) {
-    if (!scan.next()) return null;
-    const place = hasGaps ? scan.place : number;
-    if (place < choice.from || records.length >= choice.count) continue;
-    const { key, value, headers } = scan.content();
-    records.push({ time: appendTime ?? add64(firstTime, scan.time), key, value, headers, place });
+    if (!scan.next()) return false;
+    if (!visit(scan, hasGaps ? scan.place : number, appendTime ?? add64(firstTime, scan.time))) break;
   }
-  return records;
+  return true;
 }
 
 /**
@@ -156,19 +152,17 @@ export function readRecords(
  * have no gaps.
  */
 export function writeBatch(
-  records: readonly KafkaRecord[],
+  records: readonly WrittenRecord[],
   offset: number,
   places: readonly number[] = records.map((_, number) => number),
 ): Buffer {
   const firstTime = records[0]!.time;
   const times = records.map(({ time }) => add64(time, -firstTime));
-  const headers = records.map((record) => record.headers.map(([name, value]) => [Buffer.from(name), value] as const));
+  const headers = records.map((record) => encodeHeaders(record.headers));
   const sizes = records.map((record, number) => {
     const { key, value } = record;
-    let bytes = 1 + signedBytes(times[number]!) + signedBytes(places[number]!) + sizedBytes(key) + sizedBytes(value);
-    bytes += signedBytes(headers[number]!.length);
-    for (const [name, text] of headers[number]!) bytes += sizedBytes(name) + sizedBytes(text);
-    return bytes;
+    const headBytes = 1 + signedBytes(times[number]!) + signedBytes(places[number]!);
+    return headBytes + sizedBytes(key) + sizedBytes(value) + headers[number]!.length;
   });
   const bytes = sizes.reduce((sum, size) => sum + signedBytes(size) + size, batchHeadBytes);
   const batch = Buffer.allocUnsafe(bytes);
@@ -179,8 +173,8 @@ export function writeBatch(
     batch[end++] = 0;
     end = writeSigned(batch, places[number]!, writeSigned(batch, times[number]!, end));
     end = writeSized(batch, value, writeSized(batch, key, end));
-    end = writeSigned(batch, headers[number]!.length, end);
-    for (const [name, text] of headers[number]!) end = writeSized(batch, text, writeSized(batch, name, end));
+    batch.set(headers[number]!, end);
+    end += headers[number]!.length;
     if (time > highestTime) highestTime = time;
   }
   batch.writeInt32BE(bytes - uncounted, at.length);
@@ -195,6 +189,20 @@ export function writeBatch(
   writePlace(batch, 0, offset);
   batch.writeUInt32BE(crc32c(batch, at.attributes), at.crc);
   return batch;
+}
+
+const noHeaders = Buffer.of(0);
+
+function encodeHeaders(headers: WrittenRecord['headers']): Buffer {
+  if (Buffer.isBuffer(headers)) return headers;
+  if (headers.length === 0) return noHeaders;
+  const fields = headers.flatMap(([name, value]) => [Buffer.from(name), value]);
+  const encoded = Buffer.allocUnsafe(
+    fields.reduce((sum, field) => sum + sizedBytes(field), signedBytes(headers.length)),
+  );
+  let end = writeSigned(encoded, headers.length, 0);
+  for (const field of fields) end = writeSized(encoded, field, end);
+  return encoded;
 }
 
 /** Sets what the broker decides: the first offset, and the leader's epoch, which is always 0 here. */

@@ -1,12 +1,21 @@
 // Records with their keys, as compaction needs them: those of Kafka's batches, and messages of other clients with the header `x-kafka-key`.
 
 import { batchHeadBytes, isRecordBatch, type KeyedRecord, type RecordFormat } from '../../cluster/index.ts';
-import { bodyOf } from '../message/stored.ts';
-import { type BatchLimits, isPacked, type KafkaRecord, packed, readRecords, recordsIn, writeBatch } from './batch.ts';
+import { bodyBytesOf, bodyOf } from '../message/stored.ts';
+import {
+  type BatchLimits,
+  batchHeadersMax,
+  eachRecord,
+  isPacked,
+  packed,
+  recordsIn,
+  type WrittenRecord,
+  writeBatch,
+} from './batch.ts';
 import { recordOf } from './mapping.ts';
 
 interface Content {
-  readonly record: KafkaRecord;
+  readonly record: WrittenRecord;
   /** The record was in a compressed batch. */
   readonly isPacked: boolean;
 }
@@ -15,14 +24,26 @@ interface Content {
 const batchKey = Buffer.from([2]);
 
 /** Batches beyond the limits are not unpacked, and stay as they are. */
-export const createRecordFormat = ({ unpackedBytesMax, batchRecordsMax }: BatchLimits): RecordFormat => ({
+export const createRecordFormat = (limits: BatchLimits): RecordFormat => ({
   read({ offset, time, message }) {
-    if (!isRecordBatch(message)) return [keyed(recordOf(message, time), offset, false)];
+    if (!isRecordBatch(message)) {
+      const record = recordOf(message, time);
+      return [keyed(record, offset, bodyBytesOf(message) + message.bodyStart - message.propertiesStart, false)];
+    }
     const { payload, propertiesStart } = message;
-    if (recordsIn(payload, propertiesStart) > batchRecordsMax) return null;
-    const records = readRecords(payload, propertiesStart, bodyOf(message), unpackedBytesMax);
+    const count = recordsIn(payload, propertiesStart);
+    if (count > limits.batchRecordsMax) return null;
     const wasPacked = isPacked(payload, propertiesStart);
-    return records?.map((record) => keyed(record, offset + record.place, wasPacked)) ?? null;
+    const records: KeyedRecord[] = [];
+    let headersLeft = batchHeadersMax(limits);
+    eachRecord(payload, propertiesStart, bodyOf(message), limits.unpackedBytesMax, (scan, place, at) => {
+      headersLeft -= scan.headerCount;
+      // Headers are copied as they are, so damaged ones would spoil the batch that they join.
+      if (headersLeft < 0 || !scan.hasExactHeaders()) return false;
+      records.push(keyed({ time: at, ...scan.content() }, offset + place, scan.bytes, wasPacked));
+      return true;
+    });
+    return records.length === count ? records : null;
   },
 
   join(records) {
@@ -48,10 +69,7 @@ export const createRecordFormat = ({ unpackedBytesMax, batchRecordsMax }: BatchL
   },
 });
 
-function keyed(record: KafkaRecord, offset: number, wasPacked: boolean): KeyedRecord {
-  const { key, value, headers } = record;
-  let bytes = (key?.length ?? 0) + (value?.length ?? 0);
-  for (const [name, header] of headers) bytes += name.length + (header?.length ?? 0);
+function keyed(record: WrittenRecord, offset: number, bytes: number, wasPacked: boolean): KeyedRecord {
   const content: Content = { record, isPacked: wasPacked };
-  return { offset, key: key?.toString('latin1') ?? null, isTombstone: value === null, content, bytes };
+  return { offset, key: record.key?.toString('latin1') ?? null, isTombstone: record.value === null, content, bytes };
 }

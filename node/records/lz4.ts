@@ -3,8 +3,6 @@
 //   frame    u32 magic | flags | block size | u64 bytes when unpacked, if flagged | u32 dictionary, if flagged | checksum of this head
 //            blocks: u32 bytes, highest bit: not compressed | block | u32 checksum, if flagged;   u32 0 | u32 checksum, if flagged
 //   block    token: upper half literals, lower half length of the repetition − 4; 15 is continued in bytes | literals | u16 offset of the repetition
-//
-// The checksum of the content is not looked at, as in Kafka: the batch has one.
 
 import type { Unpacked } from './unpacked.ts';
 import { xxhash32 } from './xxhash32.ts';
@@ -23,7 +21,7 @@ const versionOne = 64;
 const plainBlock = 0x8000_0000;
 const repetitionMin = 4;
 
-/** False if the bytes are damaged, or the output has no room. `isStrict`: demands what Kafka's consumers in Java do, which read one frame only. */
+/** False if the bytes are damaged, or the output has no room. `isStrict`: demands what Kafka's consumers do: one frame, with right sizes and sums. */
 export function unpackLz4(bytes: Buffer, output: Unpacked, isStrict: boolean): boolean {
   let end = unpackFrame(bytes, 0, output, isStrict);
   if (isStrict) return end === bytes.length;
@@ -42,7 +40,10 @@ function unpackFrame(bytes: Buffer, begin: number, output: Unpacked, isStrict: b
   const sumBytes = (flags & flag.blockSums) === 0 ? 0 : 4;
   while (blockBytesMax > 0 && at + 4 <= bytes.length) {
     const head = bytes.readUInt32LE(at);
-    if (head === 0) return at + 4 + ((flags & flag.contentSum) === 0 ? 0 : 4);
+    if (head === 0) {
+      const end = at + 4 + ((flags & flag.contentSum) === 0 ? 0 : 4);
+      return !isStrict || (end <= bytes.length && isContentRight(bytes.subarray(begin, end), output.bytes)) ? end : 0;
+    }
     const start = at + 4;
     const end = start + (head % plainBlock);
     at = end + sumBytes;
@@ -67,6 +68,13 @@ function checkHead(head: Buffer): number {
     (size & 0xcf) === 0x40 &&
     head.at(-1) === ((xxhash32(head.subarray(0, -1)) >>> 8) & 0xff);
   return isValid ? 2 ** (8 + 2 * (size >>> 4)) : 0;
+}
+
+function isContentRight(frame: Buffer, content: Buffer): boolean {
+  const flags = frame[4]!;
+  const size = (flags & flag.size) === 0 ? 0 : Number(frame.readBigUInt64LE(6));
+  if (size !== 0 && size !== content.length) return false;
+  return (flags & flag.contentSum) === 0 || frame.readUInt32LE(frame.length - 4) === xxhash32(content);
 }
 
 /** Repetitions may reach back to `first` of the output. */

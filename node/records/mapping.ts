@@ -19,9 +19,11 @@ const nullHeader = 'x-kafka-null';
 const timeHeader = 'timestamp_in_ms';
 /** Tells a reader what it does not get of a record. */
 export const problemHeader = 'x-kafka-problem';
+const ownHeaders: ReadonlySet<string> = new Set([keyHeader, nullHeader, timeHeader]);
+const ownBytesMax = 1_024;
 /** Bytes of the header with the offset, which a reader gets besides. */
 const offsetBytes = 29;
-/** The same with `problemHeader`. */
+/** Bytes of that header and `problemHeader` together. */
 const addedBytesMax = offsetBytes + 280;
 const millisecondsMax = Number.MAX_SAFE_INTEGER;
 const shortBytesMax = 255;
@@ -83,7 +85,10 @@ function withoutLargest(table: Arguments, excess: number): Arguments {
     field,
     bytes: encodeTable({ [field[0]]: field[1] }).length - 4,
   }));
-  fields.sort((a, b) => b.bytes - a.bytes);
+  // Among small headers, the producer's go before those with the record's key and time.
+  const rankOf = ({ field: [name], bytes }: (typeof fields)[number]) =>
+    ownHeaders.has(name) && bytes <= ownBytesMax ? 0 : bytes;
+  fields.sort((a, b) => rankOf(b) - rankOf(a));
   let omitted = 0;
   for (let saved = 0; saved < excess && omitted < fields.length; omitted++) saved += fields[omitted]!.bytes;
   const names = fields.slice(0, omitted).map(({ field: [name] }) => name);

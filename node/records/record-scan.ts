@@ -5,56 +5,76 @@
 
 import { type Int64, VarintReader } from './varints.ts';
 
+export type Header = readonly [name: string, value: Buffer | null];
+
 export class RecordScan {
   // The present record.
   time: Int64 = 0;
   place = 0;
   hasKey = false;
-  /** False: the record has spare bytes, or headers that Kafka's consumers refuse. */
-  isExact = false;
+  /** As the record says: `hasExactHeaders` checks it. */
+  headerCount = 0;
   readonly #reader: VarintReader;
-  /** Where the key of the present record begins. */
   #keyAt = 0;
+  /** Where the number of headers is. */
+  #headersAt = 0;
+  #end = 0;
 
   constructor(bytes: Buffer) {
     this.#reader = new VarintReader(bytes);
   }
 
   get isAtEnd(): boolean {
-    return this.#reader.at === this.#reader.end;
+    return this.#end === this.#reader.end;
   }
 
-  /** Goes to the next record. False: there is none, or it is damaged. */
+  /** Bytes of key, value and headers. */
+  get bytes(): number {
+    return this.#end - this.#keyAt;
+  }
+
+  /** Goes to the next record, without a look at its headers. False: there is none, or it is damaged. */
   next(): boolean {
     const reader = this.#reader;
+    reader.at = this.#end;
     const length = reader.signed32();
-    const end = reader.at + length;
-    if (length < 0 || end > reader.end) return false;
+    this.#end = reader.at + length;
+    if (length < 0 || this.#end > reader.end) return false;
     reader.skip(1);
     this.time = reader.signed64();
     this.place = reader.signed32();
     this.#keyAt = reader.at;
     this.hasKey = reader.skipSized();
     reader.skipSized();
-    let headers = reader.signed32();
-    let isExact = headers >= 0;
-    for (; headers > 0 && reader.at < end && !reader.failed; headers--) {
-      if (!reader.skipSized()) isExact = false;
-      reader.skipSized();
-    }
-    if (reader.failed || headers > 0 || reader.at > end) return false;
-    this.isExact = isExact && reader.at === end;
-    reader.at = end;
-    return true;
+    this.#headersAt = reader.at;
+    this.headerCount = reader.signed32();
+    return !reader.failed && reader.at <= this.#end;
   }
 
-  /** Reads key, value and headers of the present record, as views. */
-  content(): { key: Buffer | null; value: Buffer | null; headers: [name: string, value: Buffer | null][] } {
-    const reader = new VarintReader(this.#reader.bytes, this.#keyAt);
-    const [key, value] = [reader.sized(), reader.sized()];
-    const headers: [string, Buffer | null][] = [];
-    for (let left = reader.signed32(); left > 0; left--)
-      headers.push([reader.sized()?.toString('utf8') ?? '', reader.sized()]);
-    return { key, value, headers };
+  /** False: the record has spare bytes, or headers that Kafka's consumers refuse. Call it once for a record. */
+  hasExactHeaders(): boolean {
+    const reader = this.#reader;
+    let left = this.headerCount;
+    for (; left > 0 && reader.at < this.#end && reader.skipSized(); left--) reader.skipSized();
+    return left === 0 && !reader.failed && reader.at === this.#end;
   }
+
+  /** Views of the present record. `headers`: as they are encoded, with their number. */
+  content(): { key: Buffer | null; value: Buffer | null; headers: Buffer } {
+    const { bytes } = this.#reader;
+    const reader = new VarintReader(bytes, this.#keyAt);
+    return { key: reader.sized(), value: reader.sized(), headers: bytes.subarray(this.#headersAt, this.#end) };
+  }
+}
+
+/** The first `max` of encoded headers, as far as they are whole. */
+export function readHeaders(encoded: Buffer, max: number): Header[] {
+  const reader = new VarintReader(encoded);
+  const headers: Header[] = [];
+  for (const count = Math.min(max, reader.signed32()); headers.length < count; ) {
+    const header = [reader.sized()?.toString('utf8') ?? '', reader.sized()] as const;
+    if (reader.failed) break;
+    headers.push(header);
+  }
+  return headers;
 }

@@ -1,6 +1,6 @@
 // Unpacks the records of a batch, by the codec that its attributes name. PURE.
 
-import { gunzipSync } from 'node:zlib';
+import { unpackGzip } from './gzip.ts';
 import { unpackLz4 } from './lz4.ts';
 import { unpackSnappy } from './snappy.ts';
 import { Unpacked } from './unpacked.ts';
@@ -17,18 +17,9 @@ export function unpack(
   isStrict = false,
 ): Buffer | 'damaged' | 'too-large' {
   if (codec === 'none') return bytes;
-  if (codec === 'gzip') return unpackGzip(bytes, bytesMax);
+  if (codec === 'gzip') return unpackGzip(bytes, bytesMax, isStrict);
+  if (codec === 'zstd') return unpackZstd(bytes, bytesMax, isStrict);
   const output = new Unpacked(bytesMax);
-  if (decoders[codec](bytes, output, isStrict)) return output.bytes;
+  if (codec === 'lz4' ? unpackLz4(bytes, output, isStrict) : unpackSnappy(bytes, output)) return output.bytes;
   return output.isFull ? 'too-large' : 'damaged';
-}
-
-const decoders = { snappy: unpackSnappy, lz4: unpackLz4, zstd: unpackZstd } as const;
-
-function unpackGzip(bytes: Buffer, bytesMax: number): Buffer | 'damaged' | 'too-large' {
-  try {
-    return gunzipSync(bytes, { maxOutputLength: bytesMax });
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE' ? 'too-large' : 'damaged';
-  }
 }

@@ -22,17 +22,13 @@ export class Unpacked {
   /** Makes room for this many further bytes. False: that would exceed the limit. */
   reserve(bytes: number): boolean {
     const needed = this.length + bytes;
-    if (needed > this.bytesMax) return this.refuse();
+    this.isFull = needed > this.bytesMax;
+    if (this.isFull) return false;
     if (needed <= this.#buffer.length) return true;
     const larger = Buffer.allocUnsafe(Math.min(this.bytesMax, Math.max(needed, 2 * this.#buffer.length, startBytes)));
     this.bytes.copy(larger);
     this.#buffer = larger;
     return true;
-  }
-
-  refuse(): false {
-    this.isFull = true;
-    return false;
   }
 
   /** Adds source[start, end), for which there must be room. */

@@ -91,8 +91,9 @@ export const kafkaSettings = {
     200_000,
     1_000,
     10_000_000,
-    'a batch of a Kafka client with more records is refused',
+    'a batch of a Kafka client with more records, or ten times as many headers, is refused',
   ),
+  'kafka.record.headers.max': integer(2_000, 100, 100_000, 'a record of a Kafka client with more headers is refused'),
   'kafka.group.bytes.max': bytes(
     4 * MiB,
     64 * KiB,
@@ -117,4 +118,5 @@ export const kafkaSettings = {
 export const batchLimits = (settings: Values<typeof kafkaSettings>) => ({
   unpackedBytesMax: settings['kafka.unpacked.bytes.max'],
   batchRecordsMax: settings['kafka.batch.records.max'],
+  recordHeadersMax: settings['kafka.record.headers.max'],
 });

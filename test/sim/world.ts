@@ -403,7 +403,7 @@ export class World implements FaultTarget, ClientWorld {
       reserveMilliseconds: 10,
       parkedMilliseconds: 100 * stretch,
       lettersMilliseconds: 100,
-      unpackedBytesMax: 1024 * 1024,
+      batchLimits: testLimits,
       argumentsBytesMax: 64 * 1024,
       consumerTimeoutMilliseconds: 0,
       removalMilliseconds: 10_000,

@@ -2,15 +2,22 @@
 
 import { gzipSync } from 'node:zlib';
 import { batchHeadBytes } from '../../cluster/index.ts';
-import { type PlacedRecord, readRecords } from '../../node/records/batch.ts';
+import { eachRecord, type KafkaRecord } from '../../node/records/batch.ts';
 import { crc32c } from '../../node/records/crc32c.ts';
+import { readHeaders } from '../../node/records/record-scan.ts';
 import { type Codec, codecs } from '../../node/records/unpack.ts';
 
-export const testLimits = { unpackedBytesMax: 1024 * 1024, batchRecordsMax: 50_000 };
+export const testLimits = { unpackedBytesMax: 1024 * 1024, batchRecordsMax: 50_000, recordHeadersMax: 100 };
 
 /** Reads a batch that lies in one piece. */
-export const readBatch = (batch: Buffer, bytesMax = testLimits.unpackedBytesMax): PlacedRecord[] | null =>
-  readRecords(batch, 0, batch.subarray(batchHeadBytes), bytesMax);
+export function readBatch(batch: Buffer, bytesMax = testLimits.unpackedBytesMax) {
+  const records: (KafkaRecord & { readonly place: number })[] = [];
+  const isWhole = eachRecord(batch, 0, batch.subarray(batchHeadBytes), bytesMax, (scan, place, time) => {
+    const { key, value, headers } = scan.content();
+    return records.push({ time, key, value, headers: readHeaders(headers, Number.POSITIVE_INFINITY), place }) > 0;
+  });
+  return isWhole ? records : null;
+}
 
 /** Cuts the records of a Fetch into their batches. */
 export function splitBatches(pieces: readonly Buffer[]): Buffer[] {

@@ -13,6 +13,7 @@ import type {
 import { Broker, type BrokerOptions } from '../../node/broker/broker.ts';
 import type { Logins } from '../../node/broker/logins.ts';
 import type { ClientSession } from '../../node/broker/session.ts';
+import { testLimits } from './batches.ts';
 import type { MemoryCluster, MemoryNode } from './memory-cluster.ts';
 
 export interface Delivered {
@@ -47,7 +48,7 @@ export const createBroker = (
       reserveMilliseconds: 10,
       parkedMilliseconds: 100,
       lettersMilliseconds: 100,
-      unpackedBytesMax: 1024 * 1024,
+      batchLimits: testLimits,
       argumentsBytesMax: 64 * 1024,
       consumerTimeoutMilliseconds: 0,
       removalMilliseconds: 10_000,

@@ -172,8 +172,8 @@ export class StreamReader {
 
   /** `found` null: the stream was deleted. */
   #take(found: StreamPiece | null): void {
-    const { unpackedBytesMax } = this.#broker.options;
-    const terms = { queue: this.queue.name, unpackedBytesMax, propertiesBytesMax: this.#events.propertiesBytesMax };
+    const limits = this.#broker.options.batchLimits;
+    const terms = { queue: this.queue.name, limits, propertiesBytesMax: this.#events.propertiesBytesMax };
     const piece = found === null ? null : singles(found, this.#from, terms);
     if (piece !== null && piece.records.length === 0) return this.#wait(piece.next);
     this.#isReading = false;

@@ -48,7 +48,7 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     // The client first gets what comes before the lost records.
     if (whole.lostFrom !== undefined)
       return found.length > 0 ? answer(whole.lostFrom) : fail(recordsLost(queue, whole));
-    const piece = singles(whole, from, { queue: queue.name, unpackedBytesMax: options.unpackedBytesMax });
+    const piece = singles(whole, from, { queue: queue.name, limits: options.batchLimits });
     for (const { offset, time, message } of piece.records) {
       found.push({ offset, time, message: shownMessage(message) });
       tallies.read(queue.uid, 1);

@@ -10,19 +10,20 @@ import {
 import { encodeProperties } from '../../message/fields.ts';
 import { bodyOf } from '../../message/stored.ts';
 import { encodeShortString } from '../../message/table.ts';
-import { readRecords } from '../../records/batch.ts';
+import { type BatchLimits, eachRecord, type RecordVisit } from '../../records/batch.ts';
 import { messageOf, problemHeader } from '../../records/mapping.ts';
+import { type RecordScan, readHeaders } from '../../records/record-scan.ts';
+import type { Int64 } from '../../records/varints.ts';
 
-/** Once the unpacked messages of a piece have this many bytes, the next read begins with the batch after them. */
+/** Once the unpacked records of a piece have this many bytes, the next read begins with the batch after them. */
 const unpackedBytes = 1024 * 1024;
-/** Records of one batch that become messages at a time. The next read unpacks the batch again. */
-const recordsAtOnceMax = 10_000;
+/** Records and headers that become messages at a time. The next read unpacks the last batch again. */
+const itemsAtOnceMax = 10_000;
 
 export interface SinglesTerms {
   /** The name of the stream. */
   readonly queue: string;
-  /** The largest batch that is unpacked. */
-  readonly unpackedBytesMax: number;
+  readonly limits: BatchLimits;
   /** The most that the reader can take. Absent: no limit. */
   readonly propertiesBytesMax?: number | undefined;
 }
@@ -30,32 +31,40 @@ export interface SinglesTerms {
 /** `from`: where the reader has asked to begin. */
 export function singles(piece: StreamPiece, from: StreamStart, terms: SinglesTerms): StreamPiece {
   if (!piece.records.some(({ message }) => isRecordBatch(message))) return piece;
-  const first = typeof from === 'number' ? from : 0;
   const records: StreamRecord[] = [];
-  let bytes = 0;
+  let next = typeof from === 'number' ? from : 0;
+  let [bytes, items] = [0, 0];
   for (const record of piece.records) {
-    if (bytes >= unpackedBytes) return { records, next: record.offset };
-    const unpacked = isRecordBatch(record.message) ? unpack(record, first, terms) : [record];
-    for (const single of unpacked) {
-      if (single.offset < first) continue;
-      bytes += single.message.payload.length;
-      records.push(single);
+    const { offset, time, message } = record;
+    if (bytes >= unpackedBytes) return { records, next: offset };
+    if (!isRecordBatch(message)) {
+      if (offset >= next) records.push(record);
+      continue;
     }
-    if (unpacked.length === recordsAtOnceMax) return { records, next: unpacked.at(-1)!.offset + 1 };
+    const body = bodyOf(message);
+    const take: RecordVisit = (scan, place, given) => {
+      if (offset + place < next) return true;
+      records.push({ offset: offset + place, time, message: single(scan, given, terms) });
+      next = offset + place + 1;
+      bytes += scan.bytes;
+      items += 1 + Math.max(0, scan.headerCount);
+      return items < itemsAtOnceMax;
+    };
+    if (!eachRecord(message.payload, message.propertiesStart, body, terms.limits.unpackedBytesMax, take))
+      records.push({ offset: Math.max(offset, next), time, message: unreadable(terms.queue, body) });
+    if (items >= itemsAtOnceMax) return { records, next };
   }
   return { records, next: piece.next };
 }
 
-function unpack({ offset, time, message }: StreamRecord, first: number, terms: SinglesTerms): StreamRecord[] {
-  const { queue, unpackedBytesMax, propertiesBytesMax } = terms;
-  const body = bodyOf(message);
-  const choice = { from: first - offset, count: recordsAtOnceMax };
-  const records = readRecords(message.payload, message.propertiesStart, body, unpackedBytesMax, choice);
-  if (records === null) return [{ offset, time, message: unreadable(queue, body) }];
-  return records.map((record) => {
-    const single = { ...messageOf(record, queue, propertiesBytesMax), flags: 0 };
-    return { offset: offset + record.place, time, message: single };
-  });
+/** Only earlier releases have stored records with too many headers, or damaged ones. */
+function single(scan: RecordScan, time: Int64, { queue, limits, propertiesBytesMax }: SinglesTerms): MessageView {
+  const { key, value, headers: encoded } = scan.content();
+  const headers = readHeaders(encoded, limits.recordHeadersMax);
+  const omitted = scan.headerCount - headers.length;
+  if (omitted > 0)
+    headers.push([problemHeader, Buffer.from(`${omitted} headers are damaged, or beyond kafka.record.headers.max`)]);
+  return { ...messageOf({ time, key, value, headers }, queue, propertiesBytesMax), flags: 0 };
 }
 
 /** An earlier release has stored a damaged batch, or the limit was lowered since. Its reader gets the bytes, and hears why. */

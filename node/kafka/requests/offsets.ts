@@ -9,7 +9,7 @@ import {
 } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import { bodyOf } from '../../message/stored.ts';
-import { highestTimeOf, readRecords } from '../../records/batch.ts';
+import { eachRecord, highestTimeOf } from '../../records/batch.ts';
 import { recordOf } from '../../records/mapping.ts';
 import type { Int64 } from '../../records/varints.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
@@ -98,10 +98,13 @@ async function find(client: KafkaClient, place: TopicPartition, time: number): P
   if (time === Place.latestRecord) {
     const answer = await read(client, place, state.next - 1);
     if (isLost(answer)) return { offset: answer.lostFrom, time: -1 };
-    const last = (answer ?? [])
-      .flatMap((record) => timesOf(client, record, time))
-      .filter(({ offset }) => offset >= state.first);
-    return last.reduce((latest, found) => (found.time >= latest.time ? found : latest), none);
+    let latest = none;
+    const compare = (found: Found) => {
+      if (found.offset >= state.first && found.time >= latest.time) latest = found;
+      return true;
+    };
+    for (const record of answer ?? []) eachTime(client, record, time, compare);
+    return latest;
   }
   return findTime(client, place, time, state.first);
 }
@@ -120,7 +123,12 @@ async function findTime(client: KafkaClient, place: TopicPartition, time: number
     if (records === null || records.length === 0) return none;
     first ??= { offset: Math.max(kept, records[0]!.offset), time: records[0]!.time };
     for (const record of records) {
-      for (const found of timesOf(client, record, time)) if (found.time >= time && found.offset >= kept) return found;
+      let wanted = none;
+      eachTime(client, record, time, (found) => {
+        if (found.time >= time && found.offset >= kept) wanted = found;
+        return wanted === none;
+      });
+      if (wanted !== none) return wanted;
       searched += record.message.bodyEnd - record.message.propertiesStart;
     }
     if (searched > searchedBytesMax) return first;
@@ -134,11 +142,17 @@ const read = (client: KafkaClient, place: TopicPartition, from: number | { reado
     client.topics.read(place, from, pieceBytes, resolve);
   });
 
-/** Offsets and times of a message or of the records of a batch. None, if all of them are earlier than `from`. */
-function timesOf({ options }: KafkaClient, { offset, isBatch, time, message }: TopicRecord, from: number): Found[] {
-  if (!isBatch) return [{ offset, time: recordOf(message, time).time }];
+/** Gives `visit` the offset and time of a message, or of each record of a batch, until it returns false. Skips a batch that is earlier than `from`. */
+function eachTime(
+  { options }: KafkaClient,
+  { offset, isBatch, time, message }: TopicRecord,
+  from: number,
+  visit: (found: Found) => boolean,
+): void {
   const { payload, propertiesStart } = message;
-  if (highestTimeOf(payload, propertiesStart) < from) return [];
-  const records = readRecords(payload, propertiesStart, bodyOf(message), options.unpackedBytesMax) ?? [];
-  return records.map((record) => ({ offset: offset + record.place, time: record.time }));
+  if (!isBatch) visit({ offset, time: recordOf(message, time).time });
+  else if (highestTimeOf(payload, propertiesStart) >= from)
+    eachRecord(payload, propertiesStart, bodyOf(message), options.unpackedBytesMax, (_, place, given) =>
+      visit({ offset: offset + place, time: given }),
+    );
 }

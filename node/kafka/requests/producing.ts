@@ -30,7 +30,11 @@ const problems: Readonly<Record<BatchProblem, Refusal>> = {
   },
   'too-many': {
     error: ErrorCode.messageTooLarge,
-    message: 'the batch has too many records: send smaller batches, or raise kafka.batch.records.max',
+    message: 'the batch has too many records or headers: send smaller batches, or raise kafka.batch.records.max',
+  },
+  headers: {
+    error: ErrorCode.invalidRecord,
+    message: 'a record has too many headers: send fewer, or raise kafka.record.headers.max',
   },
   records: { error: ErrorCode.invalidRecord, message: 'the records are damaged, or not as many as their batch says' },
   places: { error: ErrorCode.invalidRecord, message: 'the offsets of the records must count up from 0' },

@@ -14,6 +14,7 @@ import type {
 import { Broker } from '../../../node/broker/broker.ts';
 import { Gate } from '../../../node/broker/gate.ts';
 import type { BrokerError } from '../../../node/errors.ts';
+import { testLimits } from '../../support/batches.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
 const overdueMilliseconds = defaultLimits.lease.milliseconds + defaultLimits.pipe.deadlineMilliseconds;
@@ -28,7 +29,7 @@ const options = {
   reserveMilliseconds: 10,
   parkedMilliseconds: 100,
   lettersMilliseconds: 100,
-  unpackedBytesMax: 1024 * 1024,
+  batchLimits: testLimits,
   argumentsBytesMax: 64 * 1024,
   consumerTimeoutMilliseconds: 0,
   removalMilliseconds: 10_000,

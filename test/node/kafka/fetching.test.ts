@@ -2,8 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { piecesOf } from '../../../node/kafka/requests/fetching.ts';
-import { readRecords } from '../../../node/records/batch.ts';
 import { messageOf } from '../../../node/records/mapping.ts';
+import { readBatch } from '../../support/batches.ts';
 
 it('messages of other clients keep their offsets when compaction has removed some between them', () => {
   const recordAt = (offset: number) => {
@@ -11,7 +11,7 @@ it('messages of other clients keep their offsets when compaction has removed som
     return { offset, count: 1, time: 5, isBatch: false, message };
   };
   const found = piecesOf([3, 4, 9, 2 ** 32].map(recordAt)).flatMap((batch) => {
-    const records = readRecords(batch, 0, batch.subarray(61), 1_000_000)!;
+    const records = readBatch(batch)!;
     return records.map(({ place, value }) => [Number(batch.readBigInt64BE(0)) + place, `${value}`]);
   });
   expect(found).toEqual([3, 4, 9, 2 ** 32].map((offset) => [offset, `${offset}`]));

@@ -2,10 +2,12 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
+import { singles } from '../../../node/broker/streams/singles.ts';
 import { readProperties } from '../../../node/message/fields.ts';
 import { withStreamOffset } from '../../../node/message/stream-offset.ts';
 import type { StoredMessage } from '../../../node/message/types.ts';
 import { batchProblem, type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
+import { createRecordFormat } from '../../../node/records/keyed.ts';
 import { messageOf, recordOf } from '../../../node/records/mapping.ts';
 import { unpack } from '../../../node/records/unpack.ts';
 import { int64Of } from '../../../node/records/varints.ts';
@@ -47,8 +49,76 @@ function repeatingZstd(blocks: number, blockBytes: number): Buffer {
     bytes.writeUIntLE(8 * blockBytes + 2 + Number(isLast), 0, 3);
     return bytes;
   };
-  return Buffer.concat([Buffer.from('28b52ffd00a8', 'hex'), ...Array(blocks - 1).fill(block(false)), block(true)]);
+  return Buffer.concat([Buffer.from('28b52ffd0088', 'hex'), ...Array(blocks - 1).fill(block(false)), block(true)]);
 }
+
+const emptyHeaders = (count: number) => Buffer.concat([varint(count), Buffer.alloc(2 * count)]);
+const manyHeaders = rawBatch(
+  Buffer.concat(Array.from({ length: 5_001 }, (_, place) => rawRecord({ place, headers: emptyHeaders(100) }))),
+  5_001,
+);
+
+/** `threeRecords` in one raw block of zstd, after this head. */
+function rawZstd(head: string, checksum = ''): Buffer {
+  const block = Buffer.alloc(3);
+  block.writeUIntLE(8 * threeRecords().length + 1, 0, 3);
+  const frame = [Buffer.from(`28b52ffd${head}`, 'hex'), block, threeRecords(), Buffer.from(checksum, 'hex')];
+  return rawBatch(Buffer.concat(frame), 3, { codec: 'zstd' });
+}
+const members = (at: number) =>
+  rawBatch(
+    Buffer.concat([threeRecords().subarray(0, at), threeRecords().subarray(at)].map((part) => gzipSync(part))),
+    3,
+    { codec: 'gzip' },
+  );
+
+/** Java or librdkafka cannot read these, though their records are whole. */
+const lenientBatches = {
+  'a wrong checksum of zstd': rawZstd('0488', '01020304'),
+  'a wrong size of zstd': rawZstd('8088ffffff7f'),
+  'a dictionary of zstd': rawZstd('018807'),
+  'a window of zstd above 128 MiB': rawZstd('0090'),
+  'two members of gzip': members(100),
+  'an empty member of gzip': members(0),
+};
+
+test('batches that an earlier release has stored are read, though consumers of Kafka refuse them', () => {
+  expect(problemOf(rawZstd('0088'))).toBeNull();
+  for (const batch of Object.values(lenientBatches)) expect(valuesOf(batch)).toEqual(threeValues);
+});
+
+test('zstd may have any number of blocks', () => {
+  expect(unpack('zstd', repeatingZstd(100_000, 1), testLimits.unpackedBytesMax, true)).toEqual(Buffer.alloc(100_000));
+});
+
+describe('a stored record with millions of headers', () => {
+  const records = [rawRecord({ key: 'k', value: 'v', headers: emptyHeaders(3_000_000) }), rawRecord({ place: 1 })];
+  const payload = Buffer.concat([Buffer.of(2), rawBatch(Buffer.concat(records), 2)]);
+  const message = {
+    payload,
+    flags: 0,
+    keyStart: 0,
+    propertiesStart: 1,
+    bodyStart: 62,
+    bodyEnd: payload.length,
+    before: [],
+  };
+  const stored = { offset: 0, time: 0, message };
+
+  test('comes to other doors with the first ones, and the next record in the next piece', () => {
+    const piece = singles({ records: [stored], next: 2 }, 0, { queue: 's', limits: testLimits });
+    const { payload: bytes, propertiesStart, bodyStart } = piece.records[0]!.message;
+    expect([piece.records.length, piece.next]).toEqual([1, 1]);
+    expect(readProperties(bytes.subarray(propertiesStart, bodyStart)).headers).toMatchObject({
+      'x-kafka-key': 'k',
+      'x-kafka-problem': '2999900 headers are damaged, or beyond kafka.record.headers.max',
+    });
+  });
+
+  test('is left alone by compaction', () => {
+    expect(createRecordFormat(testLimits).read(stored)).toBeNull();
+  });
+});
 
 test.each(Object.entries(unusualBatches))('a batch with %s is accepted and read', (_, batch) => {
   expect([problemOf(batch), valuesOf(batch)]).toEqual([null, threeValues]);
@@ -66,13 +136,16 @@ test.each([
   ['records', 'spare bytes in a record', one({ headers: Buffer.of(0, 0) })],
   ['records', 'a negative number of headers', one({ headers: varint(-1) })],
   ['records', 'a header without a name', one({ headers: Buffer.concat([varint(1), sized(null), sized('v')]) })],
-  ['records', 'more headers than bytes', one({ headers: varint(2 ** 31 - 1) })],
+  ['records', 'more headers than bytes', one({ headers: varint(99) })],
   ['records', 'a number of six bytes', one({ headers: Buffer.of(128, 128, 128, 128, 128, 0) })],
   ['time', 'the latest time', one({}, latest)],
   ['time', 'a record that is 2^53 ms later', one({ later: 2n ** 53n })],
   ['too-large', 'too much gzip', rawBatch(gzipSync(Buffer.alloc(2_000_000)), 1, { codec: 'gzip' })],
   ['too-large', 'too much zstd', rawBatch(repeatingZstd(20, 128 * 1024), 1, { codec: 'zstd' })],
-  ['too-large', 'more blocks of zstd than is cheap', rawBatch(repeatingZstd(100_000, 1), 1, { codec: 'zstd' })],
+  ['headers', 'too many headers', one({ headers: emptyHeaders(101) })],
+  ['too-many', 'too many headers in all', manyHeaders],
+  ['packing', 'a wrong checksum of the content of lz4', changedLz4(80, 1)],
+  ...Object.entries(lenientBatches).map(([name, batch]) => ['packing', name, batch] as const),
   ['too-many', 'too many records', rawBatch(Buffer.alloc(100_000), testLimits.batchRecordsMax + 1)],
 ] as const)('a batch is refused as %s for %s', (problem, _, batch) => {
   expect(problemOf(batch)).toBe(problem);
@@ -147,6 +220,12 @@ describe('a record as a message', () => {
       timestamp_in_ms: 5,
       'x-kafka-problem': 'left out, because they exceed frame_max: trace',
     });
+  });
+
+  test('keeps its key among many small headers', () => {
+    const headers = Array.from({ length: 900 }, (_, number) => [`${number}`, null] as const);
+    const record = { ...withHeaders(headers), key: Buffer.from('customer-1') };
+    expect(headersOf(messageOf(record, 's', 4_076))).toMatchObject({ 'x-kafka-key': 'customer-1', timestamp_in_ms: 5 });
   });
 
   test('fits into the smallest frame with its offset, whatever its headers', () => {
