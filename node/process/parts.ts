@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import {
   type ClusterOptions,
+  type ClusterStatus,
   createPorts,
   type Format,
   type Formation,
@@ -60,6 +61,7 @@ import { type Measures, ProcessWatch } from '../statistics/measures.ts';
 import type { OwnProcesses } from '../statistics/process-conditions.ts';
 import { createStatistics, type Statistics } from '../statistics/wiring.ts';
 import { readVersion } from '../version.ts';
+import { awaitedReplicas } from './awaited-replicas.ts';
 import { type Identity, storeFolder } from './data-folder.ts';
 import { doorAddresses } from './door-address.ts';
 import { readPort } from './listen-check.ts';
@@ -83,6 +85,7 @@ class Parts implements NodeParts {
   readonly #doors: OpenDoors;
   readonly #bulkhead: Bulkhead;
   #cluster: Awaited<ReturnType<typeof openCluster>> | null = null;
+  #hasItsReplicas = false;
   #broker: Broker | null = null;
   #access: HttpAccess | null = null;
   #management: Management | null = null;
@@ -383,7 +386,8 @@ class Parts implements NodeParts {
   }
 
   status() {
-    const status = this.#cluster?.status() ?? { ready: false, groups: [] };
+    const known = this.#cluster?.status();
+    const status = known === undefined ? { ready: false, groups: [] } : { ...known, ...this.#awaited(known) };
     const { milliseconds, ownMilliseconds } = this.#process.longestDelay;
     const rounded = (value: number) => Math.round(value * 10) / 10;
     return {
@@ -391,6 +395,14 @@ class Parts implements NodeParts {
       eventLoopMilliseconds: rounded(milliseconds),
       eventLoopOwnMilliseconds: ownMilliseconds === null ? null : rounded(ownMilliseconds),
     };
+  }
+
+  /** A node that has been ready stays so when further replicas come, because its clients are served meanwhile. */
+  #awaited(status: ClusterStatus): { readonly awaits?: string } {
+    if (this.#hasItsReplicas || this.#context.config.join === null || !status.ready) return {};
+    const awaits = awaitedReplicas(status);
+    this.#hasItsReplicas = awaits === null;
+    return awaits === null ? {} : { awaits };
   }
 
   async view() {

@@ -24,6 +24,8 @@ export interface StatusView {
   readonly alarm?: string | null;
   /** This node leads nothing, for maintenance. */
   readonly drained?: boolean;
+  /** What a node that has joined still waits for. */
+  readonly awaits?: string;
 }
 
 /** The phase of this process. */
@@ -55,6 +57,7 @@ export function healthOf(
   else if (status === null || !status.ready) reasons.push('cluster is not ready');
   const warnings: string[] = [];
   if (typeof status?.alarm === 'string') warnings.push(`publishers wait: ${status.alarm}`);
+  if (status?.awaits !== undefined) warnings.push(status.awaits);
   for (const group of status?.groups ?? []) {
     const { name, halted, waitsFor, damagedOn = [] } = group;
     const elsewhere = damagedOn.length === 0 ? '' : `; damaged on node ${damagedOn.join(', ')} too`;
@@ -87,6 +90,7 @@ export function readinessOf(phase: Phase, status: StatusView | null, formingWith
   const all = [
     ...reasons,
     ...rebuilding.map(({ name }) => `${name} is being rebuilt on this node`),
+    ...(status?.awaits === undefined ? [] : [status.awaits]),
     ...(status?.drained === true ? ['this node is drained for its maintenance'] : []),
   ];
   return { status: all.length === 0 ? 'ok' : 'unavailable', reasons: all.slice(0, reasonsMax) };

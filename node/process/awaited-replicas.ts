@@ -1,0 +1,38 @@
+// The replicas that a node which has joined still waits for. Until it has them, the next node of a rollout must not stop. Pure.
+
+import type { ClusterStatus } from '../../cluster/index.ts';
+
+type Status = Pick<ClusterStatus, 'node' | 'placements' | 'replicasWanted'> & {
+  readonly nodes: readonly Pick<ClusterStatus['nodes'][number], 'node' | 'state' | 'up' | 'processOf'>[];
+  readonly blockedLeaves: readonly unknown[];
+  readonly zones: Pick<ClusterStatus['zones'], 'low'>;
+};
+
+/** Returns what the node waits for, or null. Replicas that cannot come now do not count: the node would never be ready. */
+export function awaitedReplicas({
+  node,
+  nodes,
+  placements,
+  replicasWanted,
+  blockedLeaves,
+  zones,
+}: Status): string | null {
+  const own = nodes.find((one) => one.node === node);
+  if (own === undefined || own.state === 'joining') return 'this node is still joining';
+  const isOwn = (number: number) => nodes.some((one) => one.node === number && one.processOf === own.processOf);
+  const isLost = (number: number) => nodes.some((one) => one.node === number && one.state === 'leaving' && !one.up);
+  const takesReplicas = blockedLeaves.length === 0 && !zones.low.some(isOwn);
+  const awaited = placements.filter(({ voters, target, leader }) => {
+    if (leader === 0 || voters.some(isOwn)) return false;
+    if (target?.some(isOwn) === true) return true;
+    // Moves are planned a few at a time, so the others are known by what they lack.
+    return takesReplicas && voters.filter((voter) => !isLost(voter)).length < replicasWanted;
+  });
+  if (awaited.length > 0)
+    return `this node is new, and ${awaited.length} of ${placements.length} shards wait for a replica`;
+  // The lost node votes on the metadata until it has left.
+  const canLeave = takesReplicas && placements.every(({ leader }) => leader !== 0);
+  return canLeave && nodes.some((one) => isLost(one.node))
+    ? 'this node is new, and a lost node has not left yet'
+    : null;
+}

@@ -1,0 +1,43 @@
+// When a node that has joined is ready.
+
+import { expect, test } from 'vitest';
+import { awaitedReplicas } from '../../node/process/awaited-replicas.ts';
+import { healthOf, readinessOf } from '../../node/process/status.ts';
+
+type Status = Parameters<typeof awaitedReplicas>[0];
+const member = (node: number, more = {}) => ({ node, processOf: node, state: 'member', up: true, ...more }) as const;
+const shard = (voters: number[], target: number[] | null = null, leader = 1) => ({ group: 1, voters, target, leader });
+
+/** Node 4 replaces node 3. */
+const replacing: Status = {
+  node: 4,
+  nodes: [member(1), member(2), member(3, { state: 'leaving', up: false }), member(4)],
+  placements: [shard([1, 2, 4]), shard([1, 2, 3], [1, 2, 4]), shard([1, 2, 3])],
+  replicasWanted: 3,
+  blockedLeaves: [],
+  zones: { low: [] },
+};
+const unplanned = [shard([1, 2, 3])];
+
+test.each<[string, Partial<Status>, string | null]>([
+  ['for moves that have begun, and those that will', {}, '2 of 3 shards'],
+  ['until it is a member', { nodes: [member(4, { state: 'joining' })], placements: [] }, 'joining'],
+  ['until the lost node has left', { placements: [shard([1, 2, 4])] }, 'has not left'],
+  ['for a third copy', { placements: [shard([1, 2])] }, '1 of 1 shards'],
+  ['not for whole shards of other nodes', { nodes: [1, 2, 3, 4].map(member), placements: unplanned }, null],
+  ['not for a shard without a majority', { placements: [shard([1, 2, 3], [1, 2, 4], 0)] }, null],
+  ['not with a low disk', { placements: unplanned, zones: { low: [4] } }, null],
+  [
+    'not for what its other process has',
+    { nodes: [member(4), member(5, { processOf: 4 })], placements: [shard([5])] },
+    null,
+  ],
+])('a new node waits %s', (_, more, words) => {
+  expect(awaitedReplicas({ ...replacing, ...more })).toEqual(words === null ? null : expect.stringContaining(words));
+});
+
+test('a node that waits is not ready, and its health says why', () => {
+  const status = { ready: true, groups: [], awaits: 'why' };
+  expect(readinessOf('running', status)).toEqual({ status: 'unavailable', reasons: ['why'] });
+  expect(healthOf('running', status)).toEqual({ status: 'ok', reasons: [], warnings: ['why'] });
+});
