@@ -202,7 +202,7 @@ class PeerTransport implements Transport {
     if (peer === undefined) return `node ${node} is not known here`;
     if (peer.address.name !== name) return `node ${node} is known as ${peer.address.name}, not ${name}`;
     if (incarnation < peer.incarnation)
-      return `incarnation ${incarnation} of node ${node} is older than ${peer.incarnation}`;
+      return `incarnation ${incarnation} of node ${node} is older than ${peer.incarnation}: its folder is an old copy, so a new node must replace it`;
     return this.#events.checkPeer(node, name, uuid, incarnation);
   }
 

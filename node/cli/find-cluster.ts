@@ -19,6 +19,8 @@ export interface ClusterView {
     readonly peer: string;
     readonly amqp: string;
     readonly http: string;
+    /** '' or absent: none. */
+    readonly zone?: string;
     /** Absent: the node has one. */
     readonly processes?: readonly { readonly name: string; readonly up: boolean; readonly peer: string }[];
   }[];

@@ -128,7 +128,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       object: { kind: 'node', name: missing },
       text: `Node ${missing} cannot be reached`,
       cause: 'its process has ended, its machine is off, or the network is cut',
-      hint: `start it again; until then ${count(held, 'shard')} lack one replica. If it is lost for good, let a new node replace it`,
+      hint: `if it does not run, start it again; until then ${count(held, 'shard')} lack one replica. If it is lost for good, or its log says that its folder is an old copy, let a new node replace it`,
     });
   }
   return found;

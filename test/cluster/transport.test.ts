@@ -614,7 +614,9 @@ describe('transport: identity', () => {
     const older = await start(2, { incarnation: 4 });
     clock.advance(2_000);
     expect([a.news.at(-1), older.news, newer.news]).toEqual(['down 2', [], ['up 1.1']]);
-    expect(older.refusals).toContain('127.0.0.1 refused by the other side: incarnation 4 of node 2 is older than 5');
+    expect(older.refusals).toContain(
+      '127.0.0.1 refused by the other side: incarnation 4 of node 2 is older than 5: its folder is an old copy, so a new node must replace it',
+    );
     expect(a.transport.incarnationOf(2)).toBe(5);
   });
 
@@ -631,7 +633,9 @@ describe('transport: identity', () => {
     expect(a.news.slice(0, 2)).toEqual(['up 2.1', 'down 2']);
     expect(a.transport.incarnationOf(2)).toBe(2);
     expect([b.news, b.transport.isUp(1)]).toEqual([['up 1.1', 'down 1'], false]);
-    expect(b.refusals).toContain('127.0.0.1 refused by the other side: incarnation 1 of node 2 is older than 2');
+    expect(b.refusals).toContain(
+      '127.0.0.1 refused by the other side: incarnation 1 of node 2 is older than 2: its folder is an old copy, so a new node must replace it',
+    );
   });
 
   it('limits time and number of unauthenticated connections, and does not answer invalid data', async () => {

@@ -79,7 +79,7 @@ const namesOf = (view: ClusterView): string => view.nodes.map(({ name }) => name
 export function statusText(view: ClusterView): string {
   const { clusterName, clusterId, nodes, placements } = view;
   const nameOf = (node: number) => nodes.find((known) => known.node === node)?.name ?? `node ${node}`;
-  const rows = nodes.map(({ node, name, state, up, peer, amqp, http }) => [
+  const rows = nodes.map(({ node, name, state, up, peer, amqp, http, zone }) => [
     String(node),
     name,
     state,
@@ -89,9 +89,11 @@ export function statusText(view: ClusterView): string {
     peer,
     amqp,
     http,
+    ...(hasZones(view) ? [zone || '-'] : []),
   ]);
   const lines = [`cluster ${clusterName} (${clusterId})`, ''];
-  lines.push(...tableLines([['node', 'name', 'state', 'up', 'leads', 'holds', 'peers', 'amqp', 'http'], ...rows]), '');
+  const head = ['node', 'name', 'state', 'up', 'leads', 'holds', 'peers', 'amqp', 'http'];
+  lines.push(...tableLines([hasZones(view) ? [...head, 'zone'] : head, ...rows]), '');
   const sizes = [...new Set(placements.map(({ voters }) => voters.length))].sort((a, b) => a - b);
   lines.push(`${placements.length} shards, on ${sizes.join(' or ')} ${sizes.at(-1) === 1 ? 'node' : 'nodes'} each`);
   for (const { group, voters, target } of placements) {
@@ -132,6 +134,8 @@ export function joinCommand(view: ClusterView, given: string, replaces: string |
     `--cluster.join ${contacts.join(',')}`,
   ];
   if (replaces !== null) settings.push(`--cluster.replaces ${replaces}`);
+  // Zones count only while every node has one.
+  if (hasZones(view)) settings.push(`--node.zone ${nodes.find(({ name }) => name === replaces)?.zone || 'ITS-ZONE'}`);
   if (isOnOneMachine(view)) {
     // The new node needs ports of its own.
     const next = (addresses: readonly string[]) =>
@@ -160,6 +164,7 @@ export function joinText(view: ClusterView, given: string, replaces: string | nu
   ].join('\n');
 }
 
+const hasZones = ({ nodes }: ClusterView): boolean => nodes.some(({ zone = '' }) => zone !== '');
 const presentOf = ({ nodes }: ClusterView): readonly Member[] => nodes.filter(({ peer }) => peer !== '');
 const isOnOneMachine = (view: ClusterView): boolean =>
   presentOf(view).every(({ peer }) => /^(127\.|localhost:|\[?::1)/.test(peer));

@@ -47,6 +47,13 @@ describe('warren cluster', () => {
     expect([code, errors]).toEqual([2, expect.stringContaining(error)]);
   });
 
+  it('shows zones, and gives a new node one', () => {
+    const zoned = { ...view, nodes: view.nodes.map((node) => ({ ...node, zone: `rack-${node.node}` })) };
+    expect(statusText(zoned)).toMatch(/http +zone\n1 +n1 .* rack-1\n/);
+    expect(joinText(zoned, '', 'n2')).toContain('--node.zone rack-2');
+    expect(joinText(zoned, '', null)).toContain('--node.zone ITS-ZONE');
+  });
+
   it('shows nodes, their leaderships and replicas, and moving shards', () => {
     expect(statusText(view).split('\n')).toEqual([
       'cluster warren (c1)',
