@@ -12,7 +12,7 @@ import { judgeLedger } from './ledger.ts';
 import { type ChaosOptions, chaosHelp, parseChaosFlags, replayOf, seedMax, withoutPassword } from './options.ts';
 import { overheadSeconds, planRun } from './plan.ts';
 import { writeReports } from './report/index.ts';
-import { counted, machinesPartOf } from './report/words.ts';
+import { counted, machinesPartOf, sumsOf } from './report/words.ts';
 import { exitCodeOf, runChaos } from './run.ts';
 import { scenarios } from './scenarios/index.ts';
 import { openTarget } from './targets/index.ts';
@@ -129,9 +129,11 @@ export function summaryOf(report: ChaosReport, machine: Machine): string[] {
   const missed = report.scenarios.filter(
     ({ longestStallMilliseconds: stall, stallMillisecondsMax: goal }) => goal !== null && stall > goal,
   );
+  const { unchecked } = sumsOf(report.scenarios);
   const lines = [
     `${report.outcome}: ${outcomes.join(', ')}; ${sum(({ counts }) => counts?.confirmed ?? 0)} messages confirmed, ` +
       `${sum(({ counts }) => counts?.delivered ?? 0)} received, ${sum(({ violations }) => violations)} violations`,
+    ...(unchecked === 0 ? [] : [`${unchecked} confirmed messages were not checked: their queues were not emptied`]),
     ...inconclusive.map(({ name, reason }) => `${name}: inconclusive: ${reason.split('\n', 1)[0]}`),
     ...missed.map(
       (one) =>

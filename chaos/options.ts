@@ -51,8 +51,8 @@ node and checks what the clients saw: messages that were lost, never published, 
 acknowledgement. Writes a report.
 
   --scenario NAME    the faults; several names separated by commas; default all. --list explains each
-  --duration SECONDS limit for the whole run: runs the scenarios that fit and lists the others; default: all of them, about
-                     15 minutes
+  --duration SECONDS plan for the whole run: runs the scenarios that fit and lists the others; default: all of them, about
+                     15 minutes. On a busy machine it takes longer: no scenario ends before its messages are checked
   --seed N           seed for the random choices of the scenarios; default: a random one, which is printed
   --target TARGET    local: a new cluster of local processes for each scenario (default)
                      compose: the running cluster of docker-compose.yml, started with its profile chaos

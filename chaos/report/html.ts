@@ -58,6 +58,7 @@ function verdict(report: ChaosReport): string {
     ['confirmed', count(sums.confirmed), false],
     ['received', count(sums.delivered), false],
     ['lost', sums.lost, sums.lost !== '0'],
+    ...(sums.unchecked === 0 ? [] : [['not checked', count(sums.unchecked), true] as [string, string, boolean]]),
     ['violations', count(sums.violations), sums.violations > 0],
     ['faults injected', count(sums.faults), false],
     ['longest stall', duration(sums.longestStallMilliseconds), false],

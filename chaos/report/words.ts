@@ -115,6 +115,8 @@ export interface Sums {
   readonly longestStallMilliseconds: number;
   /** Names the messages that were confirmed and never delivered. A scenario with very many violations lists only the first. */
   readonly lost: string;
+  /** Confirmed messages beyond the received ones, in scenarios that ended before their queues were emptied. */
+  readonly unchecked: number;
   /** Number of conclusive scenarios that met their goal. */
   readonly goalsMet: number;
   /** Number of conclusive scenarios with a goal. */
@@ -138,6 +140,9 @@ export function sumsOf(scenarios: readonly ScenarioReport[]): Sums {
     violations: sum(({ violations }) => violations),
     longestStallMilliseconds: Math.max(0, ...scenarios.map(({ longestStallMilliseconds }) => longestStallMilliseconds)),
     lost: isListedWhole ? count(lost) : `${count(lost)} or more`,
+    unchecked: sum(({ outcome, counts }) =>
+      outcome === 'inconclusive' && counts !== null ? Math.max(0, counts.confirmed - counts.delivered) : 0,
+    ),
     goalsMet: promised.filter(meetsGoal).length,
     goals: promised.length,
   };

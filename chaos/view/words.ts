@@ -14,10 +14,12 @@ export function resultOf(report: ScenarioReport): string {
     ...(meetsGoal(report) ? [] : ['missed']),
     ...(machinesPartOf(report) === '' ? [] : [machinesPartOf(report)]),
   ];
+  const { lost, unchecked } = sumsOf([report]);
   const parts = [
     `${count(counts.confirmed)} confirmed`,
     `${count(counts.delivered)} received`,
-    `lost ${sumsOf([report]).lost}`,
+    `lost ${lost}`,
+    ...(unchecked === 0 ? [] : [`${count(unchecked)} not checked`]),
     counted(spans.length, 'fault'),
     `longest stall ${duration(longestStallMilliseconds)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`,
   ];

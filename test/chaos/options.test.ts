@@ -132,6 +132,10 @@ describe('the last lines', () => {
     const report = madeUpReport(everyOutcome());
     const inconclusive = report.scenarios.find(({ outcome }) => outcome === 'inconclusive')!;
     expect(summaryOf(report, idle)).toContainEqual(`${inconclusive.name}: inconclusive: ${inconclusive.reason}`);
+    const counts = { ...report.scenarios[0]!.counts!, confirmed: 32_414, delivered: 31_852 };
+    expect(summaryOf({ ...report, scenarios: [{ ...inconclusive, counts }] }, idle)).toContain(
+      '562 confirmed messages were not checked: their queues were not emptied',
+    );
     expect(summaryOf(report, idle).join('\n')).not.toContain('busy');
     expect(summaryOf(report, { load: 20, processors: 2 }).at(-1)).toMatch(
       new RegExp(`^This machine is busy: load 20 on 2 processors\\..*--scenario .*${inconclusive.name}`),
