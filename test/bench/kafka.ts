@@ -15,6 +15,8 @@ import { processorMicroseconds } from './processor-time.ts';
 import { count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
 
 const recordsDefault = 500_000;
+/** Kafka's brokers reach their rate only after this many records. */
+const warmUpRecords = 1_200_000;
 const recordBytes = 1_024;
 const secondsMax = 900;
 const watchMilliseconds = 10_000;
@@ -74,7 +76,9 @@ export async function measureKafka(
     const cluster = await LocalCluster.start({ ports: ports.slice(3), settingsOf });
     try {
       const servers = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
-      warren.push(await measureSide({ name: 'Warren', servers, pids: cluster.pids, topic: {} }, records, true, show));
+      const side = { name: 'Warren', servers, pids: cluster.pids, topic: {} };
+      await warmUp(side, show);
+      warren.push(await measureSide(side, records, true, show));
     } finally {
       await cluster.stop('SIGKILL');
     }
@@ -82,6 +86,7 @@ export async function measureKafka(
     try {
       const { servers, pids } = brokers;
       const synchronous = { 'flush.messages': '1' };
+      await warmUp({ name: 'Kafka', servers, pids, topic: {} }, show);
       synced.push(
         await measureSide({ name: 'Kafka, synced', servers, pids, topic: synchronous }, records, false, show),
       );
@@ -99,6 +104,19 @@ export async function measureKafka(
   return { records, sides };
 }
 
+const clientOf = ({ servers }: Side) =>
+  new kafkajs.Kafka({
+    brokers: [...servers],
+    logLevel: kafkajs.logLevel.NOTHING,
+    retry: { retries: 1_000, initialRetryTime: 20, maxRetryTime: 100 },
+  });
+
+async function warmUp(side: Side, show: (text: string) => void): Promise<void> {
+  show(`${side.name} · warm-up`);
+  await createTopic(clientOf(side), 'warm-up', 6, side.topic);
+  await producing(side.servers, 'warm-up', warmUpRecords, 16 * kib);
+}
+
 /** `isWhole`: also what does not depend on the settings of a topic. */
 async function measureSide(
   side: Side,
@@ -107,18 +125,13 @@ async function measureSide(
   show: (text: string) => void,
 ): Promise<Partial<Record<Figure, number>>> {
   const { name, servers, pids } = side;
-  const client = new kafkajs.Kafka({
-    brokers: [...servers],
-    logLevel: kafkajs.logLevel.NOTHING,
-    retry: { retries: 1_000, initialRetryTime: 20, maxRetryTime: 100 },
-  });
+  const client = clientOf(side);
   const topicOf = (work: string) => `${work}-${Object.keys(side.topic).length}`;
   const produce = async (work: string, amount: number, batchBytes: number) => {
     show(`${name} · ${work}`);
     await createTopic(client, topicOf(work), 6, side.topic);
     return producing(servers, topicOf(work), amount, batchBytes);
   };
-  await produce('warm-up', Math.ceil(records / 4), 16 * kib);
   const small = await produce('small', records, 16 * kib);
   const memory = median(pids.map(residentMegabytes));
   const large = await produce('large', records, 256 * kib);
