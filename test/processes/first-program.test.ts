@@ -25,3 +25,14 @@ test('the first program ships ten orders through another node', () => {
     rmSync(file);
   }
 });
+
+test('the first commands of the README publish through one node, and receive through another', () => {
+  const lines = readFileSync(`${root}README.md`, 'utf8')
+    .split('\n')
+    .filter((line) => line.startsWith('ask'));
+  const script = lines
+    .join('\n')
+    .replace(/http:\/\/127\.0\.0\.1:1567(\d)/g, (_, digit) => cluster().nodes[Number(digit) - 2]!.http);
+  const printed = execFileSync('sh', ['-ec', script], { encoding: 'utf8', stdio: 'pipe', timeout: 60_000 });
+  expect(printed).toContain('world');
+});
