@@ -44,6 +44,9 @@ const textLengthMax = 150;
 /** A frequent entry is written once in this time. */
 const repeatMilliseconds = 60_000;
 const repeatsMax = 10_000;
+/** Refusals of one user in that time. One request can name thousands of topics. */
+const refusalsMax = 100;
+const furtherRefusals = 'further refusals of this user are not listed for up to a minute';
 const fileMilliseconds = 60_000;
 const dayMilliseconds = 86_400_000;
 const filePattern = /^([0-9]{13,})\.jsonl$/;
@@ -64,6 +67,8 @@ export class Audit {
   /** Frequent entries that were written since `#repeatsSince`. */
   readonly #repeats = new Set<string>();
   #repeatsSince = 0;
+  /** The refusals among them, by user. */
+  readonly #refusals = new Map<string, number>();
 
   constructor(options: AuditOptions, node: string, wall: () => number, log: Pick<Log, 'error'>) {
     this.#options = options;
@@ -74,26 +79,35 @@ export class Audit {
   }
 
   readonly note = ({ isFrequent = false, ...entry }: AuditEntry): void => {
-    if (isFrequent && this.#isRepeat(entry)) return;
+    const kept = isFrequent ? this.#thinned(entry) : entry;
+    if (kept === null) return;
     if (this.#waitingBytes > waitingBytesMax) {
       this.#dropped++;
       return;
     }
-    const line = `${lineOf({ at: this.#wall(), node: this.#node, ...entry })}\n`;
+    const line = `${lineOf({ at: this.#wall(), node: this.#node, ...kept })}\n`;
     this.#waiting.push(line);
     this.#waitingBytes += line.length;
     this.#writing ??= this.#write();
   };
 
-  #isRepeat(entry: AuditEntry): boolean {
+  /** Returns what is written for a frequent entry; null: nothing. */
+  #thinned(entry: AuditEntry): AuditEntry | null {
     const now = this.#wall();
     if (Math.abs(now - this.#repeatsSince) >= repeatMilliseconds || this.#repeats.size >= repeatsMax) {
       this.#repeats.clear();
+      this.#refusals.clear();
       this.#repeatsSince = now;
     }
+    const { event, user, remoteAddress } = entry;
+    const refusals = event === 'refused' ? (this.#refusals.get(user) ?? 0) : 0;
+    if (refusals > refusalsMax) return null;
     // Each connection has another port.
-    const key = JSON.stringify({ ...entry, remoteAddress: entry.remoteAddress.replace(/:\d+$/, '') }, cut);
-    return this.#repeats.size === this.#repeats.add(key).size;
+    const key = JSON.stringify({ ...entry, remoteAddress: remoteAddress.replace(/:\d+$/, '') }, cut);
+    if (this.#repeats.has(key)) return null;
+    this.#repeats.add(key);
+    if (event === 'refused') this.#refusals.set(user, refusals + 1);
+    return refusals < refusalsMax ? entry : { event, user, remoteAddress, result: furtherRefusals };
   }
 
   /** Waits for the lines of this moment only: on a busy node there are always others. */

@@ -9,6 +9,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Access } from '../../access/operations.ts';
 import type { AuditEntry, BrokerApi, Principal, Reply } from '../../broker/api.ts';
+import { refusalOf } from '../../broker/auditing.ts';
 import { isLoopback } from '../../broker/logins.ts';
 import { BrokerError, refusedLogin } from '../../errors.ts';
 import type { Log } from '../../process/log.ts';
@@ -118,6 +119,12 @@ export class Authentication {
     const remoteAddress = clientAddress(request);
     this.#note({ event: 'login', user: principal.user, remoteAddress, result: 'ok', details: { protocol: 'web UI' } });
     return principal;
+  }
+
+  /** A user who has signed in lacks the tag for the web UI. Makes the entry of the audit log, and returns the error. */
+  withoutTag({ user }: Principal, request: IncomingMessage, error: BrokerError): BrokerError {
+    this.#note({ user, remoteAddress: clientAddress(request), ...refusalOf('open the web UI', undefined, error) });
+    return error;
   }
 
   /** Returns the headers that set the session's cookies, and delete further ones. `token` null: deletes them all. */

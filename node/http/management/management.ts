@@ -239,15 +239,18 @@ export class Management {
     request: ApiRequest,
   ): Promise<Answer> {
     const { vhost, ...others } = names;
+    const failed = (error: unknown) => {
+      const target = { vhost, object: Object.values(others)[0] };
+      this.#context.changes.refused(request, `${method} /api/${words.join('/')}`, error, target);
+    };
     try {
       checkTag(request.principal, access);
       this.#checkVhost(request.principal, method, vhost);
-      return await handle(request, names as never);
+      const answer = await handle(request, names as never);
+      answer.errors?.forEach(failed);
+      return answer;
     } catch (error) {
-      this.#context.changes.refused(request, `${method} /api/${words.join('/')}`, error, {
-        vhost,
-        object: Object.values(others)[0],
-      });
+      failed(error);
       throw error;
     }
   }

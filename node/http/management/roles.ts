@@ -22,10 +22,15 @@ export const mayDo = (principal: Principal, { who }: Access): boolean =>
 
 /** Throws unless the user has the tag that an operation takes. */
 export function checkTag(principal: Principal, access: Access): void {
+  const refused = tagRefusal(principal, access);
+  if (refused !== null) throw refused;
+}
+
+export function tagRefusal(principal: Principal, access: Access): BrokerError | null {
   const { who } = access;
-  if (who === 'anybody' || who === 'user' || mayDo(principal, access)) return;
+  if (who === 'anybody' || who === 'user' || mayDo(principal, access)) return null;
   const text = `user '${principal.user}' needs the tag ${[who, ...included[who]].join(' or ')} for this`;
-  throw new BrokerError('not-authorised', text);
+  return new BrokerError('not-authorised', text);
 }
 
 /** Yields the records in virtual hosts that the user may see. */

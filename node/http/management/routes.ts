@@ -11,6 +11,8 @@ export interface Answer {
   readonly body?: unknown;
   readonly location?: string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** Why operations of the request have failed, if its body lists their outcomes. */
+  readonly errors?: readonly unknown[];
 }
 
 export const ok = (body: unknown): Answer => ({ status: 200, body });

@@ -13,9 +13,14 @@ export async function answerAll<T>(
   items: readonly T[],
   run: (item: T) => Promise<Description>,
 ): Promise<Answer> {
-  const outcomes = await Promise.all(items.map((item) => run(item).then(ok, answerOf)));
+  const errors: unknown[] = [];
+  const failure = (error: unknown) => {
+    errors.push(error);
+    return answerOf(error);
+  };
+  const outcomes = await Promise.all(items.map((item) => run(item).then(ok, failure)));
   const rows = outcomes.map(({ status, body }) => ({ status, ...(body as Description) }));
   const failed = outcomes.find(({ status }) => status !== 200);
   if (failed === undefined) return ok({ [name]: rows });
-  return { ...failed, body: { ...(failed.body as Description), [name]: rows } };
+  return { ...failed, errors, body: { ...(failed.body as Description), [name]: rows } };
 }

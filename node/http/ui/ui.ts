@@ -10,11 +10,12 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { accessOf } from '../../access/operations.ts';
+import type { Principal } from '../../broker/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Health } from '../../process/status.ts';
 import { receive } from '../management/body.ts';
 import type { Management } from '../management/management.ts';
-import { checkTag, mayDo } from '../management/roles.ts';
+import { mayDo, tagRefusal } from '../management/roles.ts';
 import { type Asset, assets } from './assets.ts';
 import { Live, type LiveOptions, pathsMax } from './live.ts';
 import { senderOf } from './origin.ts';
@@ -128,8 +129,10 @@ export class Ui {
     const { authentication } = this.#management();
     const { user, password } = await readCredentials(request, credentialsBytesMax + this.#options.tokenBytesMax);
     const principal = await authentication.login(user, password, request);
-    if (!mayDo(principal, watching))
-      throw new BrokerError('access-refused', `user '${user}' needs the tag management for this`);
+    if (!mayDo(principal, watching)) {
+      const error = new BrokerError('access-refused', `user '${user}' needs the tag management for this`);
+      throw authentication.withoutTag(principal, request, error);
+    }
     const token = authentication.sessions.open(principal);
     response.setHeader('set-cookie', authentication.cookieFor(request, token));
     reply(response, 200, await this.#describe(request, authentication.sessions.read(token)));
@@ -149,10 +152,15 @@ export class Ui {
     const { login, cookie } = authentication.atProvider();
     const { token, hash } = await login.finish(query, request, cookie);
     const principal = await authentication.loginByToken(token, request);
-    checkTag(principal, watching);
+    this.#checkTag(principal, request);
     const session = authentication.cookieFor(request, authentication.sessions.open(principal));
     const cookies = [...session, `${cookie}=; Path=/; Max-Age=0; HttpOnly; SameSite=Lax`];
     response.writeHead(303, { location: `../../${hash}`, 'set-cookie': cookies, 'cache-control': 'no-store' }).end();
+  }
+
+  #checkTag(principal: Principal, request: IncomingMessage): void {
+    const refused = tagRefusal(principal, watching);
+    if (refused !== null) throw this.#management().authentication.withoutTag(principal, request, refused);
   }
 
   #signOut(request: IncomingMessage, response: ServerResponse): void {
@@ -170,7 +178,7 @@ export class Ui {
     const session = authentication.session(request);
     if (session === null) throw new BrokerError('login-refused', 'sign in first');
     authentication.checkPlace(session.principal, request);
-    checkTag(session.principal, watching);
+    this.#checkTag(session.principal, request);
     const paths = query.getAll('path');
     if (paths.length === 0 || paths.length > pathsMax)
       throw new BrokerError('precondition-failed', `a stream has 1 to ${pathsMax} paths, not ${paths.length}`);

@@ -162,3 +162,13 @@ it('a frequent entry is kept once a minute, from whatever port it comes', async 
   refuse('ann', 4);
   expect(usersOf(await audit.read({ limit: 9 }))).toEqual(['ann', 'bob', 'ann']);
 });
+
+it('one user cannot fill the log with refusals', async () => {
+  const audit = create();
+  const refuse = (user: string, name: string) => audit.note({ ...entry(user, 'refused', name), isFrequent: true });
+  for (let number = 0; number < 5_000; number++) refuse('ann', `topic ${number}`);
+  refuse('bob', 'orders');
+  const lines = await audit.read({ limit: 1_000 });
+  expect(usersOf(lines)).toEqual(['bob', ...new Array(101).fill('ann')]);
+  expect(lines[1]!.result).toBe('further refusals of this user are not listed for up to a minute');
+});

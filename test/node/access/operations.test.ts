@@ -113,7 +113,9 @@ async function serve(): Promise<void> {
   const broker = createBroker(row, cluster, 1000, logins);
   const access = () => row.cluster.metadata.access;
   const sessions = new Sessions({ clusterId: 'c', secret: 's', idleMilliseconds: 60_000, wall: () => 0, access });
-  const authentication = new Authentication(broker, sessions, ['own-administrator'], quietLog);
+  const authentication = new Authentication(broker, sessions, ['own-administrator'], quietLog, null, (entry) =>
+    audit.push(entry),
+  );
   const changes = new Changes(
     quietLog,
     () => 0,
@@ -303,6 +305,29 @@ it('the web UI removes a node for an administrator, and no other page does with 
 it('an export of definitions has a line in the audit log', async () => {
   await ask({ method: 'GET', path: '/api/definitions' }, { ...as('own-administrator'), host: '127.0.0.1' });
   expect(audit.at(-1)).toMatchObject({ event: 'exportDefinitions', user: 'own-administrator' });
+});
+
+it('a sign-in without the tag, and a refusal within a list of operations, have lines in the audit log', async () => {
+  await change({ kind: 'setUser', name: 'idle', tags: [] });
+  await change({ kind: 'setPermission', user: 'idle', vhost: '/', configure: '', write: '', read: '' });
+  const queue = `http://127.0.0.1:${port}/api/queues/%2F/listed`;
+  const json = { 'content-type': 'application/json' };
+  await fetch(queue, { method: 'PUT', headers: { ...json, ...as('own-management') }, body: '{}' });
+  audit.length = 0;
+  expect((await signIn('idle')).status).toBe(403);
+  const body = JSON.stringify({ messages: [{ payload: 'x' }] });
+  const sent = await fetch(`${queue}/messages?batch=true`, {
+    method: 'POST',
+    headers: { ...json, ...as('idle') },
+    body,
+  });
+  expect(sent.status).toBe(403);
+  expect(
+    audit.filter(({ event }) => event === 'refused').map(({ user, details }) => [user, details?.operation]),
+  ).toEqual([
+    ['idle', 'open the web UI'],
+    ['idle', 'POST /api/queues/:vhost/:queue/messages'],
+  ]);
 });
 
 it('a sign-in that breaks off is no internal error', async () => {
