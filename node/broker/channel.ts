@@ -504,6 +504,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         if (noAck) {
           // No client will acknowledge the message.
           getter.tally.acknowledged--;
+          this.broker.tallies.settled.accept--;
           this.settle('accept', number, leaseOrdinal, 1);
         }
         const timeoutMilliseconds = queueTimeout(this.broker, queue);

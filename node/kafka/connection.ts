@@ -275,24 +275,28 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   }
 
   /** The session pauses after a batch beyond the limits. A new connection has had no such pause. */
-  #rest(head: Head, milliseconds: number): void {
+  #rest(milliseconds: number, again: () => void): void {
     this.#isResting = true;
     this.after(Math.min(milliseconds, restMillisecondsMax), () => {
       this.#isResting = false;
       if (this.life !== 'running') return;
-      this.#endIfMalformed(() => this.#run(head));
+      again();
       this.#proceed();
     });
   }
 
   #run(head: Head): void {
+    const served = operationsByKey.get(head.key)!;
+    this.#begin(head, served, served.api.request.read(head.reader));
+  }
+
+  #begin(head: Head, served: Served, request: never): void {
     if (head.key === produce.key && !this.#hasProduced) {
-      const wait = this.topics.waitMilliseconds;
-      if (wait > 0) return this.#rest(head, wait);
+      // A producer without acknowledgements would leave meanwhile, and never hear that its batch was dropped.
+      const wait = (request as { readonly acks: number }).acks === 0 ? 0 : this.topics.waitMilliseconds;
+      if (wait > 0) return this.#rest(wait, () => this.#begin(head, served, request));
       this.#hasProduced = true;
     }
-    const served = operationsByKey.get(head.key)!;
-    const request = served.api.request.read(head.reader);
     const pending: Pending = { isProduce: head.key === produce.key, bytes: head.bytes, answer: null };
     this.#pending.push(pending);
     this.#answer(head, served, request).then(

@@ -110,6 +110,16 @@ describe('the output of /metrics', () => {
     expect(count()).toBeLessThanOrEqual(before + 2 * leads);
   });
 
+  it('counts no acknowledgement for a message that needs none', async () => {
+    const before = metricsOf(2);
+    const speaker = world.connect(2);
+    await speaker.send(declareQueue('automatic'));
+    await speaker.publish('', 'automatic', 'one');
+    await speaker.send(get('automatic', true));
+    const grew = (name: string, labels = '') => read(metricsOf(2), name, labels) - read(before, name, labels);
+    expect([grew('warren_deliveries_total'), grew('warren_settlements_total', '{kind="ack"}')]).toEqual([1, 0]);
+  });
+
   it('counts what clients do', async () => {
     const before = metricsOf(2);
     const speaker = world.connect(2);

@@ -25,7 +25,7 @@ import {
 } from '../../../node/kafka/messages/topics.ts';
 import { writeBatch } from '../../../node/records/batch.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
-import { type KafkaSpeaker, KafkaWorld } from '../../support/kafka-world.ts';
+import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../support/kafka-world.ts';
 
 const users = ['nothing', 'configure', 'write', 'read'] as const;
 let world: KafkaWorld;
@@ -252,4 +252,14 @@ test('a limit of messages also holds for a producer that connects anew for each 
   }
   // The first two batches take what was saved up, and make the first debt.
   expect(world.cluster.clock.now() - began).toBeGreaterThanOrEqual(3_000);
+
+  // A producer without acknowledgements does not wait for an answer, so its batch must not wait either.
+  expect(await send(await logIn('rated'), 'rated', 20_000)).toBe(0);
+  const hasty = await logIn('rated');
+  const records = writeBatch([{ time: 0, key: null, value: null, headers: [] }], 0);
+  const topics = [{ name: 'rated', partitions: [{ partition: 0, records }] }];
+  hasty.send(requestOf(produce, 9, { transactionalId: null, acks: 0, timeout: 0, topics }, 1));
+  hasty.end();
+  const reader = await logIn('all');
+  await expect.poll(async () => (await fetchFrom(reader, 'rated')).next, { timeout: 5_000 }).toBe(20_501);
 });
