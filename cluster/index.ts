@@ -59,6 +59,7 @@ export type {
 } from './machine/metadata-types.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
 export { isHeadersBinding } from './machine/routing.ts';
+export { streamBounds } from './machine/streams/bounds.ts';
 export {
   type ConsumerGroups,
   type GroupCommand,

@@ -123,28 +123,40 @@ const codecOf = (head: Buffer, start: number): Codec =>
 /** Highest time of a batch whose head begins at `start`. */
 export const highestTimeOf = (head: Buffer, start: number): Int64 => timeAt(head, start + at.highestTime);
 
-/** Gets each record with its offset, counted from that of its batch, and its time. Returns false to stop. */
-export type RecordVisit = (scan: RecordScan, place: number, time: Int64) => boolean;
+/** Passes over the records of a stored batch. Only earlier releases have stored damaged ones. */
+export class StoredRecords {
+  readonly scan: RecordScan;
+  /** Of the present record: its offset, counted from that of its batch, and its time. */
+  place = -1;
+  time: Int64 = 0;
+  /** The next record is damaged, or the records are too large when unpacked. */
+  isDamaged: boolean;
+  #left: number;
+  readonly #firstTime: Int64;
+  readonly #appendTime: Int64 | null;
+  readonly #hasGaps: boolean;
 
-/**
- * Passes over the records of a stored batch. `head`: its bytes from `start` on; `body`: those after the head. False: the next record is damaged, or they are
- * too large when unpacked. Only earlier releases have stored damaged ones.
- */
-export function eachRecord(head: Buffer, start: number, body: Buffer, bytesMax: number, visit: RecordVisit): boolean {
-  const bytes = unpack(codecOf(head, start), body, bytesMax);
-  if (typeof bytes === 'string') return false;
-  const count = recordsIn(head, start);
-  const firstTime = timeAt(head, start + at.firstTime);
-  const hasAppendTime = (head.readInt16BE(start + at.attributes) & attribute.appendTime) !== 0;
-  const appendTime = hasAppendTime ? highestTimeOf(head, start) : null;
-  // Only compaction leaves gaps. Producers' own numbers count for nothing.
-  const hasGaps = head.readInt32BE(start + at.lastDelta) !== count - 1;
-  const scan = new RecordScan(bytes);
-  for (let number = 0; number < count; number++) {
-    if (!scan.next()) return false;
-    if (!visit(scan, hasGaps ? scan.place : number, appendTime ?? add64(firstTime, scan.time))) break;
+  /** `head`: the batch's bytes from `start` on; `body`: those after the head. */
+  constructor(head: Buffer, start: number, body: Buffer, bytesMax: number) {
+    const bytes = unpack(codecOf(head, start), body, bytesMax);
+    this.isDamaged = typeof bytes === 'string';
+    this.scan = new RecordScan(typeof bytes === 'string' ? body : bytes);
+    this.#left = recordsIn(head, start);
+    this.#firstTime = timeAt(head, start + at.firstTime);
+    const hasAppendTime = (head.readInt16BE(start + at.attributes) & attribute.appendTime) !== 0;
+    this.#appendTime = hasAppendTime ? highestTimeOf(head, start) : null;
+    // Only compaction leaves gaps. Producers' own numbers count for nothing.
+    this.#hasGaps = head.readInt32BE(start + at.lastDelta) !== this.#left - 1;
   }
-  return true;
+
+  /** Goes to the next record. False: there is none, or `isDamaged`. */
+  next(): boolean {
+    if (this.isDamaged || this.#left-- <= 0) return false;
+    this.isDamaged = !this.scan.next();
+    this.place = this.#hasGaps ? this.scan.place : this.place + 1;
+    this.time = this.#appendTime ?? add64(this.#firstTime, this.scan.time);
+    return !this.isDamaged;
+  }
 }
 
 /**

@@ -5,10 +5,10 @@ import { bodyBytesOf, bodyOf } from '../message/stored.ts';
 import {
   type BatchLimits,
   batchHeadersMax,
-  eachRecord,
   isPacked,
   packed,
   recordsIn,
+  StoredRecords,
   type WrittenRecord,
   writeBatch,
 } from './batch.ts';
@@ -31,19 +31,18 @@ export const createRecordFormat = (limits: BatchLimits): RecordFormat => ({
       return [keyed(record, offset, bodyBytesOf(message) + message.bodyStart - message.propertiesStart, false)];
     }
     const { payload, propertiesStart } = message;
-    const count = recordsIn(payload, propertiesStart);
-    if (count > limits.batchRecordsMax) return null;
+    if (recordsIn(payload, propertiesStart) > limits.batchRecordsMax) return null;
     const wasPacked = isPacked(payload, propertiesStart);
     const records: KeyedRecord[] = [];
     let headersLeft = batchHeadersMax(limits);
-    eachRecord(payload, propertiesStart, bodyOf(message), limits.unpackedBytesMax, (scan, place, at) => {
+    const stored = new StoredRecords(payload, propertiesStart, bodyOf(message), limits.unpackedBytesMax);
+    for (const { scan } = stored; stored.next(); ) {
       headersLeft -= scan.headerCount;
       // Headers are copied as they are, so damaged ones would spoil the batch that they join.
-      if (headersLeft < 0 || !scan.hasExactHeaders()) return false;
-      records.push(keyed({ time: at, ...scan.content() }, offset + place, scan.bytes, wasPacked));
-      return true;
-    });
-    return records.length === count ? records : null;
+      if (headersLeft < 0 || !scan.hasExactHeaders()) return null;
+      records.push(keyed({ time: stored.time, ...scan.content() }, offset + stored.place, scan.bytes, wasPacked));
+    }
+    return stored.isDamaged ? null : records;
   },
 
   join(records) {

@@ -2,7 +2,7 @@
 
 import { gzipSync } from 'node:zlib';
 import { batchHeadBytes } from '../../cluster/index.ts';
-import { eachRecord, type KafkaRecord } from '../../node/records/batch.ts';
+import { type KafkaRecord, StoredRecords } from '../../node/records/batch.ts';
 import { crc32c } from '../../node/records/crc32c.ts';
 import { readHeaders } from '../../node/records/record-scan.ts';
 import { type Codec, codecs } from '../../node/records/unpack.ts';
@@ -12,11 +12,18 @@ export const testLimits = { unpackedBytesMax: 1024 * 1024, batchRecordsMax: 50_0
 /** Reads a batch that lies in one piece. */
 export function readBatch(batch: Buffer, bytesMax = testLimits.unpackedBytesMax) {
   const records: (KafkaRecord & { readonly place: number })[] = [];
-  const isWhole = eachRecord(batch, 0, batch.subarray(batchHeadBytes), bytesMax, (scan, place, time) => {
-    const { key, value, headers } = scan.content();
-    return records.push({ time, key, value, headers: readHeaders(headers, Number.POSITIVE_INFINITY), place }) > 0;
-  });
-  return isWhole ? records : null;
+  const stored = new StoredRecords(batch, 0, batch.subarray(batchHeadBytes), bytesMax);
+  while (stored.next()) {
+    const { key, value, headers } = stored.scan.content();
+    records.push({
+      time: stored.time,
+      key,
+      value,
+      headers: readHeaders(headers, Number.POSITIVE_INFINITY),
+      place: stored.place,
+    });
+  }
+  return stored.isDamaged ? null : records;
 }
 
 /** Cuts the records of a Fetch into their batches. */

@@ -24,7 +24,7 @@ import { hasHiddenHeaders, shownMessage } from '../hidden-headers.ts';
 import type { ConsumerTally } from '../tallies.ts';
 import { passes, type StreamFilter } from './filter.ts';
 import { recordsLost } from './lost.ts';
-import { singles } from './singles.ts';
+import { type Slices, singles } from './singles.ts';
 
 /** One read takes at most this much, and at least `pieceBytesMin`: about twice what the client has room for. */
 const pieceBytesMax = 256 * 1024;
@@ -59,6 +59,8 @@ export class StreamReader {
   #records: readonly StreamRecord[] = [];
   /** Index of the next record to deliver. */
   #at = 0;
+  /** The further records of the last read; null: it has none. */
+  #slices: Slices | null = null;
   /** Where the next read begins. */
   #from: StreamStart;
   /** The offset after the last record that was delivered or passed over. Null: not known yet, because the reader begins at a time. */
@@ -105,12 +107,12 @@ export class StreamReader {
     return (prefetch === 0 || this.#held.size < prefetch) && this.#events.canDeliver && this.#events.room > 0;
   }
 
-  /** Looks at `max` records at most, and returns how many it was. */
+  /** Looks at `max` records of one read at most, and returns how many it was. */
   deliver(max: number): number {
     const { filter } = this.#terms;
     let count = 0;
     while (count < max && !this.#isOver && this.#hasRoom) {
-      if (this.#at === this.#records.length && !this.#read()) break;
+      if (this.#at === this.#records.length && (count > 0 || !this.#read())) break;
       const { offset, message } = this.#records[this.#at++]!;
       count++;
       this.#next = offset + 1;
@@ -147,6 +149,7 @@ export class StreamReader {
 
   close(): void {
     this.#isOver = true;
+    this.#slices = null;
     this.#records = [];
     this.#at = 0;
     this.#stopWaiting?.();
@@ -157,6 +160,10 @@ export class StreamReader {
   #read(): boolean {
     if (this.#isReading || this.isGone || this.lost !== null) return false;
     this.#isReading = true;
+    if (this.#slices !== null) {
+      this.#takeSlice(this.#slices);
+      return this.#at < this.#records.length;
+    }
     const { shard, uid } = this.queue;
     let isInCall = true;
     const isWanted = () => !this.#isOver;
@@ -172,20 +179,27 @@ export class StreamReader {
 
   /** `found` null: the stream was deleted. */
   #take(found: StreamPiece | null): void {
+    if (found === null) {
+      this.#isReading = false;
+      this.isGone = true;
+      return;
+    }
     const limits = this.#broker.options.batchLimits;
     const terms = { queue: this.queue.name, limits, propertiesBytesMax: this.#events.propertiesBytesMax };
-    const piece = found === null ? null : singles(found, this.#from, terms);
-    if (piece !== null && piece.records.length === 0) return this.#wait(piece.next);
+    this.#takeSlice(singles(found, this.#from, terms));
+  }
+
+  #takeSlice(slices: Slices): void {
+    const { value: piece, done } = slices.next();
+    this.#slices = done === true ? null : slices;
+    if (piece.records.length === 0) return this.#wait(piece.next);
     this.#isReading = false;
-    if (piece === null) this.isGone = true;
-    else {
-      this.#from = piece.next;
-      this.#records = piece.records;
-      this.#at = 0;
-      // Retention may have removed records in between.
-      this.#next = piece.records[0]!.offset;
-      this.#measure(piece.records);
-    }
+    this.#from = piece.next;
+    this.#records = piece.records;
+    this.#at = 0;
+    // Retention may have removed records in between.
+    this.#next = piece.records[0]!.offset;
+    this.#measure(piece.records);
   }
 
   #skip(found: LostRecords): void {

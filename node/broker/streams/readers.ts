@@ -21,6 +21,8 @@ const generatedTag = 'amq.ctag-';
 const nameBytesMax = 255;
 /** Records of one turn of the event loop, over all readers of the channel. */
 const recordsPerTurnMax = 2_048;
+/** A turn ends earlier after this time, because unpacking a few records can take long. */
+const turnMillisecondsMax = 25;
 /** Records of one reader before it is the next one's turn. */
 const recordsAtOnceMax = 256;
 
@@ -142,7 +144,7 @@ export class StreamReaders {
       isMoving = false;
       for (const reader of [...this.#readers.values()]) {
         const count = reader.deliver(Math.min(left, recordsAtOnceMax));
-        left -= count;
+        left = clock.now() - began < turnMillisecondsMax ? left - count : 0;
         if (count > 0) isMoving = true;
         if ((reader.isGone || reader.lost !== null) && this.cancel(reader.number)) {
           if (reader.isGone) this.#readers.delete(reader.number);

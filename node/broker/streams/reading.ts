@@ -10,7 +10,7 @@ import { whenFresh } from '../fresh.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { queueFor, unavailable } from '../topology.ts';
 import { recordsLost } from './lost.ts';
-import { singles } from './singles.ts';
+import { type Slices, singles } from './singles.ts';
 
 /** Records that one request can read. */
 export const readMax = 1_000;
@@ -37,6 +37,7 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
   };
   const fail = (error: BrokerError) => end({ ok: false, error });
   const answer = (next: number) => end({ ok: true, value: { records: found, next } });
+  const afterFound = () => (found.length === 0 ? null : found.at(-1)!.offset + 1);
 
   const read = (queue: QueueRecord, from: StreamStart) => {
     const bytesMax = Math.min(pieceBytesMax, request.bytesMax - bytes);
@@ -48,19 +49,27 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     // The client first gets what comes before the lost records.
     if (whole.lostFrom !== undefined)
       return found.length > 0 ? answer(whole.lostFrom) : fail(recordsLost(queue, whole));
-    const piece = singles(whole, from, { queue: queue.name, limits: options.batchLimits });
+    takeSlice(queue, from, singles(whole, from, { queue: queue.name, limits: options.batchLimits }));
+  };
+  const later = (work: () => void) =>
+    clock.nextTurn(() => {
+      if (!isOver) session.attempt(work);
+    });
+  const takeSlice = (queue: QueueRecord, from: StreamStart, slices: Slices): void => {
+    const { value: piece, done } = slices.next();
     for (const { offset, time, message } of piece.records) {
       found.push({ offset, time, message: shownMessage(message) });
       tallies.read(queue.uid, 1);
       bytes += bodyBytesOf(message);
       if (found.length === request.count || bytes >= request.bytesMax) return answer(offset + 1);
     }
-    if (piece.next !== from) return read(queue, piece.next);
+    if (done !== true) return later(() => takeSlice(queue, from, slices));
+    if (piece.next !== from) return later(() => read(queue, piece.next));
     if (found.length > 0 || request.waitMilliseconds === 0) return answer(piece.next);
     if (!isWaiting) {
       isWaiting = true;
       timer?.cancel();
-      timer = clock.after(request.waitMilliseconds, () => answer(piece.next));
+      timer = clock.after(request.waitMilliseconds, () => answer(afterFound() ?? piece.next));
     }
     stopWaiting = cluster.awaitStream(queue.shard, queue.uid, piece.next, () => {
       stopWaiting = null;
@@ -73,7 +82,11 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     const queue = streamNamed(session, request.queue);
     if (queue instanceof BrokerError) return fail(queue);
     note(session, { event: 'readMessages', object: queue.name, result: 'ok', isFrequent: true });
-    timer = clock.after(answerMilliseconds, () => fail(unavailable(queue)));
+    timer = clock.after(answerMilliseconds, () => {
+      const next = afterFound();
+      if (next === null) fail(unavailable(queue));
+      else answer(next);
+    });
     read(queue, request.from);
   });
   return () => end(null);

@@ -1,4 +1,4 @@
-// Readers of AMQP and HTTP get single messages: unpacks the batches that Kafka's producers have stored. Stateless.
+// Readers of AMQP and HTTP get single messages: unpacks the batches that Kafka's producers have stored, a slice at a time.
 
 import {
   isRecordBatch,
@@ -10,15 +10,14 @@ import {
 import { encodeProperties } from '../../message/fields.ts';
 import { bodyOf } from '../../message/stored.ts';
 import { encodeShortString } from '../../message/table.ts';
-import { type BatchLimits, eachRecord, type RecordVisit } from '../../records/batch.ts';
+import { type BatchLimits, StoredRecords } from '../../records/batch.ts';
 import { messageOf, problemHeader } from '../../records/mapping.ts';
 import { type RecordScan, readHeaders } from '../../records/record-scan.ts';
 import type { Int64 } from '../../records/varints.ts';
 
-/** Once the unpacked records of a piece have this many bytes, the next read begins with the batch after them. */
-const unpackedBytes = 1024 * 1024;
-/** Records and headers that become messages at a time. The next read unpacks the last batch again. */
-const itemsAtOnceMax = 10_000;
+/** A slice ends when its records have this many bytes, or this many records and headers. */
+const sliceBytesMax = 1024 * 1024;
+const sliceItemsMax = 10_000;
 
 export interface SinglesTerms {
   /** The name of the stream. */
@@ -28,31 +27,36 @@ export interface SinglesTerms {
   readonly propertiesBytesMax?: number | undefined;
 }
 
+/** Yields slices of a piece, and returns the last one. Other clients should get a turn between two of them. */
+export type Slices = Generator<StreamPiece, StreamPiece>;
+
 /** `from`: where the reader has asked to begin. */
-export function singles(piece: StreamPiece, from: StreamStart, terms: SinglesTerms): StreamPiece {
+export function* singles(piece: StreamPiece, from: StreamStart, terms: SinglesTerms): Slices {
   if (!piece.records.some(({ message }) => isRecordBatch(message))) return piece;
-  const records: StreamRecord[] = [];
+  let records: StreamRecord[] = [];
   let next = typeof from === 'number' ? from : 0;
   let [bytes, items] = [0, 0];
   for (const record of piece.records) {
     const { offset, time, message } = record;
-    if (bytes >= unpackedBytes) return { records, next: offset };
     if (!isRecordBatch(message)) {
       if (offset >= next) records.push(record);
       continue;
     }
     const body = bodyOf(message);
-    const take: RecordVisit = (scan, place, given) => {
-      if (offset + place < next) return true;
-      records.push({ offset: offset + place, time, message: single(scan, given, terms) });
-      next = offset + place + 1;
+    const stored = new StoredRecords(message.payload, message.propertiesStart, body, terms.limits.unpackedBytesMax);
+    for (const { scan } = stored; stored.next(); ) {
+      if (offset + stored.place < next) continue;
+      if (bytes >= sliceBytesMax || items >= sliceItemsMax) {
+        yield { records, next: offset + stored.place };
+        [records, bytes, items] = [[], 0, 0];
+      }
+      records.push({ offset: offset + stored.place, time, message: single(scan, stored.time, terms) });
+      next = offset + stored.place + 1;
       bytes += scan.bytes;
       items += 1 + Math.max(0, scan.headerCount);
-      return items < itemsAtOnceMax;
-    };
-    if (!eachRecord(message.payload, message.propertiesStart, body, terms.limits.unpackedBytesMax, take))
+    }
+    if (stored.isDamaged)
       records.push({ offset: Math.max(offset, next), time, message: unreadable(terms.queue, body) });
-    if (items >= itemsAtOnceMax) return { records, next };
   }
   return { records, next: piece.next };
 }

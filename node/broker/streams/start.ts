@@ -3,7 +3,7 @@
 // The place is fixed before the client hears that it consumes, so it gets all records from then on. For a reader with a name it is also stored by then:
 // if that reader ends before its first acknowledgement, it comes back to the same place.
 
-import type { QueueRecord, StreamStart, StreamStatus } from '../../../cluster/index.ts';
+import { type QueueRecord, type StreamStart, type StreamStatus, streamBounds } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 
 interface Wish {
@@ -35,6 +35,8 @@ export function findStart(
   };
   const begin = (status: StreamStatus) => {
     const from = offsetOf(start, status);
+    // A further name would replace that of a reader who has acknowledged records.
+    if (Object.keys(status.places).length >= streamBounds.placesMax) return done(from);
     if (typeof from !== 'number') return findTime(from);
     // The stream keeps no place beyond its end: such a reader names its offset again.
     if (from > status.next) done(from);

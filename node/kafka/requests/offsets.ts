@@ -9,7 +9,7 @@ import {
 } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import { bodyOf } from '../../message/stored.ts';
-import { eachRecord, highestTimeOf } from '../../records/batch.ts';
+import { highestTimeOf, StoredRecords } from '../../records/batch.ts';
 import { recordOf } from '../../records/mapping.ts';
 import type { Int64 } from '../../records/varints.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
@@ -99,11 +99,9 @@ async function find(client: KafkaClient, place: TopicPartition, time: number): P
     const answer = await read(client, place, state.next - 1);
     if (isLost(answer)) return { offset: answer.lostFrom, time: -1 };
     let latest = none;
-    const compare = (found: Found) => {
-      if (found.offset >= state.first && found.time >= latest.time) latest = found;
-      return true;
-    };
-    for (const record of answer ?? []) eachTime(client, record, time, compare);
+    for (const record of answer ?? [])
+      for (const found of timesOf(client, record, time))
+        if (found.offset >= state.first && found.time >= latest.time) latest = found;
     return latest;
   }
   return findTime(client, place, time, state.first);
@@ -123,12 +121,7 @@ async function findTime(client: KafkaClient, place: TopicPartition, time: number
     if (records === null || records.length === 0) return none;
     first ??= { offset: Math.max(kept, records[0]!.offset), time: records[0]!.time };
     for (const record of records) {
-      let wanted = none;
-      eachTime(client, record, time, (found) => {
-        if (found.time >= time && found.offset >= kept) wanted = found;
-        return wanted === none;
-      });
-      if (wanted !== none) return wanted;
+      for (const found of timesOf(client, record, time)) if (found.time >= time && found.offset >= kept) return found;
       searched += record.message.bodyEnd - record.message.propertiesStart;
     }
     if (searched > searchedBytesMax) return first;
@@ -142,17 +135,16 @@ const read = (client: KafkaClient, place: TopicPartition, from: number | { reado
     client.topics.read(place, from, pieceBytes, resolve);
   });
 
-/** Gives `visit` the offset and time of a message, or of each record of a batch, until it returns false. Skips a batch that is earlier than `from`. */
-function eachTime(
+/** Offsets and times of a message or of the records of a batch. None, if all of them are earlier than `from`. */
+function* timesOf(
   { options }: KafkaClient,
   { offset, isBatch, time, message }: TopicRecord,
   from: number,
-  visit: (found: Found) => boolean,
-): void {
+): Generator<Found> {
   const { payload, propertiesStart } = message;
-  if (!isBatch) visit({ offset, time: recordOf(message, time).time });
-  else if (highestTimeOf(payload, propertiesStart) >= from)
-    eachRecord(payload, propertiesStart, bodyOf(message), options.unpackedBytesMax, (_, place, given) =>
-      visit({ offset: offset + place, time: given }),
-    );
+  if (!isBatch) yield { offset, time: recordOf(message, time).time };
+  else if (highestTimeOf(payload, propertiesStart) >= from) {
+    const stored = new StoredRecords(payload, propertiesStart, bodyOf(message), options.unpackedBytesMax);
+    while (stored.next()) yield { offset: offset + stored.place, time: stored.time };
+  }
 }

@@ -323,6 +323,21 @@ describe('a reader with a name', () => {
     await world.run(100);
     expect(second.bodies()).toEqual(expected);
   });
+
+  test("that only begins takes no other reader's place away", async () => {
+    const speaker = await start();
+    await withRecords(speaker, ['a', 'b']);
+    const { cluster } = world.cluster.node(1);
+    const { shard, uid } = cluster.metadata.queue('/', 's')!;
+    for (let number = 0; number < 1_024; number++) cluster.storeStreamPlace(shard, uid, `reader ${number}`, 1);
+    await world.run(2_500);
+    const tracked = { 'x-stream-automatic-offset-tracking': true };
+    const [newcomer, oldest] = [world.connect(), world.connect()];
+    await newcomer.send(qos(5), consume('s', tracked));
+    await oldest.send(qos(5), consume('s', tracked, { consumerTag: 'reader 0' } as Partial<Method>));
+    await world.run(100);
+    expect(oldest.bodies()).toEqual(['b']);
+  });
 });
 
 describe('streams refuse', () => {

@@ -9,7 +9,7 @@ import { joinGroup, offsetCommit, syncGroup } from '../../../node/kafka/messages
 import { deleteRecords, listOffsets, produce } from '../../../node/kafka/messages/records.ts';
 import { describeConfigs, incrementalAlterConfigs } from '../../../node/kafka/messages/topics.ts';
 import { Turns } from '../../../node/kafka/turns.ts';
-import { rawBatch, rawRecord, wrongBatches } from '../../support/batches.ts';
+import { rawBatch, rawRecord, varint, wrongBatches } from '../../support/batches.ts';
 import { BrokerClient, textOf } from '../../support/broker-client.ts';
 import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../support/kafka-world.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
@@ -188,4 +188,19 @@ test('batches without acknowledgement are stored, also if their client leaves at
   const other = world.connect();
   const end = async () => (await other.ask(listOffsets, 7, asked))!.topics[0]!.partitions[0]!.offset;
   await expect.poll(end, { timeout: 5_000 }).toBe(500);
+});
+
+test('a batch with many headers is unpacked once for a request, and read over several turns', async () => {
+  const headers = Buffer.concat([varint(100), Buffer.alloc(200)]);
+  const records = Array.from({ length: 1_000 }, (_, place) => rawRecord({ place, headers }));
+  await send(await withTopic('heavy'), 'heavy', rawBatch(Buffer.concat(records), 1_000));
+  const { connection } = new BrokerClient(world.brokers[0]!, world.cluster);
+  const reads = vi.spyOn(world.cluster.node(1).cluster, 'readStream');
+  const turns = vi.spyOn(world.cluster.clock, 'nextTurn');
+  const request = { queue: 'heavy-0', from: 0, count: 1_000, bytesMax: 2 ** 30, waitMilliseconds: 0 };
+  const outcome = await new Promise<Outcome<ReadRecords>>((resolve) => connection.readRecords(request, resolve));
+  expect(outcome.ok && outcome.value.records.map(({ offset }) => offset)).toEqual([...records.keys()]);
+  expect(reads).toHaveBeenCalledTimes(1);
+  expect(turns.mock.calls.length).toBeGreaterThanOrEqual(9);
+  vi.restoreAllMocks();
 });

@@ -106,7 +106,7 @@ describe('a stored record with millions of headers', () => {
   const stored = { offset: 0, time: 0, message };
 
   test('comes to other doors with the first ones, and the next record in the next piece', () => {
-    const piece = singles({ records: [stored], next: 2 }, 0, { queue: 's', limits: testLimits });
+    const { value: piece } = singles({ records: [stored], next: 2 }, 0, { queue: 's', limits: testLimits }).next();
     const { payload: bytes, propertiesStart, bodyStart } = piece.records[0]!.message;
     expect([piece.records.length, piece.next]).toEqual([1, 1]);
     expect(readProperties(bytes.subarray(propertiesStart, bodyStart)).headers).toMatchObject({
