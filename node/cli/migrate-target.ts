@@ -59,6 +59,13 @@ export class MigrateTarget {
     await this.#ask(queue, triesPath(queue), tries === 0 ? { method: 'DELETE' } : { method: 'PUT', body });
   }
 
+  /** Resets the failed tries of queues that hold no message of any earlier try. */
+  async resetTries(queues: readonly QueueRow[]): Promise<void> {
+    const parameters = await this.#here.read<readonly { readonly name: string }[]>('/api/global-parameters');
+    const paths = new Set(parameters.map(({ name }) => pathOf('global-parameters', name)));
+    for (const queue of queues) if (paths.has(triesPath(queue))) await this.writeTries(queue, 0);
+  }
+
   /** Returns a success or "not found". Throws `QueueLeft` for a refusal. */
   async #ask(queue: QueueRow, path: string, question: Question): Promise<Answer> {
     for (let wait = retryMilliseconds.first; ; wait = Math.min(2 * wait, retryMilliseconds.most)) {

@@ -5,6 +5,7 @@
 //
 // A queue with a delivery limit counts a failure for each message in flight when a connection breaks, and drops the message at the limit. AMQP cannot avoid
 // that, so the failed tries of such a queue are counted and bounded. Invariant: the migration has caused no more failures of a message than that count.
+// A successful try does not lower the count, because a half-open connection of a failed try may still hold a message.
 
 import { randomUUID } from 'node:crypto';
 import {
@@ -81,7 +82,7 @@ export class QueueMoves {
     await target.store(queue, Buffer.alloc(0));
     const limit = deliveryLimitOf(queue);
     const isLimited = Number.isFinite(limit);
-    let failedTries = isLimited ? await target.readTries(queue) : 0;
+    const failedTries = isLimited ? await target.readTries(queue) : 0;
     if (failedTries >= triesMaxOf(limit) && !ignoresDeliveryLimits) {
       const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'try', 'tries')} failed, and `;
       throw new QueueLeft(
@@ -94,13 +95,9 @@ export class QueueMoves {
       await target.store(queue, body);
       this.#moved += messages.length;
       this.movedAt.set(labelOf(queue), performance.now());
-      // Returned messages are delivered first, so a first delivery shows that all of them are stored.
-      if (failedTries === 0 || messages.every(({ isRedelivered }) => isRedelivered)) return;
-      failedTries = 0;
-      await target.writeTries(queue, 1);
     };
-    const isEmpty = await moveQueue(source, queue, store, isStopped);
-    if (isLimited) await target.writeTries(queue, isEmpty ? 0 : failedTries);
+    await moveQueue(source, queue, store, isStopped);
+    if (isLimited) await target.writeTries(queue, failedTries);
   }
 
   /** Runs through the queues with one connection for each worker and virtual host. `signal` destroys the connections. */

@@ -17,6 +17,8 @@ export interface Survey {
   readonly left: string[];
   /** Streams with records. */
   readonly streams: string[];
+  /** Queues without messages and without consumers. */
+  readonly idle: QueueRow[];
 }
 
 /** `staleSince`: the list may still count ready messages that were moved after this time. Infinite: all that it counts must be gone. */
@@ -26,7 +28,7 @@ export async function surveyQueues(
   vhost: string | undefined,
   staleSince: number,
 ): Promise<Survey> {
-  const survey: Survey = { waiting: new Map(), pending: [], left: [], streams: [] };
+  const survey: Survey = { waiting: new Map(), pending: [], left: [], streams: [], idle: [] };
   const queues: QueueRow[] = [];
   for (const row of await listQueues(there, vhost)) {
     const { type, exclusive, messages } = row;
@@ -64,6 +66,7 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
       const held = messages - ((moves.movedAt.get(label) ?? Number.NEGATIVE_INFINITY) > staleSince ? listedReady : 0);
       if (held > 0)
         survey.pending.push(`${label}: ${countOf(held, 'message')}: unacknowledged, delayed or unavailable`);
+      else if (count.consumers === 0) survey.idle.push(queue);
     }
   }
 }

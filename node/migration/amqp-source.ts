@@ -40,7 +40,6 @@ export interface QueueCount {
 
 export interface Delivery {
   readonly tag: number;
-  readonly isRedelivered: boolean;
   /** Exchange and routing key as two short strings. */
   readonly key: Buffer;
   readonly properties: Buffer;
@@ -92,7 +91,6 @@ export async function openSource(
 
 interface Unfinished {
   readonly tag: number;
-  readonly isRedelivered: boolean;
   readonly key: Buffer;
   properties: Buffer;
   /** Bytes of the body that have not arrived; -1: the content header has not arrived either. */
@@ -308,9 +306,8 @@ export class AmqpSource {
 
   #method(method: Method): void {
     if (method.kind === 'basic.deliver' || method.kind === 'basic.get-ok') {
-      const { deliveryTag: tag, redelivered: isRedelivered } = method;
       const key = Buffer.concat([encodeShortString(method.exchange), encodeShortString(method.routingKey)]);
-      this.#unfinished = { tag, isRedelivered, key, properties: key, missing: -1, bodyBytes: 0, body: [] };
+      this.#unfinished = { tag: method.deliveryTag, key, properties: key, missing: -1, bodyBytes: 0, body: [] };
     } else if (method.kind === 'basic.get-empty') this.#owed--;
     else if (method.kind === 'basic.cancel-ok') {
       this.#consumer = null;

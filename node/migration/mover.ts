@@ -18,13 +18,13 @@ const windowMilliseconds = 4_000;
 /** Resolves when the cluster has stored these messages. `body`: their encoding. */
 export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<void>;
 
-/** Moves messages until the queue has none to give, or `isStopped` returns true. Returns true if no ready message is left. */
+/** Moves messages until the queue has none to give, or `isStopped` returns true. */
 export async function moveQueue(
   source: AmqpSource,
   queue: QueueRow,
   store: Store,
   isStopped: () => boolean,
-): Promise<boolean> {
+): Promise<void> {
   // Only the first count tells of other consumers, because a quorum queue counts a cancelled consumer for a moment longer.
   let count = await source.count(queue.name);
   const isFree = obstacleOf(queue, count) === null;
@@ -43,7 +43,6 @@ export async function moveQueue(
     window = isSlow ? Math.ceil(messages / 2) : Math.min(2 * messages, windowMax);
   }
   await source.closeChannel();
-  return count.ready === 0;
 }
 
 /** Stores and settles the requested messages, and returns their number. */

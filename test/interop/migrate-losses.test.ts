@@ -1,6 +1,8 @@
 // `warren migrate` loses no message of a real RabbitMQ, and says what it leaves. Each test has a virtual host of its own.
 
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { type AddressInfo, connect as connectSocket, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Options } from 'amqplib';
 import { describe, type TestContext, test } from 'vitest';
@@ -18,6 +20,25 @@ const signals = ['SIGKILL', 'SIGKILL', 'SIGTERM', 'SIGINT'] as const;
 const megabyte = 1024 * 1024;
 /** Long enough that a stall of the machine is not taken for silence. */
 const shortTimeout = ['--timeout', '4'];
+
+/** Starts a proxy to HOST:PORT. After `bytesMax` from the server it ends only the client's side of a connection; `stop` ends the server's. */
+async function openHalfOpenLink(upstream: string, bytesMax: number) {
+  const [host, port] = upstream.split(':');
+  const sockets: Socket[] = [];
+  const server = createServer((client) => {
+    const broker = connectSocket(Number(port), host!);
+    sockets.push(client, broker);
+    for (const socket of [client, broker]) socket.on('error', () => {});
+    client.pipe(broker);
+    broker.on('data', (piece) => (broker.bytesRead > bytesMax ? client.destroy() : client.write(piece)));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const stop = () => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  return { listen: `127.0.0.1:${(server.address() as AddressInfo).port}`, stop };
+}
 
 describe.skipIf(isRabbitMissing())('warren migrate', () => {
   const rabbit = useRabbit();
@@ -159,6 +180,28 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
         .expect(out)
         .toContain("left there: policies, vhost 'streams', name 'short': this cluster has other definition");
     }
+  });
+
+  test.concurrent('keeps a failed try until the queue is empty, though later messages arrive', async (context) => {
+    const { http, link, fill, migrate, textsHere } = await prepare('half', context);
+    await fill('jobs', quorum({ 'x-delivery-limit': 3 }), [Buffer.alloc(megabyte)]);
+    const halfOpen = await openHalfOpenLink(link.listen, megabyte / 2);
+    context.onTestFinished(halfOpen.stop);
+    const tries = async () => {
+      const rows = Object.values((await askApi(http, 'GET', 'global-parameters')).value) as { value: object }[];
+      return rows.map(({ value }) => Object(value)).flatMap(({ vhost, tries }) => (vhost === 'half' ? [tries] : []));
+    };
+    const flags = ['--vhost', 'half', '--from-amqp', halfOpen.listen, '--timeout', '600'];
+    const command = startMigrate(rabbit(), http, flags);
+    await until(() => command.errors().includes("'jobs'"));
+    await fill('jobs', quorum({ 'x-delivery-limit': 3 }), ['later']);
+    await until(() => command.out().includes('1 message moved'));
+    command.kill('SIGTERM');
+    await command.ended;
+    context.expect(await tries()).toEqual([1]);
+    halfOpen.stop();
+    context.expect((await migrate().ended).code).toBe(0);
+    context.expect([await tries(), (await textsHere('jobs')).length]).toEqual([[], 2]);
   });
 
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {

@@ -90,6 +90,7 @@ class Migration {
   readonly #here: Api;
   readonly #there: Api;
   readonly #options: MigrationOptions;
+  readonly #target: MigrateTarget;
   readonly #moves: QueueMoves;
   readonly #noted = new Set<string>();
   /** The definitions there at the last import. */
@@ -109,9 +110,9 @@ class Migration {
     this.#there = there;
     this.#options = options;
     const note = (text: string) => this.#noteOnce(text);
-    const target = new MigrateTarget(here, options.aborting, note, () => this.#import('missing'));
+    this.#target = new MigrateTarget(here, options.aborting, note, () => this.#import('missing'));
     const ignoresDeliveryLimits = call.given.has('ignore-delivery-limits');
-    this.#moves = new QueueMoves({ ...options, target, ignoresDeliveryLimits });
+    this.#moves = new QueueMoves({ ...options, target: this.#target, ignoresDeliveryLimits });
   }
 
   async run(): Promise<void> {
@@ -151,6 +152,8 @@ class Migration {
     // A count that was stopped found fewer messages than there are.
     stopping.throwIfAborted();
     this.#tell(survey, clients);
+    // Older statistics may lack the messages that the connection of a failed try still holds.
+    if (startedAt - this.#unsureAt >= ageMilliseconds) await this.#target.resetTries(survey.idle);
     if (!isOnce && clients.length > 0) this.#activeAt = performance.now();
     const before = this.#moves.moved;
     const pending = [...survey.pending, ...(await this.#move(survey))];
