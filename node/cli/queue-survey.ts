@@ -3,6 +3,7 @@
 // AMQP counts only ready messages, and RabbitMQ answers 0 for a quorum queue that does not respond. The management API counts all messages, but some
 // seconds late. Invariant: a queue is empty only if both say so.
 
+import { type PolicyRow, withPolicies } from '../migration/policies.ts';
 import { isPolicyKnown, labelOf, obstacleOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Api, pathOf } from './api.ts';
 import { countOf } from './format.ts';
@@ -15,7 +16,7 @@ export interface Survey {
   readonly pending: string[];
   /** Queues that this run does not empty, each with its reason. */
   readonly left: string[];
-  /** Streams with records. */
+  /** Streams that may have records. */
   readonly streams: string[];
   /** Queues without messages and without consumers. */
   readonly idle: QueueRow[];
@@ -33,9 +34,12 @@ export async function surveyQueues(
   for (const row of await listQueues(there, vhost)) {
     const { type, exclusive, messages } = row;
     if (type !== 'stream' && exclusive !== true) queues.push(row);
-    else if (messages === undefined) survey.pending.push(`${labelOf(row)}: ${uncounted}`);
     else if (messages === 0) continue;
-    else if (type === 'stream') survey.streams.push(`stream ${labelOf(row)}: ${countOf(messages, 'record')}`);
+    else if (type === 'stream') {
+      const records =
+        messages === undefined ? 'the management API does not count its records' : countOf(messages, 'record');
+      survey.streams.push(`stream ${labelOf(row)}: ${records}`);
+    } else if (messages === undefined) survey.pending.push(`${labelOf(row)}: ${uncounted}`);
     else survey.pending.push(`${labelOf(row)}: only its own client can read the messages of an exclusive queue`);
   }
   // With many queues it is faster to ask the others only when these have nothing to move.
@@ -71,17 +75,19 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
   }
 }
 
-/** Asks the queues directly, which also works without statistics. Only the statistics have RabbitMQ's counts of streams, and before version 4 its policies. */
+/** Asks the queues directly, which also works without statistics. Only the statistics have RabbitMQ's counts of streams. */
 async function listQueues(there: Api, vhost: string | undefined): Promise<readonly QueueRow[]> {
   const path = vhost === undefined ? '/api/queues' : pathOf('queues', vhost);
   const list = (query: object) => there.read<readonly QueueRow[]>(path, { columns: queueColumns, ...query });
   const rows = await list({ disable_stats: 'true', enable_queue_totals: 'true' });
-  if (rows.every((row) => row.messages !== undefined && isPolicyKnown(row))) return rows;
-  const statistics = new Map((await list({})).map((row) => [labelOf(row), row]));
-  return rows.map((row) => {
-    const known = statistics.get(labelOf(row));
-    // Old statistics of a queue that is down are no count.
-    const { messages: _, ...withoutCount } = known ?? row;
-    return { ...(row.type === 'stream' ? known : withoutCount), ...row };
-  });
+  const isUncountedStream = ({ type, messages }: QueueRow) => type === 'stream' && messages === undefined;
+  const [policies, operatorPolicies, statistics] = await Promise.all([
+    there.read<readonly PolicyRow[]>('/api/policies'),
+    there.read<readonly PolicyRow[]>('/api/operator-policies'),
+    rows.some(isUncountedStream) ? list({}) : [],
+  ]);
+  const known = new Map(statistics.map((row) => [labelOf(row), row]));
+  return rows.map((row) =>
+    isUncountedStream(row) ? (known.get(labelOf(row)) ?? row) : withPolicies(row, policies, operatorPolicies),
+  );
 }

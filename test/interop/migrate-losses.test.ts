@@ -204,6 +204,15 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect([await tries(), (await textsHere('jobs')).length]).toEqual([[], 2]);
   });
 
+  test.concurrent('respects the delivery limit of an operator policy', async (context) => {
+    const { fill, migrate } = await prepare('operator', context);
+    const policy = { pattern: '^jobs', definition: { 'delivery-limit': 0 }, 'apply-to': 'queues' };
+    await askApi(rabbit(), 'PUT', 'operator-policies/operator/strict', policy);
+    await fill('jobs', quorum(), ['a']);
+    const out = context.expect.stringContaining("left there: 'jobs' in 'operator': 1 message: a delivery limit of 0");
+    context.expect(await migrate().ended).toMatchObject({ code: 1, out });
+  });
+
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {
     const { channel, link, http, flags, urlHere, countThere } = await prepare('ledger', context);
     const random = createMemoryRandom(testSeed);

@@ -1,0 +1,62 @@
+// Finds the policies of a queue for which RabbitMQ's list has no effective definition. Version 3 does not even name the operator policy there. PURE.
+//
+// Invariant: in doubt a policy applies, because a limit that is overlooked loses messages.
+
+import type { QueueRow } from './queue-rules.ts';
+
+/** A policy in the words of the management API. */
+export interface PolicyRow {
+  readonly vhost: string;
+  readonly name: string;
+  readonly pattern: string;
+  readonly 'apply-to': string;
+  readonly priority: number;
+  readonly definition: Readonly<Record<string, unknown>>;
+}
+
+/** Returns the queue with its effective definition, or unchanged if it names a policy that the lists lack. */
+export function withPolicies(
+  queue: QueueRow,
+  policies: readonly PolicyRow[],
+  operatorPolicies: readonly PolicyRow[],
+): QueueRow {
+  if (queue.effective_policy_definition !== undefined) return queue;
+  const named = (rows: readonly PolicyRow[], wanted: string) =>
+    rows.find(({ vhost, name }) => vhost === queue.vhost && name === wanted);
+  const applied = [
+    ...(queue.policy ? [named(policies, queue.policy)] : []),
+    ...(queue.operator_policy
+      ? [named(operatorPolicies, queue.operator_policy)]
+      : matchPolicies(queue, operatorPolicies)),
+  ];
+  const definition: Record<string, unknown> = {};
+  for (const policy of applied) {
+    if (policy === undefined) return queue;
+    for (const [key, value] of Object.entries(policy.definition))
+      if (!(key in definition) || limitOf(value) < limitOf(definition[key])) definition[key] = value;
+  }
+  // RabbitMQ's other queues count no deliveries.
+  if (queue.type !== 'quorum') delete definition['delivery-limit'];
+  return { ...queue, effective_policy_definition: definition };
+}
+
+const limitOf = (value: unknown): number => (Number(value) >= 0 ? Number(value) : Number.POSITIVE_INFINITY);
+
+/** Returns the policies that may apply. RabbitMQ takes any one of those with the highest priority. */
+function matchPolicies({ vhost, name, type }: QueueRow, policies: readonly PolicyRow[]): readonly PolicyRow[] {
+  const targets = ['all', 'queues', `${type}_queues`];
+  const possible = policies.filter(
+    (policy) => policy.vhost === vhost && targets.includes(policy['apply-to']) && matches(policy, name) !== false,
+  );
+  const highest = Math.max(...possible.filter((policy) => matches(policy, name)).map(({ priority }) => priority));
+  return possible.filter(({ priority }) => priority >= highest);
+}
+
+/** Null: unknown. The flag `u` refuses the syntax that only RabbitMQ's engine has, which would otherwise be misread. */
+function matches({ pattern }: PolicyRow, name: string): boolean | null {
+  try {
+    return new RegExp(pattern, 'u').test(name);
+  } catch {
+    return null;
+  }
+}
