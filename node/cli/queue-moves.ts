@@ -1,6 +1,6 @@
 // Counts and moves the messages of many queues of another broker, a few queues at a time.
 //
-// State owned: the number of moved messages, when each queue last gave some, and the queues that are left for good.
+// State owned: the number of moved messages, when each queue last gave some, the queues whose messages expire, and the queues that are left for good.
 // Invariant: a queue that could not be counted or moved is returned with its problem, never as empty.
 //
 // A queue with a delivery limit counts a failure for each message in flight when a connection breaks, and drops the message at the limit. AMQP cannot avoid
@@ -15,7 +15,7 @@ import {
   type SourceAddress,
   SourceRefusal,
 } from '../migration/amqp-source.ts';
-import { moveQueue, type Store } from '../migration/mover.ts';
+import { hasExpiration, moveQueue, type Store } from '../migration/mover.ts';
 import { deliveryLimitOf, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
 import { type MigrateTarget, QueueLeft } from './migrate-target.ts';
@@ -29,6 +29,7 @@ export interface MoveOptions {
   readonly address: SourceAddress;
   readonly target: MigrateTarget;
   readonly ignoresDeliveryLimits: boolean;
+  readonly note: (text: string) => void;
   /** No further message is requested. */
   readonly stopping: AbortSignal;
   /** Messages in flight are given up. */
@@ -45,6 +46,8 @@ export class QueueMoves {
   readonly left = new Map<string, string>();
   /** When a batch was last stored, by the queue's label. */
   readonly movedAt = new Map<string, number>();
+  /** The labels of the queues that gave a message with its own expiration. */
+  readonly expiring = new Set<string>();
   readonly #options: MoveOptions;
   #moved = 0;
 
@@ -77,7 +80,8 @@ export class QueueMoves {
   }
 
   async #moveQueue(source: AmqpSource, queue: QueueRow, isStopped: () => boolean): Promise<void> {
-    const { target, ignoresDeliveryLimits } = this.#options;
+    const { target, ignoresDeliveryLimits, note } = this.#options;
+    const label = labelOf(queue);
     // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
     await target.store(queue, Buffer.alloc(0));
     const limit = deliveryLimitOf(queue);
@@ -94,9 +98,12 @@ export class QueueMoves {
     const store: Store = async (body, messages) => {
       await target.store(queue, body);
       this.#moved += messages.length;
-      this.movedAt.set(labelOf(queue), performance.now());
+      this.movedAt.set(label, performance.now());
+      if (this.expiring.has(label) || !messages.some(hasExpiration)) return;
+      this.expiring.add(label);
+      note(`${label}: moved messages have an expiration, and expire here unless a consumer takes them in time`);
     };
-    await moveQueue(source, queue, store, isStopped);
+    await moveQueue(source, queue, store, isStopped, () => this.expiring.has(label));
     if (isLimited) await target.writeTries(queue, failedTries);
   }
 

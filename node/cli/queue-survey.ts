@@ -61,7 +61,9 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
     const { messages, messages_ready: listedReady = 0 } = queue;
     if (count.ready > 0) {
       const left = moves.left.get(label);
-      const obstacle = isPolicyKnown(queue) ? obstacleOf(queue, count) : 'the management API does not show its policy';
+      const obstacle = isPolicyKnown(queue)
+        ? obstacleOf(queue, count, moves.expiring.has(label))
+        : 'the management API does not show its policy';
       if (left !== undefined) survey.left.push(`${label}: ${countOf(count.ready, 'message')}: ${left}`);
       else if (obstacle !== null) survey.pending.push(`${label}: ${countOf(count.ready, 'message')}: ${obstacle}`);
       else survey.waiting.set(queue, count.ready);

@@ -5,6 +5,7 @@
 // Invariant: the mover stops only between two windows, when it holds no message. So only a failure returns messages to their queue.
 
 import { encodeMoved } from '../message/moved.ts';
+import { withoutExpiration } from '../message/properties.ts';
 import type { AmqpSource, Delivery } from './amqp-source.ts';
 import { allowsConsumer, needsConsumer, obstacleOf, type QueueRow } from './queue-rules.ts';
 
@@ -18,19 +19,21 @@ const windowMilliseconds = 4_000;
 /** Resolves when the cluster has stored these messages. `body`: their encoding. */
 export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<void>;
 
-/** Moves messages until the queue has none to give, or `isStopped` returns true. */
+/** Moves messages until the queue has none to give, or `isStopped` returns true. `hasExpirations`: true once a stored message had an expiration. */
 export async function moveQueue(
   source: AmqpSource,
   queue: QueueRow,
   store: Store,
   isStopped: () => boolean,
+  hasExpirations: () => boolean,
 ): Promise<void> {
   // Only the first count tells of other consumers, because a quorum queue counts a cancelled consumer for a moment longer.
   let count = await source.count(queue.name);
-  const isFree = obstacleOf(queue, count) === null;
+  const firstCount = count;
+  const isFree = () => obstacleOf(queue, firstCount, hasExpirations()) === null;
   // A consumer gets no answer for "empty", so it is used only while the counted messages are sure to come.
   let isCountExact = count.consumers === 0;
-  for (let window = 1; isFree && count.ready > 0 && !isStopped(); count = await source.count(queue.name)) {
+  for (let window = 1; isFree() && count.ready > 0 && !isStopped(); count = await source.count(queue.name)) {
     const wanted = Math.min(window, count.ready);
     const startedAt = performance.now();
     if (needsConsumer(queue) || (allowsConsumer(queue) && isCountExact && wanted > 1))
@@ -44,6 +47,8 @@ export async function moveQueue(
   }
   await source.closeChannel();
 }
+
+export const hasExpiration = ({ properties }: Delivery): boolean => withoutExpiration(properties).expiration !== null;
 
 /** Stores and settles the requested messages, and returns their number. */
 async function moveWindow(source: AmqpSource, store: Store): Promise<number> {

@@ -55,11 +55,11 @@ export const needsConsumer = (queue: QueueRow): boolean =>
 /** An auto-delete queue is deleted with its messages when its last consumer goes. */
 export const allowsConsumer = (queue: QueueRow): boolean => queue.auto_delete === false;
 
-/** Returns why no message may be taken from the queue now, or null. */
-export function obstacleOf(queue: QueueRow, { consumers }: QueueCount): string | null {
+/** Returns why no message may be taken from the queue now, or null. `hasExpirations`: a message of the queue had its own `expiration`. */
+export function obstacleOf(queue: QueueRow, { consumers }: QueueCount, hasExpirations: boolean): string | null {
   if (consumers === 0) return null;
   if (hasSingleConsumer(queue)) return 'its single active consumer is connected there: move that consumer';
-  const setting = droppingSettings.find((one) => valuesOf(queue, one).length > 0);
+  const setting = hasExpirations ? 'expiration' : droppingSettings.find((one) => valuesOf(queue, one).length > 0);
   if (setting === undefined) return null;
   return `its consumers are connected there, and without them ${setting} would drop its messages here: move the consumers`;
 }

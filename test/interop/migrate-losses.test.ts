@@ -213,6 +213,19 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await migrate().ended).toMatchObject({ code: 1, out });
   });
 
+  test.concurrent('leaves a queue to its consumers once it has seen a message that expires', async (context) => {
+    const { channel, fill, migrate, countThere } = await prepare('expiration', context);
+    await fill('calls', {}, []);
+    for (const body of numbers(10)) channel.sendToQueue('calls', Buffer.from(body), { expiration: 600_000 });
+    await channel.waitForConfirms();
+    await channel.prefetch(1);
+    await channel.consume('calls', () => {});
+    const { code, out, errors } = await migrate(...shortTimeout).ended;
+    context.expect([code, await countThere('calls')]).toEqual([1, 8]);
+    context.expect(errors).toContain("'calls' in 'expiration': moved messages have an expiration");
+    context.expect(out).toContain("left there: 'calls' in 'expiration': 8 messages: its consumers are connected");
+  });
+
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {
     const { channel, link, http, flags, urlHere, countThere } = await prepare('ledger', context);
     const random = createMemoryRandom(testSeed);

@@ -112,7 +112,7 @@ class Migration {
     const note = (text: string) => this.#noteOnce(text);
     this.#target = new MigrateTarget(here, options.aborting, note, () => this.#import('missing'));
     const ignoresDeliveryLimits = call.given.has('ignore-delivery-limits');
-    this.#moves = new QueueMoves({ ...options, target: this.#target, ignoresDeliveryLimits });
+    this.#moves = new QueueMoves({ ...options, target: this.#target, ignoresDeliveryLimits, note });
   }
 
   async run(): Promise<void> {
