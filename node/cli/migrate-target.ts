@@ -14,11 +14,16 @@ const storeMilliseconds = 60_000;
 /** A batch gets more time for its size, as for a link of 10 kB/s. */
 const storeBytesPerMillisecond = 10;
 const notFound = 404;
+/** The status for a full queue. */
+const tooMany = 429;
 /** Statuses that mean: try again later. */
-const laterStatus = [429, 500, 502, 503, 504];
+const laterStatus = [tooMany, 500, 502, 503, 504];
 
 /** Further tries cannot empty a queue. The message says why. */
 export class QueueLeft extends Error {}
+
+/** Called each time the cluster has no room for a batch. */
+export type OnFull = (reason: string) => void;
 
 export class MigrateTarget {
   readonly #here: Api;
@@ -36,12 +41,12 @@ export class MigrateTarget {
     this.#importMissing = importMissing;
   }
 
-  /** Resolves when the cluster has stored the messages. A repeated request stores nothing twice, because the batch has a name. */
-  async store(queue: QueueRow, body: Buffer): Promise<void> {
+  /** Resolves when the cluster has stored the messages. A repeated request stores nothing twice, because the batch has a name. `onFull` may throw to end the retries. */
+  async store(queue: QueueRow, body: Buffer, onFull?: OnFull): Promise<void> {
     const path = `${pathOf('queues', queue.vhost, queue.name)}/restore`;
     const query = { batch: `${this.#id} ${++this.#batches}` };
     const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
-    const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds });
+    const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onFull);
     if ((await send()).status !== notFound) return;
     // The queue was declared there after the last import, or was deleted here.
     await this.#importMissing();
@@ -67,7 +72,7 @@ export class MigrateTarget {
   }
 
   /** Returns a success or "not found". Throws `QueueLeft` for a refusal. */
-  async #ask(queue: QueueRow, path: string, question: Question): Promise<Answer> {
+  async #ask(queue: QueueRow, path: string, question: Question, onFull?: OnFull): Promise<Answer> {
     for (let wait = retryMilliseconds.first; ; wait = Math.min(2 * wait, retryMilliseconds.most)) {
       this.#signal.throwIfAborted();
       const answer = await this.#here.answer(path, question).catch((error: unknown) => {
@@ -79,6 +84,7 @@ export class MigrateTarget {
       else if (laterStatus.includes(answer.status))
         this.#note(`${labelOf(queue)} waits: ${this.#here.refusalOf(answer)}`);
       else throw new QueueLeft(`this cluster refuses its next message: ${this.#here.refusalOf(answer)}`);
+      if (answer?.status === tooMany) onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
       await sleep(wait, undefined, { signal: this.#signal });
     }
   }

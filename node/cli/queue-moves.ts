@@ -1,6 +1,6 @@
 // Counts and moves the messages of many queues of another broker, a few queues at a time.
 //
-// State owned: the number of moved messages, when each queue last gave some, the queues whose messages expire, and the queues that are left for good.
+// State owned: the number of moved messages, when each queue last gave some, the queues whose messages expire, the moves that wait for room, and the queues that are left for good.
 // Invariant: a queue that could not be counted or moved is returned with its problem, never as empty.
 //
 // A queue with a delivery limit counts a failure for each message in flight when a connection breaks, and drops the message at the limit. AMQP cannot avoid
@@ -18,12 +18,14 @@ import {
 import { hasExpiration, moveQueue, type Store } from '../migration/mover.ts';
 import { deliveryLimitOf, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
-import { type MigrateTarget, QueueLeft } from './migrate-target.ts';
+import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
 
 /** Queues that are moved at the same time. */
 const workers = 4;
 /** Moving pauses after this time, so that new queues, policies and bindings are noticed during a long backlog. */
 const moveMillisecondsMax = 30_000;
+/** The most moves that wait for room. Each keeps a connection and its messages in flight. */
+const blockedMax = 32;
 
 export interface MoveOptions {
   readonly address: SourceAddress;
@@ -48,6 +50,10 @@ export class QueueMoves {
   readonly movedAt = new Map<string, number>();
   /** The labels of the queues that gave a message with its own expiration. */
   readonly expiring = new Set<string>();
+  /** The moves that found their queue full here and continue in the background, by the queue's label. `ended` never rejects. */
+  readonly blocked = new Map<string, { readonly reason: string; readonly ended: Promise<void> }>();
+  /** When a move last failed in the background. */
+  failedAt = 0;
   readonly #options: MoveOptions;
   #moved = 0;
 
@@ -65,6 +71,7 @@ export class QueueMoves {
     const counts = new Map<QueueRow, QueueCount>();
     const problems = await this.#each(queues, 1, this.#options.stopping, async (source, queue) => {
       counts.set(queue, await source.count(queue.name));
+      return false;
     });
     return { counts, problems };
   }
@@ -74,12 +81,37 @@ export class QueueMoves {
     const { stopping, aborting } = this.#options;
     const endAt = performance.now() + moveMillisecondsMax;
     const isStopped = () => stopping.aborted || performance.now() > endAt;
-    return this.#each(queues, workers, aborting, async (source, queue) => {
-      if (!isStopped()) await this.#moveQueue(source, queue, isStopped);
+    return this.#each(
+      queues,
+      workers,
+      aborting,
+      async (source, queue) => !isStopped() && this.#moveUntilBlocked(source, queue, isStopped),
+    );
+  }
+
+  /** Resolves with true if the queue is full here. The move then keeps the connection, because returning its messages would count as a failure. */
+  #moveUntilBlocked(source: AmqpSource, queue: QueueRow, isStopped: () => boolean): Promise<boolean> {
+    const label = labelOf(queue);
+    const fail = (error: unknown) => {
+      this.failedAt = performance.now();
+      this.#options.note(`${label}: ${this.#noteProblem(queue, error)}`);
+    };
+    const release = async () => {
+      await source.close();
+      this.blocked.delete(label);
+    };
+    return new Promise((resolve, reject) => {
+      const moving = this.#moveQueue(source, queue, isStopped, (reason) => {
+        if (this.blocked.has(label)) return;
+        if (this.blocked.size >= blockedMax) throw new QueueLeft(reason);
+        this.blocked.set(label, { reason, ended: moving.catch(fail).then(release) });
+        resolve(true);
+      });
+      moving.then(() => resolve(false), reject);
     });
   }
 
-  async #moveQueue(source: AmqpSource, queue: QueueRow, isStopped: () => boolean): Promise<void> {
+  async #moveQueue(source: AmqpSource, queue: QueueRow, isStopped: () => boolean, onFull: OnFull): Promise<void> {
     const { target, ignoresDeliveryLimits, note } = this.#options;
     const label = labelOf(queue);
     // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
@@ -96,7 +128,7 @@ export class QueueMoves {
     // The try counts as failed until it ends, because a killed command cannot count it afterwards.
     if (isLimited) await target.writeTries(queue, failedTries + 1);
     const store: Store = async (body, messages) => {
-      await target.store(queue, body);
+      await target.store(queue, body, onFull);
       this.#moved += messages.length;
       this.movedAt.set(label, performance.now());
       if (this.expiring.has(label) || !messages.some(hasExpiration)) return;
@@ -107,12 +139,12 @@ export class QueueMoves {
     if (isLimited) await target.writeTries(queue, failedTries);
   }
 
-  /** Runs through the queues with one connection for each worker and virtual host. `signal` destroys the connections. */
+  /** Runs through the queues with one connection for each worker and virtual host. `signal` destroys the connections. `run` resolves with true if it keeps its connection. */
   async #each(
     queues: readonly QueueRow[],
     count: number,
     signal: AbortSignal,
-    run: (source: AmqpSource, queue: QueueRow) => Promise<void>,
+    run: (source: AmqpSource, queue: QueueRow) => Promise<boolean>,
   ): Promise<Problems> {
     const { address, stopping } = this.#options;
     const problems = new Map<QueueRow, string>();
@@ -130,10 +162,9 @@ export class QueueMoves {
         let source: AmqpSource | null = null;
         try {
           source = await (opening ??= openSource(address, vhost, this.name, signal));
-          await run(source, queue);
+          if (await run(source, queue)) opening = null;
         } catch (error) {
-          if (error instanceof QueueLeft) this.left.set(labelOf(queue), error.message);
-          problems.set(queue, this.#explain(queue, error));
+          problems.set(queue, this.#noteProblem(queue, error));
           if (source !== null) await close();
         }
       }
@@ -143,11 +174,13 @@ export class QueueMoves {
     return problems;
   }
 
-  #explain({ vhost }: QueueRow, error: unknown): string {
+  /** Returns the problem as a text, and remembers it if further tries cannot help. */
+  #noteProblem(queue: QueueRow, error: unknown): string {
+    if (error instanceof QueueLeft) this.left.set(labelOf(queue), error.message);
     const { message, code } = error as NodeJS.ErrnoException;
     const { user } = this.#options.address;
     if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode))
-      return `${message}. Over there: rabbitmqctl set_permissions -p ${vhost} ${user} '' '' '.*'`;
+      return `${message}. Over there: rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`;
     return `${message || code}${code === undefined ? '' : '. --from-amqp names another address for AMQP'}`;
   }
 }

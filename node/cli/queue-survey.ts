@@ -59,7 +59,9 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
   for (const [queue, count] of counts) {
     const label = labelOf(queue);
     const { messages, messages_ready: listedReady = 0 } = queue;
-    if (count.ready > 0) {
+    const blocked = moves.blocked.get(label);
+    if (blocked !== undefined) survey.pending.push(`${label}: ${blocked.reason}`);
+    else if (count.ready > 0) {
       const left = moves.left.get(label);
       const obstacle = isPolicyKnown(queue)
         ? obstacleOf(queue, count, moves.expiring.has(label))

@@ -226,6 +226,27 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(out).toContain("left there: 'calls' in 'expiration': 8 messages: its consumers are connected");
   });
 
+  test.concurrent('moves other queues while one is full here, and returns its message only at the end', async (context) => {
+    const { http, fill, migrate, textsHere } = await prepare('full', context);
+    const options = quorum({ 'x-max-length': 2, 'x-overflow': 'reject-publish', 'x-delivery-limit': 3 });
+    await fill('jobs', options, ['a', 'b']);
+    context.expect((await migrate().ended).code).toBe(0);
+    await fill('jobs', options, ['c']);
+    const out = context.expect.stringMatching(/left there: 'jobs' in 'full': .*is full/);
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+
+    // One try is left. The test's own connection keeps the command running.
+    const command = startMigrate(rabbit(), http, ['--vhost', 'full']);
+    context.onTestFinished(() => void command.kill('SIGKILL'));
+    await until(() => command.errors().includes('is full'));
+    await fill('other', {}, ['x']);
+    await until(() => command.out().includes('1 message moved'));
+    context.expect(await textsHere('other')).toEqual(['x']);
+    await askApi(http, 'DELETE', 'queues/full/jobs/contents');
+    await until(() => command.out().includes('2 messages moved'));
+    context.expect(await textsHere('jobs')).toEqual(['c']);
+  });
+
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {
     const { channel, link, http, flags, urlHere, countThere } = await prepare('ledger', context);
     const random = createMemoryRandom(testSeed);

@@ -64,7 +64,7 @@ export const migrate: Programs = {
       return CommandExit.no;
     } finally {
       for (const signal of ['SIGINT', 'SIGTERM'] as const) process.off(signal, stop);
-      there.close();
+      abort();
     }
   },
 };
@@ -101,6 +101,8 @@ class Migration {
   #activeAt = 0;
   /** When messages could last be in flight without being listed: at the start, and at a failed move. */
   #unsureAt = 0;
+  /** The number of moved messages at the end of the last round. */
+  #movedBefore = 0;
   #told = '';
   #toldAt = 0;
 
@@ -116,6 +118,15 @@ class Migration {
   }
 
   async run(): Promise<void> {
+    try {
+      await this.#runRounds();
+    } finally {
+      if (this.#options.stopping.aborted)
+        await Promise.all([...this.#moves.blocked.values()].map(({ ended }) => ended));
+    }
+  }
+
+  async #runRounds(): Promise<void> {
     const { address, ageMilliseconds, stopping } = this.#options;
     await this.#import('missing');
     this.#activeAt = this.#unsureAt = performance.now();
@@ -152,13 +163,14 @@ class Migration {
     // A count that was stopped found fewer messages than there are.
     stopping.throwIfAborted();
     this.#tell(survey, clients);
+    this.#unsureAt = Math.max(this.#unsureAt, this.#moves.failedAt);
     // Older statistics may lack the messages that the connection of a failed try still holds.
     if (startedAt - this.#unsureAt >= ageMilliseconds) await this.#target.resetTries(survey.idle);
     if (!isOnce && clients.length > 0) this.#activeAt = performance.now();
-    const before = this.#moves.moved;
     const pending = [...survey.pending, ...(await this.#move(survey))];
     stopping.throwIfAborted();
-    if (this.#moves.moved > before) this.#activeAt = performance.now();
+    if (this.#moves.moved > this.#movedBefore) this.#activeAt = performance.now();
+    this.#movedBefore = this.#moves.moved;
     const quietMilliseconds = startedAt - Math.max(this.#unsureAt, isOnce ? 0 : this.#activeAt);
     const idleMilliseconds = startedAt - this.#activeAt;
     const isEnd =
@@ -177,7 +189,7 @@ class Migration {
     for (const [queue, problem] of problems) this.#noteOnce(`${labelOf(queue)}: ${problem}`);
     return [...survey.waiting].map(
       ([queue, ready]) =>
-        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? 'the broker delivered none of them'}`,
+        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? this.#moves.blocked.get(labelOf(queue))?.reason ?? 'the broker delivered none of them'}`,
     );
   }
 
@@ -236,7 +248,7 @@ class Migration {
   }
 
   #noteOnce(text: string): void {
-    if (this.#noted.has(text) || this.#options.stopping.aborted) return;
+    if (this.#noted.has(text) || this.#options.stopping.aborted || this.#options.aborting.aborted) return;
     this.#noted.add(text);
     this.#call.printer.note(text);
   }
