@@ -1,11 +1,11 @@
-// This cluster as the target of `warren migrate`: stores batches, and keeps the count of failed tries of queues with a delivery limit.
+// This cluster as the target of `warren migrate`: stores batches, keeps their queues from expiring, and keeps the count of failed tries of queues with a delivery limit.
 //
-// State owned: the number of batches. The count of tries is a global parameter of the cluster, so that it outlasts a killed command.
+// State owned: the number of batches, and the queues that got messages. The count of tries is a global parameter of the cluster, so that it outlasts a killed command.
 
 import { createHash, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../exit-codes.ts';
-import { labelOf, type QueueRow } from '../migration/queue-rules.ts';
+import { expiryOf, labelOf, type QueueRow } from '../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from './api.ts';
 import { CommandError } from './errors.ts';
 
@@ -13,6 +13,10 @@ const retryMilliseconds = { first: 100, most: 3_000 };
 const storeMilliseconds = 60_000;
 /** A batch gets more time for its size, as for a link of 10 kB/s. */
 const storeBytesPerMillisecond = 10;
+/** A queue with `expires` is used this often within that time, and at least once a minute. */
+const usesPerExpiry = 4;
+const useMillisecondsMax = 60_000;
+const created = 201;
 const notFound = 404;
 /** The status for a full queue. */
 const tooMany = 429;
@@ -26,11 +30,16 @@ export class QueueLeft extends Error {}
 export type OnFull = (reason: string) => void;
 
 export class MigrateTarget {
+  /** The labels of the queues that were deleted here after they got messages. */
+  readonly deleted = new Set<string>();
   readonly #here: Api;
   readonly #signal: AbortSignal;
   readonly #note: (text: string) => void;
   readonly #importMissing: () => Promise<unknown>;
   readonly #id = randomUUID();
+  /** The labels of the queues that got messages. */
+  readonly #filled = new Set<string>();
+  readonly #keptAlive = new Set<string>();
   #batches = 0;
 
   /** Requests are repeated until `signal` aborts. `importMissing`: imports the definitions that this cluster lacks. */
@@ -47,10 +56,60 @@ export class MigrateTarget {
     const query = { batch: `${this.#id} ${++this.#batches}` };
     const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
     const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onFull);
-    if ((await send()).status !== notFound) return;
-    // The queue was declared there after the last import, or was deleted here.
-    await this.#importMissing();
-    if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
+    if ((await send()).status === notFound) {
+      // The queue was declared there after the last import, or was deleted here.
+      await this.#importMissing();
+      if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
+    }
+    if (body.length > 0) this.#filled.add(labelOf(queue));
+  }
+
+  /** Updates `deleted`. Call it before each import, which would make such a queue again. */
+  async findDeleted(): Promise<void> {
+    const missing = new Set(this.#filled);
+    if (missing.size === 0) return;
+    const rows = await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: 'name,vhost' });
+    for (const row of rows) missing.delete(labelOf(row));
+    for (const label of missing) this.deleted.add(label);
+  }
+
+  /** Keeps a queue with `expires` from deleting itself, from now until the signal aborts. */
+  async keepAlive(queue: QueueRow): Promise<void> {
+    const label = labelOf(queue);
+    if (this.#keptAlive.has(label)) return;
+    const expiry = await this.#use(queue);
+    if (expiry === null) return;
+    this.#keptAlive.add(label);
+    if (!Number.isFinite(expiry)) return;
+    this.#note(
+      `${label} expires here with its messages after ${expiry / 1000} seconds without use: connect its consumer before this command ends`,
+    );
+    const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
+    const repeat = async () => {
+      do await sleep(pause, undefined, { signal: this.#signal });
+      while ((await this.#use(queue)) !== null);
+    };
+    repeat()
+      .catch((error: Error) => this.#note(`${label} is not kept from expiring: ${error.message}`))
+      .finally(() => this.#keptAlive.delete(label));
+  }
+
+  /** Declares the queue again if it has `expires`, which counts as a use. Returns that time in milliseconds; null: the queue is missing. */
+  async #use(queue: QueueRow): Promise<number | null> {
+    const path = pathOf('queues', queue.vhost, queue.name);
+    const { status, value } = await this.#ask(queue, path, {});
+    if (status === notFound) return null;
+    const own = value as QueueRow & { readonly durable: boolean };
+    const expiry = expiryOf(own);
+    if (!Number.isFinite(expiry)) return expiry;
+    const body = { durable: own.durable, auto_delete: own.auto_delete, arguments: own.arguments };
+    const answer = await this.#here.answer(path, { method: 'PUT', body }).catch(() => null);
+    const label = labelOf(queue);
+    if (answer?.status === created && this.#filled.has(label)) this.deleted.add(label);
+    if (own.auto_delete) this.#note(`${label} is not kept from expiring: only a consumer keeps an auto-delete queue`);
+    else if (answer !== null && answer.status >= 300)
+      this.#note(`${label} is not kept from expiring: ${this.#here.refusalOf(answer)}`);
+    return expiry;
   }
 
   /** Returns how many failed tries may have returned a message that is still in the queue. */

@@ -116,6 +116,7 @@ export class QueueMoves {
     const label = labelOf(queue);
     // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
     await target.store(queue, Buffer.alloc(0));
+    await target.keepAlive(queue);
     const limit = deliveryLimitOf(queue);
     const isLimited = Number.isFinite(limit);
     const failedTries = isLimited ? await target.readTries(queue) : 0;

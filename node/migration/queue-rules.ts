@@ -45,6 +45,9 @@ export function deliveryLimitOf(queue: QueueRow): number {
   return Math.min(...limits.filter((limit) => limit >= 0));
 }
 
+/** Returns after how many milliseconds without use the queue deletes itself. Infinite: never. */
+export const expiryOf = (queue: QueueRow): number => Math.min(...valuesOf(queue, 'expires').map(Number));
+
 /** Returns how many failures the migration may cause for one message. The rest of the limit is for failures that the message had before. */
 export const triesMaxOf = (limit: number): number => Math.ceil(limit / 2);
 

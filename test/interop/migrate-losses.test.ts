@@ -82,7 +82,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       ranked: { maxPriority: 5 },
     };
     for (const [queue, options] of Object.entries(kinds)) await fill(queue, options, numbers(50));
-    context.expect(await migrate().ended).toMatchObject({ code: 0, errors: '' });
+    const errors = context.expect.stringMatching(/^'expiring' in 'kinds' expires here .* 600 seconds .*\n$/);
+    context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     for (const queue of Object.keys(kinds))
       context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);
   });
@@ -245,6 +246,26 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await askApi(http, 'DELETE', 'queues/full/jobs/contents');
     await until(() => command.out().includes('2 messages moved'));
     context.expect(await textsHere('jobs')).toEqual(['c']);
+  });
+
+  test.concurrent('keeps a filled queue from expiring, and ends with 1 if one is deleted here', async (context) => {
+    const { channel, http, fill, migrate, textsHere } = await prepare('expires', context);
+    await askApi(http, 'PUT', 'vhosts/expires', {});
+    await askApi(http, 'PUT', 'policies/expires/brief', { pattern: '^brief', definition: { expires: 6_000 } });
+    for (const queue of ['brief', 'deleted', 'held']) await fill(queue, {}, ['a']);
+    // The command runs until this message is acknowledged.
+    await channel.get('held');
+    const command = migrate('--timeout', '120');
+    await until(() => command.out().includes('2 messages moved'));
+    await askApi(http, 'DELETE', 'queues/expires/deleted');
+    context.expect((await askApi(http, 'PUT', 'queues/expires/brief-unused', { durable: true })).status).toBe(201);
+    await until(async () => (await askApi(http, 'GET', 'queues/expires/brief-unused')).status === 404);
+    context.expect(await textsHere('brief')).toEqual(['a']);
+    channel.ackAll();
+    const { code, errors } = await command.ended;
+    context.expect(code).toBe(1);
+    context.expect(errors).toContain("'brief' in 'expires' expires here");
+    context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
   });
 
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {

@@ -199,6 +199,7 @@ class Migration {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
       const [there, here] = await Promise.all([readDefinitions(this.#there), readDefinitions(this.#here)]);
+      await this.#target.findDeleted();
       const wanted = which === 'new' ? missingDefinitions(there, this.#imported, vhost) : there;
       const missing = missingDefinitions(wanted, here, vhost);
       if (which === 'missing' || hasItems(missing)) {
@@ -262,7 +263,9 @@ class Migration {
     const all = [...left, ...pending, ...streams, ...different];
     if (isJson) printer.json({ moved: this.#moves.moved, left: all });
     else for (const line of all) printer.line(`left there: ${line}`);
+    const deleted = [...this.#target.deleted];
     const reasons = [
+      deleted.length > 0 && `deleted here after messages were moved: ${deleted.join(', ')}`,
       left.length + pending.length > 0 && `${countOf(left.length + pending.length, 'queue')} may still have messages`,
       streams.length > 0 &&
         !given.has('leave-streams') &&
