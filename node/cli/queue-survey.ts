@@ -20,6 +20,8 @@ export interface Survey {
   readonly streams: string[];
   /** Queues without messages and without consumers. */
   readonly idle: QueueRow[];
+  /** The ready messages of all counted queues, also of those that cannot be moved. */
+  ready: number;
 }
 
 /** `staleSince`: the list may still count ready messages that were moved after this time. Infinite: all that it counts must be gone. */
@@ -29,7 +31,7 @@ export async function surveyQueues(
   vhost: string | undefined,
   staleSince: number,
 ): Promise<Survey> {
-  const survey: Survey = { waiting: new Map(), pending: [], left: [], streams: [], idle: [] };
+  const survey: Survey = { waiting: new Map(), pending: [], left: [], streams: [], idle: [], ready: 0 };
   const queues: QueueRow[] = [];
   for (const row of await listQueues(there, vhost)) {
     const { type, exclusive, messages } = row;
@@ -59,6 +61,7 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
   for (const [queue, count] of counts) {
     const label = labelOf(queue);
     const { messages, messages_ready: listedReady = 0 } = queue;
+    survey.ready += count.ready;
     const blocked = moves.blocked.get(label);
     if (blocked !== undefined) survey.pending.push(`${label}: ${blocked.reason}`);
     else if (count.ready > 0) {

@@ -268,6 +268,19 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
   });
 
+  test.concurrent('ends its JSON with the counts and with what is left', async (context) => {
+    const { fill, migrate } = await prepare('json', context);
+    await fill('jobs', {}, ['a']);
+    await fill('strict', quorum({ 'x-delivery-limit': 0 }), ['a', 'b']);
+    const { out } = await migrate('--json').ended;
+    context.expect(JSON.parse(out.slice(out.lastIndexOf('{')))).toEqual({
+      moved: 1,
+      waiting: 2,
+      clients: context.expect.any(Number),
+      left: [context.expect.stringContaining("'strict'")],
+    });
+  });
+
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {
     const { channel, link, http, flags, urlHere, countThere } = await prepare('ledger', context);
     const random = createMemoryRandom(testSeed);

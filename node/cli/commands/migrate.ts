@@ -177,7 +177,7 @@ class Migration {
       pending.length === 0
         ? quietMilliseconds >= ageMilliseconds
         : idleMilliseconds >= Math.max(ageMilliseconds, address.timeoutMilliseconds);
-    if (isEnd) await this.#finish(survey, pending);
+    if (isEnd) await this.#finish(survey, pending, clients.length);
     return isEnd;
   }
 
@@ -226,7 +226,7 @@ class Migration {
   }
 
   /** Prints the progress. `clients` null: unknown. */
-  #tell({ waiting, pending, streams }: Survey, clients: readonly string[] | null): void {
+  #tell({ waiting, pending, streams, ready }: Survey, clients: readonly string[] | null): void {
     const { printer, isJson } = this.#call;
     const messages = this.#moves.moved;
     const left = [...waiting.values()].reduce((sum, ready) => sum + ready, 0);
@@ -244,7 +244,7 @@ class Migration {
     this.#told = text;
     this.#toldAt = now;
     if (isJson)
-      printer.json({ moved: messages, ...(clients === null ? {} : { waiting: left, clients: clients.length }) });
+      printer.json({ moved: messages, ...(clients === null ? {} : { waiting: ready, clients: clients.length }) });
     else printer.line(text);
   }
 
@@ -255,13 +255,13 @@ class Migration {
   }
 
   /** Imports the last definitions, and names all that is left. Throws unless the user's flags accept all of that. */
-  async #finish({ left, streams }: Survey, pending: readonly string[]): Promise<void> {
+  async #finish({ left, streams, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {
     const { given, printer, isJson } = this.#call;
     const { there, here } = await this.#import('missing');
     const { name: login } = await this.#here.read<{ readonly name: string }>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
     const all = [...left, ...pending, ...streams, ...different];
-    if (isJson) printer.json({ moved: this.#moves.moved, left: all });
+    if (isJson) printer.json({ moved: this.#moves.moved, waiting: ready, clients, left: all });
     else for (const line of all) printer.line(`left there: ${line}`);
     const deleted = [...this.#target.deleted];
     const reasons = [
