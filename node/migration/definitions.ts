@@ -23,6 +23,7 @@ const names: Readonly<Record<string, readonly string[]>> = {
 
 /** The fields that two items of one name must share, by section. */
 const contents: Readonly<Record<string, readonly string[]>> = {
+  vhosts: ['default_queue_type'],
   users: ['tags', 'limits', 'password_hash'],
   permissions: ['configure', 'write', 'read'],
   topic_permissions: ['write', 'read'],
@@ -85,6 +86,8 @@ const byName = (definitions: Definitions, section: string): ReadonlyMap<string, 
 function contentOf(item: Item, field: string): unknown {
   const value = item[field];
   if (field === 'tags') return `${value}`.split(',').sort();
+  if (field === 'default_queue_type')
+    return /quorum|stream/.exec(`${value ?? Object(item.metadata)[field]}`)?.[0] ?? 'classic';
   if (field === 'limits') return { ...Object(value) };
   if (field !== 'arguments') return value;
   // Some versions write the default type into the arguments.

@@ -25,6 +25,17 @@ describe('definitions of another broker', () => {
     ]);
   });
 
+  it('differ in the default queue type of a virtual host, which is classic unless it is named', () => {
+    const vhost = (fields: object) => ({ vhosts: [{ name: '/', ...fields }] });
+    const differences = (there: object, here: object) => differentDefinitions(vhost(there), vhost(here), '/', '');
+    expect(differences({ metadata: { default_queue_type: 'quorum' } }, {})).toEqual([
+      "vhosts, name '/': this cluster has other default_queue_type",
+    ]);
+    expect(differences({ metadata: { default_queue_type: 'quorum' } }, { default_queue_type: 'quorum' })).toEqual([]);
+    for (const type of ['classic', 'undefined', 'rabbit_classic_queue'])
+      expect(differences({ metadata: { default_queue_type: type } }, {})).toEqual([]);
+  });
+
   it('differ in the arguments of a queue, but not in their order or the default type', () => {
     const there = queue({ a: 1, b: 2, 'x-queue-type': 'classic' });
     expect(differentDefinitions(there, queue({ b: 2, a: 1 }), undefined, '')).toEqual([]);
