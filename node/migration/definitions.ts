@@ -34,13 +34,18 @@ const contents: Readonly<Record<string, readonly string[]>> = {
   exchanges: ['type', 'durable', 'auto_delete', 'internal', 'arguments'],
 };
 
+/** Global parameters that describe one cluster. An import ignores them. */
+const ownParameters: readonly unknown[] = ['internal_cluster_id', 'cluster_name'];
+
 /** Returns what another broker's definitions have and this cluster lacks. `vhost`: only that virtual host; undefined: all. */
 export function missingDefinitions(there: Definitions, here: Definitions, vhost: string | undefined): Definitions {
   const isWanted = (item: Item) => vhost === undefined || (item.vhost ?? item.name) === vhost;
   return Object.fromEntries(
     Object.entries(there).flatMap(([section, items]) => {
       if (!Array.isArray(items)) return [[section, items]];
-      const wanted = ['users', 'global_parameters'].includes(section) ? items : items.filter(isWanted);
+      const wanted = items.filter((item: Item) =>
+        section === 'global_parameters' ? !ownParameters.includes(item.name) : section === 'users' || isWanted(item),
+      );
       if (names[section] === undefined) return [[section, wanted]];
       const known = byName(here, section);
       return [[section, wanted.filter((item) => !known.has(nameOf(section, item)))]];

@@ -281,6 +281,15 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     });
   });
 
+  test.concurrent('reports volatile queues and exchanges as taken only once', async (context) => {
+    const { channel, fill, migrate } = await prepare('again', context);
+    await fill('jobs', { durable: false }, []);
+    await channel.assertExchange('events', 'topic', { durable: false });
+    await channel.bindQueue('jobs', 'events', '#');
+    const { code, out } = await migrate().ended;
+    context.expect([code, out.match(/^taken: .*/gm)?.at(-1)]).toEqual([0, 'taken: nothing']);
+  });
+
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {
     const { channel, link, http, flags, urlHere, countThere } = await prepare('ledger', context);
     const random = createMemoryRandom(testSeed);

@@ -9,7 +9,7 @@ import { CommandExit } from '../../exit-codes.ts';
 import type { SourceAddress } from '../../migration/amqp-source.ts';
 import { type Definitions, differentDefinitions, hasItems, missingDefinitions } from '../../migration/definitions.ts';
 import { labelOf } from '../../migration/queue-rules.ts';
-import type { Api } from '../api.ts';
+import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
@@ -198,7 +198,10 @@ class Migration {
     const run = async () => {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
-      const [there, here] = await Promise.all([readDefinitions(this.#there), readDefinitions(this.#here)]);
+      const [there, here] = await Promise.all([
+        readDefinitions(this.#there),
+        (which === 'new' ? readDefinitions : readWithVolatile)(this.#here),
+      ]);
       await this.#target.findDeleted();
       const wanted = which === 'new' ? missingDefinitions(there, this.#imported, vhost) : there;
       const missing = missingDefinitions(wanted, here, vhost);
@@ -286,6 +289,18 @@ class Migration {
 }
 
 const readDefinitions = (api: Api) => api.read<Definitions>('/api/definitions');
+
+/** Warren exports only durable objects, but RabbitMQ also exports the others. */
+async function readWithVolatile(here: Api): Promise<Definitions> {
+  const definitions = { ...(await readDefinitions(here)) };
+  const columns =
+    'vhost,name,type,durable,auto_delete,internal,exclusive,arguments,source,destination,destination_type,routing_key';
+  for (const section of ['queues', 'exchanges', 'bindings']) {
+    const rows = await here.read<readonly { readonly exclusive?: boolean }[]>(pathOf(section), { columns });
+    definitions[section] = [...rows.filter(({ exclusive }) => !exclusive), ...(definitions[section] as object[])];
+  }
+  return definitions;
+}
 
 const shownMax = 5;
 
