@@ -1,4 +1,4 @@
-// Finds out what each queue of the other broker still has. Stateless.
+// Finds out what each queue and delayed exchange of the other broker still has. Stateless.
 //
 // AMQP counts only ready messages, and RabbitMQ answers 0 for a quorum queue that does not respond. The management API counts all messages, but some
 // seconds late. Invariant: a queue is empty only if both say so.
@@ -49,6 +49,22 @@ export async function surveyQueues(
   const others = queues.filter((queue) => !isListedWithMessages(queue));
   if (survey.waiting.size === 0) await countQueues(survey, moves, others, staleSince);
   return survey;
+}
+
+/** Returns a line for each of these exchanges that may hold delayed messages. Only Warren counts those, and only for the whole cluster. */
+export async function surveyExchanges(
+  there: Api,
+  exchanges: readonly QueueRow[],
+  vhost: string | undefined,
+): Promise<readonly string[]> {
+  const delaying = exchanges.filter((one) => one.type === 'x-delayed-message' && one.vhost === (vhost ?? one.vhost));
+  if (delaying.length === 0) return [];
+  const overview = await there.read<{ readonly queue_totals?: { readonly messages_delayed?: number } }>(
+    '/api/overview',
+  );
+  const delayed = overview.queue_totals?.messages_delayed ?? 0;
+  if (delayed === 0) return [];
+  return delaying.map((one) => `exchange ${labelOf(one)}: may hold delayed messages: the cluster has ${delayed}`);
 }
 
 const uncounted = 'the management API has no count for it: check that the queue is running';

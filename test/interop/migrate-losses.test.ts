@@ -43,6 +43,7 @@ async function openHalfOpenLink(upstream: string, bytesMax: number) {
 describe.skipIf(isRabbitMissing())('warren migrate', () => {
   const rabbit = useRabbit();
   const cluster = useCluster({ nodes: 1, settings: { 'amqp.message.bytes.max': '4MiB' } });
+  const other = useCluster({ nodes: 1 });
 
   async function prepare(vhost: string, { onTestFinished }: TestContext) {
     await askApi(rabbit(), 'PUT', `vhosts/${vhost}`, {});
@@ -288,6 +289,22 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.bindQueue('jobs', 'events', '#');
     const { code, out } = await migrate().ended;
     context.expect([code, out.match(/^taken: .*/gm)?.at(-1)]).toEqual([0, 'taken: nothing']);
+  });
+
+  test.concurrent('ends with 1 while a delayed exchange of another Warren holds a message', async (context) => {
+    const { http, url } = other().nodes[0]!;
+    await askApi(http, 'PUT', 'vhosts/delayed', {});
+    await askApi(http, 'PUT', 'permissions/delayed/guest', { configure: '.*', write: '.*', read: '.*' });
+    const connection = await connect(new URL('delayed', url).href);
+    const channel = await connection.createConfirmChannel();
+    await channel.assertExchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } });
+    channel.publish('later', '', Buffer.from('a'), { persistent: true, headers: { 'x-delay': 3_600_000 } });
+    await channel.waitForConfirms();
+    await connection.close();
+    await until(async () => Object((await askApi(http, 'GET', 'overview')).value.queue_totals).messages_delayed === 1);
+    const command = startMigrate(http, cluster().nodes[0]!.http, ['--vhost', 'delayed', ...shortTimeout]);
+    const out = context.expect.stringContaining("left there: exchange 'later' in 'delayed': may hold delayed messages");
+    context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../../exit-codes.ts';
 import type { SourceAddress } from '../../migration/amqp-source.ts';
 import { type Definitions, differentDefinitions, hasItems, missingDefinitions } from '../../migration/definitions.ts';
-import { labelOf } from '../../migration/queue-rules.ts';
+import { labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
@@ -16,7 +16,7 @@ import { counted, countOf } from '../format.ts';
 import { MigrateTarget } from '../migrate-target.ts';
 import { openOther } from '../other-broker.ts';
 import { QueueMoves } from '../queue-moves.ts';
-import { type Survey, surveyQueues } from '../queue-survey.ts';
+import { type Survey, surveyExchanges, surveyQueues } from '../queue-survey.ts';
 import { importDefinitions, printImported } from './definitions.ts';
 
 /** The pause after a round, as a share of the age of statistics. */
@@ -158,7 +158,11 @@ class Migration {
       await this.#import('new').catch(() => this.#import('missing'));
     const startedAt = performance.now();
     const staleSince = isOnce ? startedAt - ageMilliseconds : Number.POSITIVE_INFINITY;
-    const survey = await surveyQueues(this.#there, this.#moves, given.text('vhost'), staleSince);
+    const vhost = given.text('vhost');
+    // Exchanges come first, because a message that becomes due moves from its exchange to a queue.
+    const delayed = await surveyExchanges(this.#there, (this.#imported.exchanges ?? []) as QueueRow[], vhost);
+    const survey = await surveyQueues(this.#there, this.#moves, vhost, staleSince);
+    survey.pending.push(...delayed);
     const clients = await this.#clients();
     // A count that was stopped found fewer messages than there are.
     stopping.throwIfAborted();
