@@ -19,7 +19,9 @@ export const otherFlags: Flags = {
 };
 
 export const endFlags: Flags = {
-  once: { about: 'ends when no message waits, even if clients are still connected' },
+  once: {
+    about: 'ends when no message waits, even if clients are still connected; a steady publisher keeps it running',
+  },
   'skip-unsupported': { about: 'leaves out what Warren does not have, and accepts definitions that differ here' },
   'leave-streams': { about: 'accepts that the records of streams stay there' },
   'ignore-delivery-limits': {
