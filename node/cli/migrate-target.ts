@@ -5,7 +5,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../exit-codes.ts';
-import { expiryOf, labelOf, type QueueRow } from '../migration/queue-rules.ts';
+import { expiryOf, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from './api.ts';
 import { CommandError } from './errors.ts';
 
@@ -35,19 +35,24 @@ export class MigrateTarget {
   readonly #here: Api;
   readonly #signal: AbortSignal;
   readonly #note: (text: string) => void;
-  readonly #importMissing: () => Promise<unknown>;
+  readonly #importQueue: (queue: QueueRow) => Promise<void>;
   readonly #id = randomUUID();
   /** The labels of the queues that got messages. */
   readonly #filled = new Set<string>();
   readonly #keptAlive = new Set<string>();
   #batches = 0;
 
-  /** Requests are repeated until `signal` aborts. `importMissing`: imports the definitions that this cluster lacks. */
-  constructor(here: Api, signal: AbortSignal, note: (text: string) => void, importMissing: () => Promise<unknown>) {
+  /** Requests are repeated until `signal` aborts. `importQueue`: imports a queue that this cluster lacks. */
+  constructor(
+    here: Api,
+    signal: AbortSignal,
+    note: (text: string) => void,
+    importQueue: (queue: QueueRow) => Promise<void>,
+  ) {
     this.#here = here;
     this.#signal = signal;
     this.#note = note;
-    this.#importMissing = importMissing;
+    this.#importQueue = importQueue;
   }
 
   /** Resolves when the cluster has stored the messages. A repeated request stores nothing twice, because the batch has a name. `onFull` may throw to end the retries. */
@@ -58,18 +63,26 @@ export class MigrateTarget {
     const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onFull);
     if ((await send()).status === notFound) {
       // The queue was declared there after the last import, or was deleted here.
-      await this.#importMissing();
+      await this.#importQueue(queue);
       if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
     }
     if (body.length > 0) this.#filled.add(labelOf(queue));
   }
 
-  /** Updates `deleted`. Call it before each import, which would make such a queue again. */
-  async findDeleted(): Promise<void> {
+  /**
+   * Updates `deleted`, and keeps those of the other broker's queues alive that have messages here: an earlier run may have moved them. Call it before each
+   * import, which could make a deleted queue again.
+   */
+  async watchQueues(there: readonly QueueRow[]): Promise<void> {
     const missing = new Set(this.#filled);
-    if (missing.size === 0) return;
-    const rows = await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: 'name,vhost' });
-    for (const row of rows) missing.delete(labelOf(row));
+    const moved = new Set(there.map(labelOf));
+    for (const row of await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: queueColumns })) {
+      const label = labelOf(row);
+      missing.delete(label);
+      if (!moved.has(label) || row.messages === 0 || !Number.isFinite(expiryOf(row))) continue;
+      this.#filled.add(label);
+      await this.keepAlive(row);
+    }
     for (const label of missing) this.deleted.add(label);
   }
 
@@ -78,9 +91,8 @@ export class MigrateTarget {
     const label = labelOf(queue);
     if (this.#keptAlive.has(label)) return;
     const expiry = await this.#use(queue);
-    if (expiry === null) return;
+    if (expiry === null || !Number.isFinite(expiry) || this.#keptAlive.has(label)) return;
     this.#keptAlive.add(label);
-    if (!Number.isFinite(expiry)) return;
     this.#note(
       `${label} expires here with its messages after ${expiry / 1000} seconds without use: connect its consumer before this command ends`,
     );

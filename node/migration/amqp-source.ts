@@ -118,6 +118,8 @@ export class AmqpSource {
   #consumerCount = 0;
   /** The highest settled tag whose acknowledgement is not sent yet; 0: none. */
   #settledTag = 0;
+  /** Runs while an acknowledgement is held back. */
+  #holding: NodeJS.Timeout | undefined;
 
   constructor(socket: Socket, address: SourceAddress) {
     this.#socket = socket;
@@ -218,6 +220,8 @@ export class AmqpSource {
     this.#settledTag = tag;
     // A consumer would get further messages for an acknowledgement.
     if (this.#consumer === null || this.#consumer.isCancelling) this.#acknowledge();
+    // The rest of the window may never be taken, and stored messages must not return with it.
+    else this.#holding ??= setTimeout(() => this.#cancel(), this.#address.timeoutMilliseconds * idleShare).unref();
   }
 
   /** Stops reading the queue. */
@@ -246,6 +250,8 @@ export class AmqpSource {
   }
 
   #acknowledge(): void {
+    clearTimeout(this.#holding);
+    this.#holding = undefined;
     if (this.#settledTag > 0) this.#send(1, { kind: 'basic.ack', deliveryTag: this.#settledTag, multiple: true });
     this.#settledTag = 0;
   }

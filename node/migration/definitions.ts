@@ -2,6 +2,7 @@
 // been changed since an earlier run. PURE.
 
 import { isDeepStrictEqual } from 'node:util';
+import type { QueueRow } from './queue-rules.ts';
 
 type Item = Readonly<Record<string, unknown>>;
 export type Definitions = Readonly<Record<string, unknown>>;
@@ -53,7 +54,7 @@ export function missingDefinitions(there: Definitions, here: Definitions, vhost:
   );
 }
 
-/** Describes the items that both brokers have with different contents. `login`: a user who was made here, and so has a password of its own. */
+/** Describes the items that this cluster lacks, or has with other contents. `login`: a user who was made here, and so has a password of its own. */
 export function differentDefinitions(
   there: Definitions,
   here: Definitions,
@@ -61,20 +62,30 @@ export function differentDefinitions(
   login: string,
 ): readonly string[] {
   const wanted = missingDefinitions(there, {}, vhost);
-  return Object.entries(contents).flatMap(([section, fields]) => {
+  return Object.keys(names).flatMap((section) => {
+    const fields = contents[section] ?? [];
     const known = byName(here, section);
     return itemsOf(wanted, section).flatMap((item) => {
       const own = known.get(nameOf(section, item));
-      if (own === undefined) return [];
+      const name = names[section]!.map((field) => `${field} ${shown(item[field])}`).join(', ');
+      if (own === undefined) return [`${section}, ${name}: this cluster lacks it`];
       // Hashes of different algorithms say nothing about the passwords.
       const hasOwnPassword = item.name === login || item.hashing_algorithm !== own.hashing_algorithm;
       const different = fields
         .filter((field) => field !== 'password_hash' || !hasOwnPassword)
         .filter((field) => !isDeepStrictEqual(contentOf(item, field), contentOf(own, field)));
-      const name = names[section]!.map((field) => `${field} '${item[field]}'`).join(', ');
       return different.length === 0 ? [] : [`${section}, ${name}: this cluster has other ${different.join(', ')}`];
     });
   });
+}
+
+const shown = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : `'${value}'`);
+
+/** Returns the definitions without a queue and the bindings to it. */
+export function withoutQueue(definitions: Definitions, { vhost, name }: Pick<QueueRow, 'vhost' | 'name'>): Definitions {
+  const others = (section: string, field: string) =>
+    itemsOf(definitions, section).filter((item) => item.vhost !== vhost || item[field] !== name);
+  return { ...definitions, queues: others('queues', 'name'), bindings: others('bindings', 'destination') };
 }
 
 export const hasItems = (definitions: Definitions): boolean =>

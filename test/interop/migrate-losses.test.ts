@@ -266,7 +266,48 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { code, errors } = await command.ended;
     context.expect(code).toBe(1);
     context.expect(errors).toContain("'brief' in 'expires' expires here");
-    context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
+    context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires';");
+  });
+
+  test.concurrent('keeps a queue from expiring that an earlier run has filled', async (context) => {
+    const { http, fill, migrate } = await prepare('restart', context);
+    await fill('brief', { expires: 600_000 }, ['a']);
+    await migrate().ended;
+    await until(async () => (await askApi(http, 'GET', 'queues/restart/brief')).value.messages === 1);
+    context.expect((await migrate().ended).errors).toContain("'brief' in 'restart' expires here");
+  });
+
+  test.concurrent('names a policy that was deleted here meanwhile, and does not bring it back', async (context) => {
+    const { channel, http, fill, migrate } = await prepare('undone', context);
+    await askApi(rabbit(), 'PUT', 'policies/undone/short', { pattern: '^jobs', definition: { 'max-length': 5 } });
+    for (const queue of ['jobs', 'held']) await fill(queue, {}, ['a']);
+    // The command runs until this message is acknowledged.
+    await channel.get('held');
+    const command = migrate('--timeout', '120');
+    await until(() => command.out().includes('1 message moved'));
+    await askApi(http, 'DELETE', 'policies/undone/short');
+    // A queue that is missing here is made again, alone.
+    await fill('late', {}, ['b']);
+    await until(() => command.out().includes('2 messages moved'));
+    channel.ackAll();
+    const out = context.expect.stringContaining(
+      "left there: policies, vhost 'undone', name 'short': this cluster lacks it",
+    );
+    context.expect(await command.ended).toMatchObject({ code: 1, out });
+    context.expect((await askApi(http, 'GET', 'policies/undone/short')).status).toBe(404);
+  });
+
+  test.concurrent('acknowledges what it has stored before it leaves a full queue', async (context) => {
+    const { fill, migrate, countThere, urlHere } = await prepare('large', context);
+    // The last window has more bytes than the command reads ahead, and the queue is full in the middle of it.
+    const options = { arguments: { 'x-max-length': 1_100, 'x-overflow': 'reject-publish' } };
+    await fill('jobs', options, numbers(500));
+    await migrate().ended;
+    await fill('jobs', options, [...numbers(511), ...new Array(512).fill(Buffer.alloc(80_000))]);
+    context.expect((await migrate(...shortTimeout).ended).code).toBe(1);
+    const moved = (await drain(urlHere, 'jobs')).length - 500;
+    await until(async () => (await countThere('jobs')) > 0);
+    context.expect(moved + (await countThere('jobs'))).toBe(1_023);
   });
 
   test.concurrent('ends its JSON with the counts and with what is left', async (context) => {
@@ -287,8 +328,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('jobs', { durable: false }, []);
     await channel.assertExchange('events', 'topic', { durable: false });
     await channel.bindQueue('jobs', 'events', '#');
+    await migrate().ended;
     const { code, out } = await migrate().ended;
-    context.expect([code, out.match(/^taken: .*/gm)?.at(-1)]).toEqual([0, 'taken: nothing']);
+    context.expect([code, out.match(/^taken: .*/gm)]).toEqual([0, ['taken: nothing']]);
   });
 
   test.concurrent('ends with 1 while a delayed exchange of another Warren holds a message', async (context) => {

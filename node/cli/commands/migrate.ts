@@ -7,7 +7,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../../exit-codes.ts';
 import type { SourceAddress } from '../../migration/amqp-source.ts';
-import { type Definitions, differentDefinitions, hasItems, missingDefinitions } from '../../migration/definitions.ts';
+import {
+  type Definitions,
+  differentDefinitions,
+  hasItems,
+  missingDefinitions,
+  withoutQueue,
+} from '../../migration/definitions.ts';
 import { labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
@@ -112,7 +118,7 @@ class Migration {
     this.#there = there;
     this.#options = options;
     const note = (text: string) => this.#noteOnce(text);
-    this.#target = new MigrateTarget(here, options.aborting, note, () => this.#import('missing'));
+    this.#target = new MigrateTarget(here, options.aborting, note, (queue) => this.#import(queue));
     const ignoresDeliveryLimits = call.given.has('ignore-delivery-limits');
     this.#moves = new QueueMoves({ ...options, target: this.#target, ignoresDeliveryLimits, note });
   }
@@ -153,9 +159,7 @@ class Migration {
     const { given } = this.#call;
     const isOnce = given.has('once');
     stopping.throwIfAborted();
-    // A new item may need one that was deleted here.
-    if (performance.now() - this.#importedAt > ageMilliseconds)
-      await this.#import('new').catch(() => this.#import('missing'));
+    if (performance.now() - this.#importedAt > ageMilliseconds) await this.#importNew();
     const startedAt = performance.now();
     const staleSince = isOnce ? startedAt - ageMilliseconds : Number.POSITIVE_INFINITY;
     const vhost = given.text('vhost');
@@ -197,18 +201,29 @@ class Migration {
     );
   }
 
-  /** Imports what this cluster lacks, one import at a time. `new`: only what was made there since the last import, so items that were deleted here stay so. */
-  #import(which: 'missing' | 'new'): Promise<{ readonly there: Definitions; readonly here: Definitions }> {
+  /** A new item may need one that was deleted here. That stops no move: the end names both. */
+  async #importNew(): Promise<void> {
+    try {
+      await this.#import('new');
+    } catch (error) {
+      if (!(error instanceof CommandError) || error.exitCode === CommandExit.noAnswer) throw error;
+      this.#importedAt = performance.now();
+      this.#noteOnce(error.message);
+    }
+  }
+
+  /**
+   * Imports what this cluster lacks, one import at a time. `new`: only what was made there since the last import, so items that were deleted here stay so.
+   * A queue: the same, and that queue with its bindings.
+   */
+  #import(which: 'missing' | 'new' | QueueRow): Promise<void> {
     const run = async () => {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
-      const [there, here] = await Promise.all([
-        readDefinitions(this.#there),
-        (which === 'new' ? readDefinitions : readWithVolatile)(this.#here),
-      ]);
-      await this.#target.findDeleted();
-      const wanted = which === 'new' ? missingDefinitions(there, this.#imported, vhost) : there;
-      const missing = missingDefinitions(wanted, here, vhost);
+      const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
+      await this.#target.watchQueues((missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[]);
+      const known = which === 'missing' ? {} : which === 'new' ? this.#imported : withoutQueue(this.#imported, which);
+      const missing = missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
       if (which === 'missing' || hasItems(missing)) {
         const taken = await importDefinitions(this.#here, '/api/definitions', missing, given.has('skip-unsupported'));
         if (isJson) printer.json(taken);
@@ -216,7 +231,6 @@ class Migration {
       }
       this.#imported = there;
       this.#importedAt = performance.now();
-      return { there, here };
     };
     const importing = this.#importing.then(run, run);
     this.#importing = importing;
@@ -264,7 +278,8 @@ class Migration {
   /** Imports the last definitions, and names all that is left. Throws unless the user's flags accept all of that. */
   async #finish({ left, streams, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {
     const { given, printer, isJson } = this.#call;
-    const { there, here } = await this.#import('missing');
+    await this.#importNew();
+    const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
     const { name: login } = await this.#here.read<{ readonly name: string }>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
     const all = [...left, ...pending, ...streams, ...different];
