@@ -1,4 +1,6 @@
 // The replicas that a node which has joined still waits for. Until it has them, the next node of a rollout must not stop. Pure.
+//
+// State owned: since when the node has waited for nothing.
 
 import type { ClusterStatus } from '../../cluster/index.ts';
 
@@ -8,7 +10,24 @@ type Status = Pick<ClusterStatus, 'node' | 'placements' | 'replicasWanted'> & {
   readonly zones: Pick<ClusterStatus['zones'], 'low'>;
 };
 
-/** Returns what the node waits for, or null. Replicas that cannot come now do not count: the node would never be ready. */
+/** The metadata's leader plans the next moves within this time. */
+const calmMilliseconds = 2_000;
+
+export class NewNode {
+  #calmSince: number | null = null;
+  #isSettled = false;
+
+  /** Returns what the node waits for, or null. It stays ready when further replicas come later, because its clients are served meanwhile. */
+  awaits(status: Status, now: number): string | null {
+    if (this.#isSettled) return null;
+    const awaited = awaitedReplicas(status);
+    this.#calmSince = awaited === null ? (this.#calmSince ?? now) : null;
+    this.#isSettled = this.#calmSince !== null && now - this.#calmSince >= calmMilliseconds;
+    return this.#isSettled ? null : (awaited ?? 'this node is new, and waits for the plan of its replicas');
+  }
+}
+
+/** Returns what the node waits for now, or null. Replicas that cannot come now do not count: the node would never be ready. */
 export function awaitedReplicas({
   node,
   nodes,
@@ -30,6 +49,10 @@ export function awaitedReplicas({
   });
   if (awaited.length > 0)
     return `this node is new, and ${awaited.length} of ${placements.length} shards wait for a replica`;
+  // The next move may be one to this node.
+  const isUp = (number: number) => nodes.some((one) => one.node === number && one.up);
+  if (takesReplicas && placements.some(({ target, leader }) => leader !== 0 && target?.every(isUp) === true))
+    return 'this node is new, and replicas are still moving';
   // The lost node votes on the metadata until it has left.
   const canLeave = takesReplicas && placements.every(({ leader }) => leader !== 0);
   return canLeave && nodes.some((one) => isLost(one.node))

@@ -61,7 +61,7 @@ import { type Measures, ProcessWatch } from '../statistics/measures.ts';
 import type { OwnProcesses } from '../statistics/process-conditions.ts';
 import { createStatistics, type Statistics } from '../statistics/wiring.ts';
 import { readVersion } from '../version.ts';
-import { awaitedReplicas } from './awaited-replicas.ts';
+import { NewNode } from './awaited-replicas.ts';
 import { type Identity, storeFolder } from './data-folder.ts';
 import { doorAddresses } from './door-address.ts';
 import { readPort } from './listen-check.ts';
@@ -85,7 +85,7 @@ class Parts implements NodeParts {
   readonly #doors: OpenDoors;
   readonly #bulkhead: Bulkhead;
   #cluster: Awaited<ReturnType<typeof openCluster>> | null = null;
-  #hasItsReplicas = false;
+  readonly #newNode = new NewNode();
   #broker: Broker | null = null;
   #access: HttpAccess | null = null;
   #management: Management | null = null;
@@ -397,11 +397,9 @@ class Parts implements NodeParts {
     };
   }
 
-  /** A node that has been ready stays so when further replicas come, because its clients are served meanwhile. */
   #awaited(status: ClusterStatus): { readonly awaits?: string } {
-    if (this.#hasItsReplicas || this.#context.config.join === null || !status.ready) return {};
-    const awaits = awaitedReplicas(status);
-    this.#hasItsReplicas = awaits === null;
+    const hasJoined = this.#context.config.settings['cluster.join'].length > 0;
+    const awaits = hasJoined && status.ready ? this.#newNode.awaits(status, this.#ports.clock.now()) : null;
     return awaits === null ? {} : { awaits };
   }
 

@@ -83,7 +83,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       object: cluster,
       text: 'The cluster has no majority of its nodes: nothing can be declared, and publishes wait',
       cause: `${causeOfLoss(down.length, nodesDown.length, members.size)} cannot be reached from ${name}`,
-      hint: network,
+      hint: `if the log of ${name} says that its folder is an old copy, let a new node replace it. Otherwise ${network}`,
     });
   const stuck = placements.filter(({ voters }) => voters.filter(isUp).length * 2 <= voters.length);
   if (stuck.length > 0)

@@ -1,7 +1,7 @@
 // When a node that has joined is ready.
 
 import { expect, test } from 'vitest';
-import { awaitedReplicas } from '../../node/process/awaited-replicas.ts';
+import { awaitedReplicas, NewNode } from '../../node/process/awaited-replicas.ts';
 import { healthOf, readinessOf } from '../../node/process/status.ts';
 
 type Status = Parameters<typeof awaitedReplicas>[0];
@@ -23,6 +23,11 @@ test.each<[string, Partial<Status>, string | null]>([
   ['for moves that have begun, and those that will', {}, '2 of 3 shards'],
   ['until it is a member', { nodes: [member(4, { state: 'joining' })], placements: [] }, 'joining'],
   ['until the lost node has left', { placements: [shard([1, 2, 4])] }, 'has not left'],
+  [
+    'while others move',
+    { nodes: [1, 2, 3, 4, 5].map(member), placements: [shard([1, 2, 3], [1, 2, 5])] },
+    'still moving',
+  ],
   ['for a third copy', { placements: [shard([1, 2])] }, '1 of 1 shards'],
   ['not for whole shards of other nodes', { nodes: [1, 2, 3, 4].map(member), placements: unplanned }, null],
   ['not for a shard without a majority', { placements: [shard([1, 2, 3], [1, 2, 4], 0)] }, null],
@@ -40,4 +45,18 @@ test('a node that waits is not ready, and its health says why', () => {
   const status = { ready: true, groups: [], awaits: 'why' };
   expect(readinessOf('running', status)).toEqual({ status: 'unavailable', reasons: ['why'] });
   expect(healthOf('running', status)).toEqual({ status: 'ok', reasons: [], warnings: ['why'] });
+});
+
+test('a new node is ready once no move has been planned for a moment, and stays so', () => {
+  const calm = { ...replacing, nodes: [1, 2, 3, 4].map(member), placements: unplanned };
+  const moving = { ...calm, placements: [shard([1, 2, 3], [1, 2, 4])] };
+  const node = new NewNode();
+  const looks = [
+    [calm, 0],
+    [moving, 500],
+    [calm, 9_000],
+    [calm, 11_000],
+    [moving, 12_000],
+  ] as const;
+  expect(looks.map(([status, now]) => node.awaits(status, now) === null)).toEqual([false, false, false, true, true]);
 });

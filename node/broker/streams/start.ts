@@ -6,6 +6,9 @@
 import { type QueueRecord, type StreamStart, type StreamStatus, streamBounds } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 
+/** A full table forgets its oldest name, whether or not that reader has acknowledged records. So readers that only begin may fill a small part of it. */
+const firstPlacesMax = streamBounds.placesMax / 8;
+
 interface Wish {
   readonly start: StreamStart;
   /** The name under which the stream keeps the place; null: none. */
@@ -35,8 +38,7 @@ export function findStart(
   };
   const begin = (status: StreamStatus) => {
     const from = offsetOf(start, status);
-    // A further name would replace that of a reader who has acknowledged records.
-    if (Object.keys(status.places).length >= streamBounds.placesMax) return done(from);
+    if (Object.keys(status.places).length >= firstPlacesMax) return done(from);
     if (typeof from !== 'number') return findTime(from);
     // The stream keeps no place beyond its end: such a reader names its offset again.
     if (from > status.next) done(from);

@@ -329,11 +329,13 @@ describe('a reader with a name', () => {
     await withRecords(speaker, ['a', 'b']);
     const { cluster } = world.cluster.node(1);
     const { shard, uid } = cluster.metadata.queue('/', 's')!;
-    for (let number = 0; number < 1_024; number++) cluster.storeStreamPlace(shard, uid, `reader ${number}`, 1);
+    for (let number = 0; number < 1_000; number++) cluster.storeStreamPlace(shard, uid, `reader ${number}`, 1);
     await world.run(2_500);
     const tracked = { 'x-stream-automatic-offset-tracking': true };
-    const [newcomer, oldest] = [world.connect(), world.connect()];
-    await newcomer.send(qos(5), consume('s', tracked));
+    const named = (_: unknown, number: number) =>
+      consume('s', tracked, { consumerTag: `new ${number}` } as Partial<Method>);
+    await Promise.all(Array.from({ length: 40 }, named).map((method) => world.connect().send(qos(5), method)));
+    const oldest = world.connect();
     await oldest.send(qos(5), consume('s', tracked, { consumerTag: 'reader 0' } as Partial<Method>));
     await world.run(100);
     expect(oldest.bodies()).toEqual(['b']);
