@@ -35,24 +35,19 @@ export class MigrateTarget {
   readonly #here: Api;
   readonly #signal: AbortSignal;
   readonly #note: (text: string) => void;
-  readonly #importQueue: (queue: QueueRow) => Promise<void>;
+  readonly #importMissing: () => Promise<void>;
   readonly #id = randomUUID();
   /** The labels of the queues that got messages. */
   readonly #filled = new Set<string>();
   readonly #keptAlive = new Set<string>();
   #batches = 0;
 
-  /** Requests are repeated until `signal` aborts. `importQueue`: imports a queue that this cluster lacks. */
-  constructor(
-    here: Api,
-    signal: AbortSignal,
-    note: (text: string) => void,
-    importQueue: (queue: QueueRow) => Promise<void>,
-  ) {
+  /** Requests are repeated until `signal` aborts. `importMissing`: imports the queues that this cluster lacks. */
+  constructor(here: Api, signal: AbortSignal, note: (text: string) => void, importMissing: () => Promise<void>) {
     this.#here = here;
     this.#signal = signal;
     this.#note = note;
-    this.#importQueue = importQueue;
+    this.#importMissing = importMissing;
   }
 
   /** Resolves when the cluster has stored the messages. A repeated request stores nothing twice, because the batch has a name. `onFull` may throw to end the retries. */
@@ -63,7 +58,7 @@ export class MigrateTarget {
     const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onFull);
     if ((await send()).status === notFound) {
       // The queue was declared there after the last import, or was deleted here.
-      await this.#importQueue(queue);
+      await this.#importMissing();
       if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
     }
     if (body.length > 0) this.#filled.add(labelOf(queue));
@@ -79,9 +74,7 @@ export class MigrateTarget {
     for (const row of await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: queueColumns })) {
       const label = labelOf(row);
       missing.delete(label);
-      if (!moved.has(label) || row.messages === 0 || !Number.isFinite(expiryOf(row))) continue;
-      this.#filled.add(label);
-      await this.keepAlive(row);
+      if (moved.has(label) && row.messages !== 0 && Number.isFinite(expiryOf(row))) await this.keepAlive(row);
     }
     for (const label of missing) this.deleted.add(label);
   }

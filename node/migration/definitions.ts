@@ -2,7 +2,6 @@
 // been changed since an earlier run. PURE.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { QueueRow } from './queue-rules.ts';
 
 type Item = Readonly<Record<string, unknown>>;
 export type Definitions = Readonly<Record<string, unknown>>;
@@ -68,7 +67,7 @@ export function differentDefinitions(
     return itemsOf(wanted, section).flatMap((item) => {
       const own = known.get(nameOf(section, item));
       const name = names[section]!.map((field) => `${field} ${shown(item[field])}`).join(', ');
-      if (own === undefined) return [`${section}, ${name}: this cluster lacks it`];
+      if (own === undefined) return limitsNothing(item) ? [] : [`${section}, ${name}: this cluster lacks it`];
       // Hashes of different algorithms say nothing about the passwords.
       const hasOwnPassword = item.name === login || item.hashing_algorithm !== own.hashing_algorithm;
       const different = fields
@@ -81,11 +80,19 @@ export function differentDefinitions(
 
 const shown = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : `'${value}'`);
 
-/** Returns the definitions without a queue and the bindings to it. */
-export function withoutQueue(definitions: Definitions, { vhost, name }: Pick<QueueRow, 'vhost' | 'name'>): Definitions {
-  const others = (section: string, field: string) =>
-    itemsOf(definitions, section).filter((item) => item.vhost !== vhost || item[field] !== name);
-  return { ...definitions, queues: others('queues', 'name'), bindings: others('bindings', 'destination') };
+/** Returns the imported definitions without the queues and exchanges that this cluster no longer has, and without their bindings. */
+export function withoutVanished(imported: Definitions, here: Definitions): Definitions {
+  const lacking = missingDefinitions(imported, here, undefined);
+  const [queues, exchanges] = [byName(lacking, 'queues'), byName(lacking, 'exchanges')];
+  const isGone = (section: 'queues' | 'exchanges', vhost: unknown, name: unknown) =>
+    (section === 'queues' ? queues : exchanges).has(nameOf(section, { vhost, name }));
+  const kept = (section: 'queues' | 'exchanges') =>
+    itemsOf(imported, section).filter(({ vhost, name }) => !isGone(section, vhost, name));
+  const bindings = itemsOf(imported, 'bindings').filter(
+    ({ vhost, source, destination, destination_type: type }) =>
+      !isGone('exchanges', vhost, source) && !isGone(type === 'queue' ? 'queues' : 'exchanges', vhost, destination),
+  );
+  return { ...imported, queues: kept('queues'), exchanges: kept('exchanges'), bindings };
 }
 
 export const hasItems = (definitions: Definitions): boolean =>
@@ -93,7 +100,21 @@ export const hasItems = (definitions: Definitions): boolean =>
 
 const itemsOf = (definitions: Definitions, section: string) => (definitions[section] ?? []) as readonly Item[];
 
-const nameOf = (section: string, item: Item): string => JSON.stringify(names[section]!.map((field) => item[field]));
+const nameOf = (section: string, item: Item): string =>
+  JSON.stringify(
+    names[section]!.map((field) => item[field]),
+    withSortedKeys,
+  );
+
+/** Brokers keep the arguments of a binding in different orders. */
+const withSortedKeys = (_key: string, value: unknown): unknown =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+    ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+    : value;
+
+/** RabbitMQ keeps the parameter of a virtual host's limits after the last one was cleared. Warren does not. */
+const limitsNothing = ({ component, value }: Item): boolean =>
+  component === 'vhost-limits' && Object.values(Object(value)).every((limit) => Number(limit) < 0);
 
 const byName = (definitions: Definitions, section: string): ReadonlyMap<string, Item> =>
   new Map(itemsOf(definitions, section).map((item) => [nameOf(section, item), item]));

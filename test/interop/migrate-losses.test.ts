@@ -266,7 +266,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { code, errors } = await command.ended;
     context.expect(code).toBe(1);
     context.expect(errors).toContain("'brief' in 'expires' expires here");
-    context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires';");
+    context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
   });
 
   test.concurrent('keeps a queue from expiring that an earlier run has filled', async (context) => {
@@ -281,12 +281,15 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { channel, http, fill, migrate } = await prepare('undone', context);
     await askApi(rabbit(), 'PUT', 'policies/undone/short', { pattern: '^jobs', definition: { 'max-length': 5 } });
     for (const queue of ['jobs', 'held']) await fill(queue, {}, ['a']);
+    await fill('empty', {}, []);
     // The command runs until this message is acknowledged.
     await channel.get('held');
     const command = migrate('--timeout', '120');
     await until(() => command.out().includes('1 message moved'));
     await askApi(http, 'DELETE', 'policies/undone/short');
-    // A queue that is missing here is made again, alone.
+    // Queues may delete themselves, so they are made again.
+    await askApi(http, 'DELETE', 'queues/undone/empty');
+    await channel.bindQueue('empty', 'amq.topic', '#');
     await fill('late', {}, ['b']);
     await until(() => command.out().includes('2 messages moved'));
     channel.ackAll();
@@ -295,6 +298,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     );
     context.expect(await command.ended).toMatchObject({ code: 1, out });
     context.expect((await askApi(http, 'GET', 'policies/undone/short')).status).toBe(404);
+    context.expect(command.out().match(/left there/g)).toHaveLength(1);
   });
 
   test.concurrent('acknowledges what it has stored before it leaves a full queue', async (context) => {

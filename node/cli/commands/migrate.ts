@@ -12,7 +12,7 @@ import {
   differentDefinitions,
   hasItems,
   missingDefinitions,
-  withoutQueue,
+  withoutVanished,
 } from '../../migration/definitions.ts';
 import { labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
@@ -118,7 +118,7 @@ class Migration {
     this.#there = there;
     this.#options = options;
     const note = (text: string) => this.#noteOnce(text);
-    this.#target = new MigrateTarget(here, options.aborting, note, (queue) => this.#import(queue));
+    this.#target = new MigrateTarget(here, options.aborting, note, () => this.#import('needed'));
     const ignoresDeliveryLimits = call.given.has('ignore-delivery-limits');
     this.#moves = new QueueMoves({ ...options, target: this.#target, ignoresDeliveryLimits, note });
   }
@@ -201,30 +201,31 @@ class Migration {
     );
   }
 
-  /** A new item may need one that was deleted here. That stops no move: the end names both. */
+  /** A new item may need one that was deleted here. Known queues keep moving then, and the last import fails aloud. */
   async #importNew(): Promise<void> {
     try {
       await this.#import('new');
     } catch (error) {
       if (!(error instanceof CommandError) || error.exitCode === CommandExit.noAnswer) throw error;
       this.#importedAt = performance.now();
-      this.#noteOnce(error.message);
+      this.#noteOnce(`${error.message}; start the command again to import all that is missing`);
     }
   }
 
   /**
    * Imports what this cluster lacks, one import at a time. `new`: only what was made there since the last import, so items that were deleted here stay so.
-   * A queue: the same, and that queue with its bindings.
+   * Queues and exchanges may have deleted themselves, so they come again with the next new item, or if they are `needed`.
    */
-  #import(which: 'missing' | 'new' | QueueRow): Promise<void> {
+  #import(which: 'missing' | 'new' | 'needed'): Promise<void> {
     const run = async () => {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
       const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
       await this.#target.watchQueues((missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[]);
-      const known = which === 'missing' ? {} : which === 'new' ? this.#imported : withoutQueue(this.#imported, which);
-      const missing = missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
-      if (which === 'missing' || hasItems(missing)) {
+      const missingBut = (known: Definitions) =>
+        missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
+      const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
+      if (which === 'missing' || hasItems(which === 'new' ? missingBut(this.#imported) : missing)) {
         const taken = await importDefinitions(this.#here, '/api/definitions', missing, given.has('skip-unsupported'));
         if (isJson) printer.json(taken);
         else printImported(taken, printer);
@@ -278,7 +279,7 @@ class Migration {
   /** Imports the last definitions, and names all that is left. Throws unless the user's flags accept all of that. */
   async #finish({ left, streams, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {
     const { given, printer, isJson } = this.#call;
-    await this.#importNew();
+    await this.#import('needed');
     const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
     const { name: login } = await this.#here.read<{ readonly name: string }>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);

@@ -43,3 +43,17 @@ describe('definitions of another broker', () => {
     expect(differentDefinitions(there, queue({ a: 1 }), 'other', '')).toEqual([]);
   });
 });
+
+it('the order of arguments, and limits that were cleared, are no difference', () => {
+  const binding = { vhost: '/', source: 'e', destination_type: 'queue', destination: 'q', routing_key: '' };
+  const limits = (value: object) => ({ vhost: '/', component: 'vhost-limits', name: 'limits', value });
+  const there = (value: object) => ({
+    bindings: [{ ...binding, arguments: { a: 1, b: 2 } }],
+    parameters: [limits(value)],
+  });
+  const here = { bindings: [{ ...binding, arguments: { b: 2, a: 1 } }] };
+  const counts = [{}, { 'max-queues': -1 }, { 'max-queues': 9 }].map(
+    (value) => differentDefinitions(there(value), here, undefined, 'guest').length,
+  );
+  expect(counts).toEqual([0, 0, 1]);
+});
