@@ -40,18 +40,17 @@ const measuring = [
   ),
 ];
 
-/** Tests with real nodes: a cluster that loses nodes, data folders, commands, and one client. */
+/** Tests with real nodes: a cluster that loses nodes, commands, and one client. */
 const quickProcesses = [
   'test/processes/kill.test.ts',
   'test/processes/first-program.test.ts',
-  'test/processes/node-process.test.ts',
   'test/processes/command-line.test.ts',
   'test/interop/amqplib-messages.test.ts',
 ];
 
 /** Tests with real nodes that judge how long something takes. */
 const judgingTimes = [
-  'test/processes/{bad-input,failover,log,management-load,node-death,pause,upgrade}.test.ts',
+  'test/processes/{bad-input,failover,log,management-load,node-death,node-process,pause,upgrade}.test.ts',
   'test/interop/connections-api.test.ts',
 ];
 

@@ -105,7 +105,7 @@ describe.each(variants)('the %s golden folder with streams', (variant) => {
     const shown = found.map(({ content, properties }) =>
       properties.headers!['x-kafka-problem'] ? 'damaged' : `${content}`,
     );
-    expect(shown).toEqual([...threeValues, ...threeValues, ...threeValues, 'damaged', 'damaged', 'good']);
+    expect(shown).toEqual([...new Array(4).fill(threeValues).flat(), 'damaged', 'damaged', 'good']);
   });
 
   if (variant === 'plain')
