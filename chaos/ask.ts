@@ -43,18 +43,19 @@ const pollMilliseconds = 200;
 const healthMillisecondsMax = 1000;
 const viewMillisecondsMax = 2000;
 
-/** Asks a node for its health. `http`: an address such as `http://127.0.0.1:15672`. */
-export async function askHealth(http: string): Promise<boolean> {
+/** Returns why a node is not healthy, or null. `http`: an address such as `http://127.0.0.1:15672`. */
+export async function askTrouble(http: string): Promise<string | null> {
   try {
     const { statusCode, body } = await request(`${http}/health`, {
       reset: true,
       headersTimeout: healthMillisecondsMax,
       bodyTimeout: healthMillisecondsMax,
     });
-    await body.dump();
-    return statusCode === 200;
-  } catch {
-    return false;
+    const text = await body.text();
+    if (statusCode === 200) return null;
+    return (JSON.parse(text) as { readonly reasons?: readonly string[] }).reasons?.join('; ') ?? `status ${statusCode}`;
+  } catch (error) {
+    return `no answer: ${(error as Error).message}`;
   }
 }
 

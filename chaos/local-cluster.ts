@@ -12,7 +12,7 @@ import { dirname, join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { askHealth, askView, type ClusterView } from './ask.ts';
+import { askTrouble, askView, type ClusterView } from './ask.ts';
 import { freePorts } from './free-ports.ts';
 
 export type { ClusterView } from './ask.ts';
@@ -144,7 +144,8 @@ export class LocalCluster {
     for (const node of nodes) {
       while (!(await node.isHealthy())) {
         if (!node.isRunning) throw node.ended();
-        if (performance.now() > deadline) throw new Error(`${node.name} is not healthy after ${milliseconds} ms`);
+        if (performance.now() > deadline)
+          throw new Error(`${node.name} is not healthy after ${milliseconds} ms: ${await askTrouble(node.http)}`);
         await sleep(50);
       }
     }
@@ -294,8 +295,8 @@ export class LocalNode {
     clearTimeout(timer);
   }
 
-  isHealthy(): Promise<boolean> {
-    return askHealth(this.http);
+  async isHealthy(): Promise<boolean> {
+    return (await askTrouble(this.http)) === null;
   }
 
   async view(): Promise<ClusterView> {

@@ -8,7 +8,7 @@
 import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { askHealth, askViews, busiestLeader, type ClusterView, followersOnceStable } from '../ask.ts';
+import { askTrouble, askViews, busiestLeader, type ClusterView, followersOnceStable } from '../ask.ts';
 import { packageFolder } from '../local-cluster.ts';
 import { Links } from '../toxiproxy/links.ts';
 import { openToxiproxy, type ToxiproxyHandle } from '../toxiproxy/open.ts';
@@ -122,8 +122,8 @@ class ComposeTarget implements Target {
     const deadline = performance.now() + milliseconds;
     for (;;) {
       const expected = this.nodes.filter(({ number }) => !this.#stopped.has(number));
-      const healthy = await Promise.all(expected.map(({ number }) => askHealth(this.#https[number - 1]!)));
-      const unhealthy = expected.filter((_, i) => !healthy[i]).map(({ name }) => name);
+      const troubles = await Promise.all(expected.map(({ number }) => askTrouble(this.#https[number - 1]!)));
+      const unhealthy = expected.flatMap(({ name }, i) => (troubles[i] === null ? [] : [`${name} (${troubles[i]})`]));
       if (unhealthy.length === 0) return;
       if (performance.now() > deadline)
         throw new Error(`not healthy after ${milliseconds / 1000} s: ${unhealthy.join(', ')}`);

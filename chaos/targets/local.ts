@@ -10,7 +10,7 @@
 
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askHealth, askLeave, askViews, busiestLeader, type ClusterView, followersOnceStable } from '../ask.ts';
+import { askLeave, askTrouble, askViews, busiestLeader, type ClusterView, followersOnceStable } from '../ask.ts';
 import { freePorts } from '../free-ports.ts';
 import { LocalCluster, type LocalNode } from '../local-cluster.ts';
 import type { Orders } from '../shim/orders.ts';
@@ -213,15 +213,17 @@ class LocalTarget implements Target {
       if (crashes.length > 0) throw new Error(crashes.join('\n'));
       const expected = this.#present().filter(({ isWanted }) => isWanted);
       for (const { node, disk } of expected) if (!node.isRunning && !endsProcess(disk)) this.#startNode(node);
-      const healthy = await Promise.all(expected.map(({ node }) => askHealth(node.http)));
-      const missing = expected.filter((_, i) => !healthy[i]);
+      const troubles = await Promise.all(expected.map(({ node }) => askTrouble(node.http)));
+      const missing = expected.flatMap(({ node, isPaused }, i) =>
+        troubles[i] === null ? [] : [`${node.name} (${isPaused ? 'paused' : troubles[i]})`],
+      );
       const errors = missing.length === 0 ? this.#cluster!.internalErrors() : [];
       if (errors.length > 0) throw new Error(errors.join('\n'));
       if (missing.length === 0) return;
-      if (performance.now() > deadline) {
-        const names = missing.map(({ node, isPaused }) => `${node.name}${isPaused ? ' (paused)' : ''}`);
-        throw new Error(`not healthy after ${milliseconds / 1000} s: ${names.join(', ')}`);
-      }
+      if (performance.now() > deadline)
+        throw new Error(
+          `not healthy after ${milliseconds / 1000} s: ${missing.join(', ')}\n${this.#cluster!.output(10)}`,
+        );
       await sleep(pollMilliseconds);
     }
   }
