@@ -19,7 +19,7 @@ import { Links } from '../toxiproxy/links.ts';
 import { openToxiproxy, type ToxiproxyHandle } from '../toxiproxy/open.ts';
 import { abilities, type DiskFault, type LinkFault, type Target, type TargetNode } from '../types.ts';
 import { type TargetOptions, thisMachine, warrenVersion } from './options.ts';
-import { lowerPriority } from './priority.ts';
+import { lowerWhileStarting } from './priority.ts';
 
 const host = '127.0.0.1';
 const startMillisecondsMax = 60_000;
@@ -34,8 +34,6 @@ const pollMilliseconds = 100;
 /** A fourth node already brings further shards, and a node belongs to one of three zones. */
 const ownSettings = { 'shards.per.node': '4' };
 const zoneOf = (node: number): string => 'abc'[(node - 1) % 3]!;
-/** After a node serves again, it compiles its code for about this long. */
-const settledMilliseconds = 2_000;
 /** For this time after a node's disk was healed, the process may still end because of the fault. */
 const excuseMilliseconds = 15_000;
 
@@ -256,16 +254,7 @@ class LocalTarget implements Target {
 
   #startNode(node: LocalNode): void {
     node.start();
-    const { child } = node;
-    const restorePriority = lowerPriority(child!.pid!);
-    const until = performance.now() + startMillisecondsMax;
-    const wait = async () => {
-      while (node.child === child && performance.now() < until && !(await node.isHealthy()))
-        await sleep(pollMilliseconds);
-      await sleep(settledMilliseconds);
-      restorePriority();
-    };
-    void wait();
+    void lowerWhileStarting(node.child!, () => node.isHealthy());
   }
 
   async pause(node: number): Promise<void> {
