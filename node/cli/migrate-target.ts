@@ -74,7 +74,10 @@ export class MigrateTarget {
     for (const row of await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: queueColumns })) {
       const label = labelOf(row);
       missing.delete(label);
-      if (moved.has(label) && row.messages !== 0 && Number.isFinite(expiryOf(row))) await this.keepAlive(row);
+      if (!moved.has(label) || row.messages === 0 || !Number.isFinite(expiryOf(row))) continue;
+      // A queue that is not counted yet may be empty.
+      if (row.messages !== undefined) this.#filled.add(label);
+      await this.keepAlive(row);
     }
     for (const label of missing) this.deleted.add(label);
   }

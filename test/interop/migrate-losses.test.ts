@@ -269,12 +269,20 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
   });
 
-  test.concurrent('keeps a queue from expiring that an earlier run has filled', async (context) => {
-    const { http, fill, migrate } = await prepare('restart', context);
+  test.concurrent('watches an expiring queue that an earlier run has filled', async (context) => {
+    const { channel, http, fill, migrate } = await prepare('restart', context);
     await fill('brief', { expires: 600_000 }, ['a']);
     await migrate().ended;
     await until(async () => (await askApi(http, 'GET', 'queues/restart/brief')).value.messages === 1);
-    context.expect((await migrate().ended).errors).toContain("'brief' in 'restart' expires here");
+    // The command runs until this message is acknowledged.
+    await fill('held', {}, ['a']);
+    await channel.get('held');
+    const command = migrate('--timeout', '120');
+    await until(() => command.errors().includes("'brief' in 'restart' expires here"));
+    await askApi(http, 'DELETE', 'queues/restart/brief');
+    channel.ackAll();
+    const errors = context.expect.stringContaining("deleted here after messages were moved: 'brief' in 'restart'");
+    context.expect(await command.ended).toMatchObject({ code: 1, errors });
   });
 
   test.concurrent('names a policy that was deleted here meanwhile, and does not bring it back', async (context) => {
@@ -351,6 +359,28 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const command = startMigrate(http, cluster().nodes[0]!.http, ['--vhost', 'delayed', ...shortTimeout]);
     const out = context.expect.stringContaining("left there: exchange 'later' in 'delayed': may hold delayed messages");
     context.expect(await command.ended).toMatchObject({ code: 1, out });
+  });
+
+  // Every migration compares all users, so no other runs beside this one.
+  test('names what is lost and left although its last import fails', async (context) => {
+    const { channel, http, fill, migrate } = await prepare('refused', context);
+    const rights = { configure: '.*', write: '.*', read: '.*' };
+    await askApi(rabbit(), 'PUT', 'users/porter', { password: 'porter', tags: '' });
+    context.onTestFinished(async () => void (await askApi(rabbit(), 'DELETE', 'users/porter')));
+    await askApi(rabbit(), 'PUT', 'permissions/refused/porter', rights);
+    for (const queue of ['deleted', 'held']) await fill(queue, {}, ['a']);
+    await channel.get('held');
+    const command = migrate('--timeout', '120');
+    await until(() => command.out().includes('1 message moved'));
+    await askApi(http, 'DELETE', 'queues/refused/deleted');
+    // The new permission needs a user that is gone here.
+    await askApi(http, 'DELETE', 'users/porter');
+    await askApi(rabbit(), 'PUT', 'topic-permissions/refused/porter', { exchange: 'amq.topic', ...rights });
+    channel.ackAll();
+    const { code, out, errors } = await command.ended;
+    context.expect(code).toBe(1);
+    context.expect(out).toMatch(/left there: .*'porter'/);
+    context.expect(errors).toMatch(/not done: deleted here after .*'deleted' in 'refused'.*the last import failed/s);
   });
 
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {

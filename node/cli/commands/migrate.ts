@@ -159,7 +159,7 @@ class Migration {
     const { given } = this.#call;
     const isOnce = given.has('once');
     stopping.throwIfAborted();
-    if (performance.now() - this.#importedAt > ageMilliseconds) await this.#importNew();
+    if (performance.now() - this.#importedAt > ageMilliseconds) await this.#tryImport('new');
     const startedAt = performance.now();
     const staleSince = isOnce ? startedAt - ageMilliseconds : Number.POSITIVE_INFINITY;
     const vhost = given.text('vhost');
@@ -201,14 +201,16 @@ class Migration {
     );
   }
 
-  /** A new item may need one that was deleted here. Known queues keep moving then, and the last import fails aloud. */
-  async #importNew(): Promise<void> {
+  /** Returns this cluster's refusal, or null. A new item may be unsupported, or need one that was deleted here; known queues keep moving then. */
+  async #tryImport(which: 'new' | 'needed'): Promise<string | null> {
     try {
-      await this.#import('new');
+      await this.#import(which);
+      return null;
     } catch (error) {
       if (!(error instanceof CommandError) || error.exitCode === CommandExit.noAnswer) throw error;
       this.#importedAt = performance.now();
       this.#noteOnce(`${error.message}; start the command again to import all that is missing`);
+      return error.message;
     }
   }
 
@@ -279,7 +281,7 @@ class Migration {
   /** Imports the last definitions, and names all that is left. Throws unless the user's flags accept all of that. */
   async #finish({ left, streams, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {
     const { given, printer, isJson } = this.#call;
-    await this.#import('needed');
+    const refusal = await this.#tryImport('needed');
     const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
     const { name: login } = await this.#here.read<{ readonly name: string }>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
@@ -296,6 +298,7 @@ class Migration {
       different.length > 0 &&
         !given.has('skip-unsupported') &&
         'definitions differ: make them equal, or keep those here with --skip-unsupported',
+      refusal !== null && `the last import failed: ${refusal}`,
     ].filter((reason) => reason !== false);
     if (reasons.length > 0) throw new CommandError(`not done: ${reasons.join('; ')}`);
     if (isJson) return;
