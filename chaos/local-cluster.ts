@@ -142,10 +142,12 @@ export class LocalCluster {
   async waitHealthy(nodes: readonly LocalNode[] = this.nodes, milliseconds = startMillisecondsMax): Promise<void> {
     const deadline = performance.now() + milliseconds;
     for (const node of nodes) {
-      while (!(await node.isHealthy())) {
+      for (;;) {
+        const trouble = await askTrouble(node.http);
+        if (trouble === null) break;
         if (!node.isRunning) throw node.ended();
         if (performance.now() > deadline)
-          throw new Error(`${node.name} is not healthy after ${milliseconds} ms: ${await askTrouble(node.http)}`);
+          throw new Error(`${node.name} is not healthy after ${milliseconds} ms: ${trouble}`);
         await sleep(50);
       }
     }
