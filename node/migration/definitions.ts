@@ -83,10 +83,10 @@ const shown = (value: unknown): string => (typeof value === 'object' ? JSON.stri
 /** Returns the imported definitions without the queues and exchanges that this cluster no longer has, and without their bindings. */
 export function withoutVanished(imported: Definitions, here: Definitions): Definitions {
   const lacking = missingDefinitions(imported, here, undefined);
-  const [queues, exchanges] = [byName(lacking, 'queues'), byName(lacking, 'exchanges')];
-  const isGone = (section: 'queues' | 'exchanges', vhost: unknown, name: unknown) =>
-    (section === 'queues' ? queues : exchanges).has(nameOf(section, { vhost, name }));
-  const kept = (section: 'queues' | 'exchanges') =>
+  const gone = { queues: byName(lacking, 'queues'), exchanges: byName(lacking, 'exchanges') };
+  const isGone = (section: keyof typeof gone, vhost: unknown, name: unknown) =>
+    gone[section].has(nameOf(section, { vhost, name }));
+  const kept = (section: keyof typeof gone) =>
     itemsOf(imported, section).filter(({ vhost, name }) => !isGone(section, vhost, name));
   const bindings = itemsOf(imported, 'bindings').filter(
     ({ vhost, source, destination, destination_type: type }) =>
