@@ -26,7 +26,7 @@ const ask = (method: string, path: string, body?: string, headers: object = {}) 
     headers: { authorization: `Basic ${btoa('guest:guest')}`, ...headers },
     ...(body === undefined ? {} : { body }),
   });
-const publish = () => ask('POST', '/api/queues/%2F/work/messages', 'a job');
+const publish = () => ask('POST', '/api/queues/%2F/jobs/messages', 'a job');
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'warren-bulkhead-'));
@@ -44,7 +44,7 @@ beforeAll(async () => {
   );
   await node.start();
   url = `http://127.0.0.1:${httpPort}`;
-  expect((await ask('PUT', '/api/queues/%2F/work', '{"durable":true}')).status).toBe(201);
+  expect((await ask('PUT', '/api/queues/%2F/jobs', '{"durable":true}')).status).toBe(201);
 }, 60_000);
 afterEach(() => void vi.restoreAllMocks());
 afterAll(async () => {
@@ -94,7 +94,7 @@ test('an answer that has begun is broken off', async () => {
 
 test('a client of SQS gets the error of its protocol', async () => {
   vi.spyOn(ClientChannel.prototype, 'publish').mockImplementationOnce(planted);
-  const body = JSON.stringify({ QueueUrl: `${url}/000000000000/work`, MessageBody: 'a job' });
+  const body = JSON.stringify({ QueueUrl: `${url}/000000000000/jobs`, MessageBody: 'a job' });
   const answer = await fetch(url, { method: 'POST', headers: { 'x-amz-target': 'AmazonSQS.SendMessage' }, body });
   expect([answer.status, await answer.json()]).toMatchObject([
     500,
