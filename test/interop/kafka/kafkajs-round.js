@@ -29,28 +29,34 @@ for (let number = 0; number < count; number += 50) {
 console.log('produced');
 await order('start 1');
 
-/** Reads with a new member of the group until `isDone`. */
-const read = async (isDone, onMessage = () => {}) => {
-  const consumer = kafka.consumer({ groupId: name, sessionTimeout: 10_000, heartbeatInterval: 1_000 });
+/** Reads with a new member of the group until `isDone`. Returns the offsets whose commit was confirmed, by partition. */
+const read = async (isDone, onMessage) => {
+  const consumer = kafka.consumer({ groupId: name, sessionTimeout: 10_000, heartbeatInterval: 1_000, maxWaitTimeInMs: 500 });
+  const committed = [0, 0, 0];
+  consumer.on(consumer.events.COMMIT_OFFSETS, ({ payload }) => {
+    for (const { partition, offset } of payload.topics[0].partitions) committed[partition] = Number(offset);
+  });
   await consumer.connect();
   await consumer.subscribe({ topics: [name], fromBeginning: true });
   await new Promise((resolve) => {
     void consumer.run({
-      eachMessage: async ({ message }) => {
-        await onMessage(message.value.toString());
+      eachMessage: async ({ partition, message }) => {
+        await onMessage({ partition, offset: Number(message.offset), value: message.value.toString() });
         if (isDone()) resolve();
       },
     });
   });
   await consumer.stop();
   await consumer.disconnect();
+  return committed;
 };
 
 const found = new Set();
 let killed = null;
-await read(
+// A member that stops does not repeat the commits that it sent to a dead coordinator: the next one reads these records again.
+const committed = await read(
   () => found.size === count,
-  async (value) => {
+  async ({ value }) => {
     found.add(value);
     if (found.size === count / 2) killed ??= order('kill 2');
     await killed;
@@ -59,13 +65,15 @@ await read(
 console.log('consumed');
 await order('start 2');
 
-await producer.send({ topic: name, messages: [{ value: 'last' }] });
+await producer.send({ topic: name, messages: committed.map((_, partition) => ({ partition, value: 'last' })) });
+const ended = new Set();
 const rest = [];
 await read(
-  () => rest.includes('last'),
-  (value) => void rest.push(value),
+  () => ended.size === committed.length,
+  (record) => void (record.value === 'last' ? ended.add(record.partition) : rest.push(record)),
 );
-if (rest.length > count / 2) throw new Error('the group began anew');
+const again = rest.filter(({ partition, offset }) => offset < committed[partition]);
+if (again.length > 0) throw new Error(`${again.length} records came again, before the committed offsets ${committed}`);
 console.log('continued');
 
 await admin.deleteTopics({ topics: [name] });

@@ -28,26 +28,31 @@ for (let number = 0; number < count; number += 50) {
 console.log('produced');
 await order('start 1');
 
-/** Reads with a new member of the group until `isDone`. */
+/** Reads with a new member of the group until `isDone`. Returns the offsets whose commit was confirmed, by partition. */
 const read = async (isDone, onMessage) => {
   const group = { groupId: name, sessionTimeout: 10_000, heartbeatInterval: 1_000 };
   const consumer = new Consumer({ ...common, ...group, deserializers: stringDeserializers });
   const stream = await consumer.consume({ topics: [name], mode: 'committed', fallbackMode: 'earliest', autocommit: 100 });
+  const committed = [0, 0, 0];
+  stream.on('autocommit', (_, offsets = []) => {
+    for (const { partition, offset } of offsets) committed[partition] = Number(offset);
+  });
   let closed = null;
-  for await (const { value } of stream) {
-    await onMessage(value);
+  for await (const record of stream) {
+    await onMessage(record);
     if (isDone()) closed ??= stream.close();
   }
   // Until it is closed, what was read is not committed.
   await closed;
   await consumer.close(true);
+  return committed;
 };
 
 const found = new Set();
 let isKilled = false;
-await read(
+const committed = await read(
   () => found.size === count,
-  async (value) => {
+  async ({ value }) => {
     found.add(value);
     if (found.size !== count / 2 || isKilled) return;
     isKilled = true;
@@ -57,13 +62,15 @@ await read(
 console.log('consumed');
 await order('start 2');
 
-await producer.send({ messages: [{ topic: name, key: 'last', value: 'last' }] });
+await producer.send({ messages: committed.map((_, partition) => ({ topic: name, partition, value: 'last' })) });
+const ended = new Set();
 const rest = [];
 await read(
-  () => rest.includes('last'),
-  (value) => void rest.push(value),
+  () => ended.size === committed.length,
+  (record) => void (record.value === 'last' ? ended.add(record.partition) : rest.push(record)),
 );
-if (rest.length > count / 2) throw new Error('the group began anew');
+const again = rest.filter(({ partition, offset }) => offset < committed[partition]);
+if (again.length > 0) throw new Error(`${again.length} records came again, before the committed offsets ${committed}`);
 console.log('continued');
 
 await admin.deleteTopics({ topics: [name] });

@@ -46,6 +46,8 @@ order("start 1")
 settings = {**common, "group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False}
 members = [Consumer(settings) for _ in range(2)]
 found = []
+# The offsets whose commit was confirmed, by partition.
+committed = [0, 0, 0]
 for member in members:
     member.subscribe([name])
 is_killed = False
@@ -55,7 +57,9 @@ while len(set(found)) < count:
         found += [int(message.value()) for message in messages]
         if messages:
             try:
-                member.commit(asynchronous=False)
+                for place in member.commit(asynchronous=False):
+                    if place.error is None and place.offset >= 0:
+                        committed[place.partition] = place.offset
             except KafkaException as error:
                 # The group is dividing the partitions again.
                 assert error.args[0].name() in ("REBALANCE_IN_PROGRESS", "ILLEGAL_GENERATION", "UNKNOWN_MEMBER_ID"), error
@@ -67,14 +71,20 @@ for member in members:
     member.close()
 order("start 2")
 
-producer.produce(name, value="last", callback=confirmed)
+for partition in range(3):
+    producer.produce(name, value="last", partition=partition, callback=confirmed)
 assert producer.flush(60) == 0 and not failed, failed
 late = Consumer(settings)
 late.subscribe([name])
-rest = []
-while "last" not in rest:
-    rest += [message.value().decode() for message in late.consume(100, 0.5) if message.error() is None]
-assert len(rest) < count // 2, "the group began anew"
+ended = set()
+while len(ended) < 3:
+    for message in late.consume(100, 0.5):
+        if message.error() is not None:
+            continue
+        partition, offset = message.partition(), message.offset()
+        assert offset >= committed[partition], f"{offset} of {partition} is before the committed offsets {committed}"
+        if message.value() == b"last":
+            ended.add(partition)
 late.close()
 say("continued")
 

@@ -44,11 +44,17 @@ def consumer():
     )
 
 
+# The offsets whose commit was confirmed, by partition.
+committed = [0, 0, 0]
+
+
 def take(member):
     batches = member.poll(timeout_ms=500)
     if batches:
         try:
             member.commit()
+            for records in batches.values():
+                committed[records[-1].partition] = records[-1].offset + 1
         except KafkaError:
             # The group is dividing the partitions again.
             pass
@@ -67,12 +73,16 @@ say("consumed")
 member.close()
 order("start 2")
 
-producer.send(name, value=b"last").get(timeout=60)
+for partition in range(3):
+    producer.send(name, value=b"last", partition=partition).get(timeout=60)
 late = consumer()
-rest = []
-while b"last" not in rest:
-    rest += take(late)
-assert len(rest) < count // 2, "the group began anew"
+ended = set()
+while len(ended) < 3:
+    for records in late.poll(timeout_ms=500).values():
+        for record in records:
+            assert record.offset >= committed[record.partition], f"{record} is before the committed offsets {committed}"
+            if record.value == b"last":
+                ended.add(record.partition)
 late.close()
 say("continued")
 
