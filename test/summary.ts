@@ -1,4 +1,4 @@
-// A reporter for CI: writes how many tests passed, and what failed with the first lines of its error, as JSON to the file in `TEST_SUMMARY`.
+// A reporter for CI: writes how many tests passed, and what failed with a few lines of its error, as JSON to the file in `TEST_SUMMARY`.
 // `.ci/summary.js` prints these files. vitest's own JSON report leaves out the errors of hooks and those outside any test.
 
 import { writeFileSync } from 'node:fs';
@@ -16,7 +16,8 @@ export interface Failure {
   readonly errorLines: readonly string[];
 }
 
-const errorLinesMax = 4;
+/** So many lines are kept at each end of a long message. */
+const endLines = 4;
 const lineCharactersMax = 200;
 /** A line of a stack in a package or in Node.js itself. */
 const foreignFrame = /^at .*(node_modules\/|node:)/;
@@ -31,7 +32,7 @@ export class SummaryReporter implements Reporter {
 function summarize(modules: readonly TestModule[], unhandled: readonly SerializedError[]): TestSummary {
   const failures: Failure[] = [];
   const fail = (title: string, errors: readonly SerializedError[]) =>
-    failures.push({ title: shorten(title), errorLines: errors.slice(0, 1).flatMap(firstLines) });
+    failures.push({ title: shorten(title), errorLines: errors.slice(0, 1).flatMap(errorLinesOf) });
   let passed = 0;
   for (const module of modules) {
     const path = module.relativeModuleId;
@@ -50,10 +51,18 @@ function summarize(modules: readonly TestModule[], unhandled: readonly Serialize
   return { passed, failures };
 }
 
-function firstLines(error: SerializedError): string[] {
-  const lines = stripVTControlCharacters(error.stack ?? error.message).split('\n');
-  const ours = lines.map((line) => line.trim()).filter((line) => line !== '' && !foreignFrame.test(line));
-  return ours.slice(0, errorLinesMax).map(shorten);
+/** The beginning and the end of the message, where a program's output names its error; then the place in our code. */
+export function errorLinesOf({ name = 'Error', message, stack = '' }: SerializedError): string[] {
+  const lines = ourLines(`${name}: ${message}`);
+  const hidden = lines.length - 2 * endLines;
+  if (hidden > 1) lines.splice(endLines, hidden, `… ${hidden} lines`);
+  const place = ourLines(stack.replace(message, '')).find((line) => line.startsWith('at '));
+  return [...lines, ...(place === undefined ? [] : [place])].map(shorten);
+}
+
+function ourLines(text: string): string[] {
+  const lines = stripVTControlCharacters(text).split('\n');
+  return lines.map((line) => line.trim()).filter((line) => line !== '' && !foreignFrame.test(line));
 }
 
 const shorten = (text: string): string =>
