@@ -65,8 +65,8 @@ export class MigrateTarget {
   }
 
   /**
-   * Updates `deleted`, and keeps those of the other broker's queues alive that have messages here: an earlier run may have moved them. Call it before each
-   * import, which could make a deleted queue again.
+   * Updates `deleted`, and watches and keeps alive those of the other broker's queues that have messages here: an earlier run may have moved them. Call it
+   * before each import, which could make a deleted queue again.
    */
   async watchQueues(there: readonly QueueRow[]): Promise<void> {
     const missing = new Set(this.#filled);
@@ -74,10 +74,10 @@ export class MigrateTarget {
     for (const row of await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: queueColumns })) {
       const label = labelOf(row);
       missing.delete(label);
-      if (!moved.has(label) || row.messages === 0 || !Number.isFinite(expiryOf(row))) continue;
+      if (!moved.has(label) || row.messages === 0) continue;
       // A queue that is not counted yet may be empty.
       if (row.messages !== undefined) this.#filled.add(label);
-      await this.keepAlive(row);
+      if (Number.isFinite(expiryOf(row))) await this.keepAlive(row);
     }
     for (const label of missing) this.deleted.add(label);
   }

@@ -80,12 +80,13 @@ export function differentDefinitions(
 
 const shown = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : `'${value}'`);
 
-/** Returns the imported definitions without the queues and exchanges that this cluster no longer has, and without their bindings. */
+/** Returns the imported definitions without the queues and exchanges that this cluster's virtual hosts no longer have, and without their bindings. */
 export function withoutVanished(imported: Definitions, here: Definitions): Definitions {
   const lacking = missingDefinitions(imported, here, undefined);
   const gone = { queues: byName(lacking, 'queues'), exchanges: byName(lacking, 'exchanges') };
+  const vhosts = new Set(itemsOf(here, 'vhosts').map(({ name }) => name));
   const isGone = (section: keyof typeof gone, vhost: unknown, name: unknown) =>
-    gone[section].has(nameOf(section, { vhost, name }));
+    vhosts.has(vhost) && gone[section].has(nameOf(section, { vhost, name }));
   const kept = (section: keyof typeof gone) =>
     itemsOf(imported, section).filter(({ vhost, name }) => !isGone(section, vhost, name));
   const bindings = itemsOf(imported, 'bindings').filter(

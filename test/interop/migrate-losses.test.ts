@@ -269,20 +269,24 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
   });
 
-  test.concurrent('watches an expiring queue that an earlier run has filled', async (context) => {
+  test.concurrent('watches the queues that an earlier run has filled', async (context) => {
     const { channel, http, fill, migrate } = await prepare('restart', context);
     await fill('brief', { expires: 600_000 }, ['a']);
+    await fill('plain', {}, ['a']);
     await migrate().ended;
-    await until(async () => (await askApi(http, 'GET', 'queues/restart/brief')).value.messages === 1);
+    for (const queue of ['brief', 'plain'])
+      await until(async () => (await askApi(http, 'GET', `queues/restart/${queue}`)).value.messages === 1);
     // The command runs until this message is acknowledged.
     await fill('held', {}, ['a']);
     await channel.get('held');
     const command = migrate('--timeout', '120');
     await until(() => command.errors().includes("'brief' in 'restart' expires here"));
-    await askApi(http, 'DELETE', 'queues/restart/brief');
+    for (const queue of ['brief', 'plain']) await askApi(http, 'DELETE', `queues/restart/${queue}`);
     channel.ackAll();
-    const errors = context.expect.stringContaining("deleted here after messages were moved: 'brief' in 'restart'");
-    context.expect(await command.ended).toMatchObject({ code: 1, errors });
+    const { code, errors } = await command.ended;
+    context.expect(code).toBe(1);
+    for (const queue of ['brief', 'plain'])
+      context.expect(errors).toMatch(new RegExp(`deleted here after messages were moved: .*'${queue}' in 'restart'`));
   });
 
   test.concurrent('names a policy that was deleted here meanwhile, and does not bring it back', async (context) => {

@@ -1,7 +1,7 @@
 // The comparison of another broker's definitions with this cluster's.
 
 import { describe, expect, it } from 'vitest';
-import { differentDefinitions, missingDefinitions } from '../../../node/migration/definitions.ts';
+import { differentDefinitions, missingDefinitions, withoutVanished } from '../../../node/migration/definitions.ts';
 
 const user = (name: string, hash: string, algorithm = 'sha256') => ({
   name,
@@ -15,6 +15,12 @@ describe('definitions of another broker', () => {
   it('lack a binding that differs only in its arguments', () => {
     const [known, other] = [1, 2].map((a) => ({ vhost: '/', source: 'e', destination: 'q', arguments: { a } }));
     expect(missingDefinitions({ bindings: [known, other] }, { bindings: [known] }, '/')).toEqual({ bindings: [other] });
+  });
+
+  it('count a queue as vanished, but not if its virtual host is gone too: an import of it would fail', () => {
+    const queues = ['/', 'old'].map((vhost) => ({ vhost, name: 'q' }));
+    const imported = { vhosts: [{ name: '/' }, { name: 'old' }], queues };
+    expect(withoutVanished(imported, { vhosts: [{ name: '/' }] }).queues).toEqual([{ vhost: 'old', name: 'q' }]);
   });
 
   it('differ in a password only if its hashes can be compared', () => {
