@@ -1,7 +1,7 @@
 // Finds where a new reader of a stream begins. Stateless.
 //
-// The place is fixed before the client hears that it consumes, so it gets all records from then on. For a reader with a name it is also stored by then:
-// if that reader ends before its first acknowledgement, it comes back to the same place.
+// The place is fixed before the client hears that it consumes, so it gets all records from then on. For a reader with a name it is also stored by then,
+// while the stream has few names: if that reader ends before its first acknowledgement, it comes back to the same place.
 
 import { type QueueRecord, type StreamStart, type StreamStatus, streamBounds } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
