@@ -12,6 +12,8 @@ type Status = Pick<ClusterStatus, 'node' | 'placements' | 'replicasWanted'> & {
 
 /** The metadata's leader plans the next moves within this time. */
 const calmMilliseconds = 2_000;
+/** A shard without a leader moves nothing. After this time it has lost its majority, and is not waited for. */
+const electionMilliseconds = 15_000;
 
 export class NewNode {
   #calmSince: number | null = null;
@@ -22,7 +24,8 @@ export class NewNode {
     if (this.#isSettled) return null;
     const awaited = awaitedReplicas(status);
     this.#calmSince = awaited === null ? (this.#calmSince ?? now) : null;
-    this.#isSettled = this.#calmSince !== null && now - this.#calmSince >= calmMilliseconds;
+    const wait = status.placements.some(({ leader }) => leader === 0) ? electionMilliseconds : calmMilliseconds;
+    this.#isSettled = this.#calmSince !== null && now - this.#calmSince >= wait;
     return this.#isSettled ? null : (awaited ?? 'this node is new, and waits for the plan of its replicas');
   }
 }
@@ -49,9 +52,10 @@ export function awaitedReplicas({
   });
   if (awaited.length > 0)
     return `this node is new, and ${awaited.length} of ${placements.length} shards wait for a replica`;
-  // The next move may be one to this node.
-  const isUp = (number: number) => nodes.some((one) => one.node === number && one.up);
-  if (takesReplicas && placements.some(({ target, leader }) => leader !== 0 && target?.every(isUp) === true))
+  // The next move may be this node's first. One that has replicas may have joined long ago: it must not wait for others after a restart.
+  const isEmpty = !placements.some(({ voters }) => voters.some(isOwn));
+  const canTake = (number: number) => nodes.some((one) => one.node === number && one.up) && !zones.low.includes(number);
+  if (takesReplicas && isEmpty && placements.some(({ target, leader }) => leader !== 0 && target?.every(canTake)))
     return 'this node is new, and replicas are still moving';
   // The lost node votes on the metadata until it has left.
   const canLeave = takesReplicas && placements.every(({ leader }) => leader !== 0);

@@ -28,6 +28,16 @@ test.each<[string, Partial<Status>, string | null]>([
     { nodes: [1, 2, 3, 4, 5].map(member), placements: [shard([1, 2, 3], [1, 2, 5])] },
     'still moving',
   ],
+  [
+    'not while others move, once it has replicas',
+    { nodes: [1, 2, 3, 4, 5].map(member), placements: [shard([1, 2, 4]), shard([1, 2, 3], [1, 2, 5])] },
+    null,
+  ],
+  [
+    'not for a move to a node with a low disk',
+    { nodes: [1, 2, 3, 4, 5].map(member), placements: [shard([1, 2, 3], [1, 2, 5])], zones: { low: [5] } },
+    null,
+  ],
   ['for a third copy', { placements: [shard([1, 2])] }, '1 of 1 shards'],
   ['not for whole shards of other nodes', { nodes: [1, 2, 3, 4].map(member), placements: unplanned }, null],
   ['not for a shard without a majority', { placements: [shard([1, 2, 3], [1, 2, 4], 0)] }, null],
@@ -59,4 +69,10 @@ test('a new node is ready once no move has been planned for a moment, and stays 
     [moving, 12_000],
   ] as const;
   expect(looks.map(([status, now]) => node.awaits(status, now) === null)).toEqual([false, false, false, true, true]);
+});
+
+test('an election does not pass for the end of the moves, and a lost majority does not hold the node for ever', () => {
+  const electing = { ...replacing, placements: [shard([1, 2, 3], [1, 2, 4], 0)] };
+  const node = new NewNode();
+  expect([0, 5_000, 15_000].map((now) => node.awaits(electing, now) === null)).toEqual([false, false, true]);
 });
