@@ -99,7 +99,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     ]);
     link.addToxic(toxicOf('bandwidth', { rate: 1_000 }));
     const command = migrate();
-    await until(async () => (await channel.checkQueue('jobs')).messageCount < 4);
+    // A busy quorum queue counts as empty.
+    await until(async () => [1, 2, 3].includes((await channel.checkQueue('jobs')).messageCount));
     command.kill('SIGTERM');
     await command.ended;
     const sizes = (await drain(urlHere, 'jobs')).map(({ length }) => length);
@@ -322,7 +323,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('jobs', options, [...numbers(511), ...new Array(512).fill(Buffer.alloc(80_000))]);
     context.expect((await migrate(...shortTimeout).ended).code).toBe(1);
     const moved = (await drain(urlHere, 'jobs')).length - 500;
-    await until(async () => (await countThere('jobs')) > 0);
+    await until(async () => moved + (await countThere('jobs')) >= 1_023);
     context.expect(moved + (await countThere('jobs'))).toBe(1_023);
   });
 

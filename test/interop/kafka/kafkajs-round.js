@@ -29,20 +29,22 @@ for (let number = 0; number < count; number += 50) {
 console.log('produced');
 await order('start 1');
 
-/** Reads with a new member of the group until `isDone`. Returns the offsets whose commit was confirmed, by partition. */
+/** Reads with a new member of the group until `isDone`, and until a commit is confirmed. Returns the offsets whose commit was confirmed, by partition. */
 const read = async (isDone, onMessage) => {
   const consumer = kafka.consumer({ groupId: name, sessionTimeout: 10_000, heartbeatInterval: 1_000, maxWaitTimeInMs: 500 });
   const committed = [0, 0, 0];
-  consumer.on(consumer.events.COMMIT_OFFSETS, ({ payload }) => {
-    for (const { partition, offset } of payload.topics[0].partitions) committed[partition] = Number(offset);
-  });
   await consumer.connect();
   await consumer.subscribe({ topics: [name], fromBeginning: true });
   await new Promise((resolve) => {
+    const check = () => isDone() && committed.some((offset) => offset > 0) && resolve();
+    consumer.on(consumer.events.COMMIT_OFFSETS, ({ payload }) => {
+      for (const { partition, offset } of payload.topics[0].partitions) committed[partition] = Number(offset);
+      check();
+    });
     void consumer.run({
       eachMessage: async ({ partition, message }) => {
         await onMessage({ partition, offset: Number(message.offset), value: message.value.toString() });
-        if (isDone()) resolve();
+        check();
       },
     });
   });

@@ -44,7 +44,10 @@ const read = async (isDone, onMessage) => {
   }
   // Until it is closed, what was read is not committed.
   await closed;
-  await consumer.close(true);
+  // A member tries once to leave, and a restarted node may just have taken the group back.
+  await consumer.close(true).catch((error) => {
+    if (!error.findBy?.('apiId', 'NOT_COORDINATOR')) throw error;
+  });
   return committed;
 };
 
@@ -59,6 +62,7 @@ const committed = await read(
     await order('kill 2');
   },
 );
+if (committed.every((offset) => offset === 0)) throw new Error('no commit was confirmed');
 console.log('consumed');
 await order('start 2');
 

@@ -66,6 +66,7 @@ while len(set(found)) < count:
     if len(found) > count // 2 and not is_killed:
         is_killed = True
         order("kill 2")
+assert any(committed), "no commit was confirmed"
 say("consumed")
 for member in members:
     member.close()

@@ -69,6 +69,7 @@ while len(set(found)) < count:
     if len(found) > count // 2 and not is_killed:
         is_killed = True
         order("kill 2")
+assert any(committed), "no commit was confirmed"
 say("consumed")
 member.close()
 order("start 2")

@@ -70,7 +70,10 @@ func read(servers []string, config *sarama.Config, name string, take func(value 
 			isOver = true
 		}
 	}
-	check(group.Close())
+	// A member tries once to leave, and a restarted node may just have taken the group back.
+	if err := group.Close(); !errors.Is(err, sarama.ErrNotCoordinatorForConsumer) {
+		check(err)
+	}
 }
 
 func main() {
