@@ -1,6 +1,6 @@
 // The replicas that a node which has joined still waits for. Until it has them, the next node of a rollout must not stop. Pure.
 //
-// State owned: since when the node has waited for nothing.
+// State owned: whether the node began without replicas, since when it has waited for nothing, and when a shard last had no leader.
 
 import type { ClusterStatus } from '../../cluster/index.ts';
 
@@ -16,32 +16,36 @@ const calmMilliseconds = 2_000;
 const electionMilliseconds = 15_000;
 
 export class NewNode {
+  #beganEmpty: boolean | null = null;
   #calmSince: number | null = null;
+  #leaderlessAt = Number.NEGATIVE_INFINITY;
   #isSettled = false;
 
   /** Returns what the node waits for, or null. It stays ready when further replicas come later, because its clients are served meanwhile. */
   awaits(status: Status, now: number): string | null {
     if (this.#isSettled) return null;
-    const awaited = awaitedReplicas(status);
+    this.#beganEmpty ??= !status.placements.some(({ voters }) => voters.some(isOwnIn(status)));
+    const awaited = awaitedReplicas(status, this.#beganEmpty);
     this.#calmSince = awaited === null ? (this.#calmSince ?? now) : null;
-    const wait = status.placements.some(({ leader }) => leader === 0) ? electionMilliseconds : calmMilliseconds;
+    if (status.placements.some(({ leader }) => leader === 0)) this.#leaderlessAt = now;
+    const wait = now - this.#leaderlessAt < calmMilliseconds ? electionMilliseconds : calmMilliseconds;
     this.#isSettled = this.#calmSince !== null && now - this.#calmSince >= wait;
     return this.#isSettled ? null : (awaited ?? 'this node is new, and waits for the plan of its replicas');
   }
 }
 
+/** Returns the test for the numbers of this node's processes. */
+function isOwnIn({ node, nodes }: Status): (number: number) => boolean {
+  const own = nodes.find((one) => one.node === node);
+  return (number) => nodes.some((one) => one.node === number && one.processOf === own?.processOf);
+}
+
 /** Returns what the node waits for now, or null. Replicas that cannot come now do not count: the node would never be ready. */
-export function awaitedReplicas({
-  node,
-  nodes,
-  placements,
-  replicasWanted,
-  blockedLeaves,
-  zones,
-}: Status): string | null {
+export function awaitedReplicas(status: Status, beganEmpty: boolean): string | null {
+  const { node, nodes, placements, replicasWanted, blockedLeaves, zones } = status;
   const own = nodes.find((one) => one.node === node);
   if (own === undefined || own.state === 'joining') return 'this node is still joining';
-  const isOwn = (number: number) => nodes.some((one) => one.node === number && one.processOf === own.processOf);
+  const isOwn = isOwnIn(status);
   const isLost = (number: number) => nodes.some((one) => one.node === number && one.state === 'leaving' && !one.up);
   const takesReplicas = blockedLeaves.length === 0 && !zones.low.some(isOwn);
   const awaited = placements.filter(({ voters, target, leader }) => {
@@ -52,10 +56,11 @@ export function awaitedReplicas({
   });
   if (awaited.length > 0)
     return `this node is new, and ${awaited.length} of ${placements.length} shards wait for a replica`;
-  // The next move may be this node's first. One that has replicas may have joined long ago: it must not wait for others after a restart.
-  const isEmpty = !placements.some(({ voters }) => voters.some(isOwn));
-  const canTake = (number: number) => nodes.some((one) => one.node === number && one.up) && !zones.low.includes(number);
-  if (takesReplicas && isEmpty && placements.some(({ target, leader }) => leader !== 0 && target?.every(canTake)))
+  // The next move may be one to this node. But one that began with replicas may have joined long ago, and must not wait for others.
+  const isUp = (number: number) => nodes.some((one) => one.node === number && one.up);
+  const isMoving = ({ voters, target, leader }: Status['placements'][number]) =>
+    leader !== 0 && target?.every((one) => isUp(one) && (voters.includes(one) || !zones.low.includes(one)));
+  if (takesReplicas && beganEmpty && placements.some(isMoving))
     return 'this node is new, and replicas are still moving';
   // The lost node votes on the metadata until it has left.
   const canLeave = takesReplicas && placements.every(({ leader }) => leader !== 0);

@@ -29,9 +29,9 @@ test.each<[string, Partial<Status>, string | null]>([
     'still moving',
   ],
   [
-    'not while others move, once it has replicas',
-    { nodes: [1, 2, 3, 4, 5].map(member), placements: [shard([1, 2, 4]), shard([1, 2, 3], [1, 2, 5])] },
-    null,
+    'while others move, although a node that keeps its replica has a low disk',
+    { nodes: [1, 2, 3, 4, 5].map(member), placements: [shard([1, 2, 3], [1, 2, 5])], zones: { low: [1] } },
+    'still moving',
   ],
   [
     'not for a move to a node with a low disk',
@@ -48,7 +48,9 @@ test.each<[string, Partial<Status>, string | null]>([
     null,
   ],
 ])('a new node waits %s', (_, more, words) => {
-  expect(awaitedReplicas({ ...replacing, ...more })).toEqual(words === null ? null : expect.stringContaining(words));
+  expect(awaitedReplicas({ ...replacing, ...more }, true)).toEqual(
+    words === null ? null : expect.stringContaining(words),
+  );
 });
 
 test('a node that waits is not ready, and its health says why', () => {
@@ -75,4 +77,26 @@ test('an election does not pass for the end of the moves, and a lost majority do
   const electing = { ...replacing, placements: [shard([1, 2, 3], [1, 2, 4], 0)] };
   const node = new NewNode();
   expect([0, 5_000, 15_000].map((now) => node.awaits(electing, now) === null)).toEqual([false, false, true]);
+});
+
+test('after an election the plan of the moves gets its time again', () => {
+  const calm = { ...replacing, nodes: [1, 2, 3, 4].map(member), placements: unplanned };
+  const electing = { ...calm, placements: [shard([1, 2, 3], null, 0)] };
+  const node = new NewNode();
+  for (const now of [0, 2_900]) node.awaits(electing, now);
+  expect([3_000, 5_000].map((now) => node.awaits(calm, now) === null)).toEqual([false, true]);
+});
+
+test('a node waits for the moves of others only if it started without replicas', () => {
+  const nodes = [1, 2, 3, 4, 5].map(member);
+  const moving = shard([1, 2, 3], [1, 2, 5]);
+  const empty = { ...replacing, nodes, placements: [shard([1, 2, 3], [1, 2, 4]), moving] };
+  const some = { ...replacing, nodes, placements: [shard([1, 2, 4]), moving] };
+  const isReadyAfter = (first: Status) => {
+    const node = new NewNode();
+    node.awaits(first, 0);
+    node.awaits(some, 1_000);
+    return node.awaits(some, 9_000) === null;
+  };
+  expect([isReadyAfter(empty), isReadyAfter(some)]).toEqual([false, true]);
 });
