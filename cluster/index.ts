@@ -16,6 +16,7 @@ export {
   CancelFlag,
   CommitFlag,
   ConsumeFlag,
+  PlaceFlag,
   PublishFlag,
   PurgeFlag,
   partBytesMax,

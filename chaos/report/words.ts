@@ -88,6 +88,7 @@ export const violationWords: Readonly<Record<Violation['kind'], string>> = {
   existence: 'The broker reported an existing queue as missing, or a missing queue as existing.',
   hidden: 'The broker reported a queue as empty while a message was in it.',
   purge: 'A purge removed more messages than it reported.',
+  overcounted: 'More deliveries counted as failed than the consumers can have had.',
   unanswered: 'A request got no answer though its connection stayed open.',
   leftover: 'The broker still counted messages in a queue after every message had been consumed.',
   divergent: 'Two nodes reported different message counts for the same queue.',

@@ -186,6 +186,11 @@ export class FeedServer {
         writer.consumerCancelled(consumer);
         this.#markDirty(served);
       },
+      reserveRecalled: (consumer) => {
+        if (served.ended) return;
+        writer.reserveRecalled(consumer);
+        this.#markDirty(served);
+      },
       fenced: () => {
         if (served.ended) return;
         writer.fenced();

@@ -78,11 +78,20 @@ const ordinalsMax = 65_536;
 
 /**
  * `acquired`: a lease of a message that earlier consumers acquired, with their count. Machines count that from version 5 on, which comes into force
- * once every node knows this event. Before that the count is 0, and a plain `lease` is sent.
+ * once every node knows this event. Before that the count is 0, and a plain `lease` is sent. In the same way `recalled` begins with version 12.
  */
-const EventKind = { applied: 1, result: 2, lease: 3, cancelled: 4, fenced: 5, opened: 6, acquired: 7 } as const;
+const EventKind = {
+  applied: 1,
+  result: 2,
+  lease: 3,
+  cancelled: 4,
+  fenced: 5,
+  opened: 6,
+  acquired: 7,
+  recalled: 8,
+} as const;
 /** Bytes of each event; `opened` is followed by the numbers of consumers. */
-const eventBytes: Record<number, number> = { 1: 9, 2: 30, 3: 30, 4: 5, 5: 1, 6: 14, 7: 34 };
+const eventBytes: Record<number, number> = { 1: 9, 2: 30, 3: 30, 4: 5, 5: 1, 6: 14, 7: 34, 8: 5 };
 
 const RecordKind = { missing: 0, piece: 1, message: 2 } as const;
 const recordHeadBytes = 16;
@@ -189,6 +198,11 @@ export class FeedWriter implements PipeSink {
     this.#view.setUint32(at + 1, consumer, true);
   }
 
+  reserveRecalled(consumer: number): void {
+    const at = this.#begin(EventKind.recalled, 0);
+    this.#view.setUint32(at + 1, consumer, true);
+  }
+
   fenced(): void {
     this.#begin(EventKind.fenced, 0);
   }
@@ -275,6 +289,9 @@ export function readFeedEvents(frame: Buffer, visitor: FeedVisitor): boolean {
         break;
       case EventKind.cancelled:
         visitor.consumerCancelled(view.getUint32(at + 1, true));
+        break;
+      case EventKind.recalled:
+        visitor.reserveRecalled(view.getUint32(at + 1, true));
         break;
       case EventKind.fenced:
         visitor.fenced();

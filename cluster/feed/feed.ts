@@ -8,6 +8,7 @@ export interface Feed {
   /** The caller reuses `lease` for the next message: copy what you keep. */
   lease(shard: number, lease: NewLease): void;
   consumerCancelled(shard: number, consumer: number): void;
+  reserveRecalled(shard: number, consumer: number): void;
   /** The lowest lease of a consumer that was not delivered yet. */
   nextLease(shard: number, consumer: number): number;
   /** This node's consumers of a group, for opening a feed. */

@@ -256,6 +256,9 @@ export class RemoteFeeds {
       consumerCancelled: (consumer) => {
         if (counts()) sessions?.consumerCancelled(group, consumer);
       },
+      reserveRecalled: (consumer) => {
+        if (counts()) sessions?.reserveRecalled(group, consumer);
+      },
       fenced: () => {
         if (counts()) this.#context.fenced();
       },

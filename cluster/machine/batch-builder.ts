@@ -261,9 +261,10 @@ export class BatchBuilder {
     return this.#count - 1;
   }
   /** `name`: at most 255 bytes. */
-  addPlace(stream: number, name: Buffer, next: number): number {
+  addPlace(stream: number, name: Buffer, next: number, flags = 0): number {
     const at = this.#begin(CommandKind.place, 16 + name.length);
     this.#bytes[at + 1] = name.length;
+    this.#bytes[at + 2] = flags;
     this.#bytes.writeUInt32LE(stream, at + 4);
     writeU64(this.#bytes, next, at + 8);
     name.copy(this.#bytes, at + 16);

@@ -112,8 +112,10 @@ export const TransferFlag = { kept: 1 } as const;
  */
 export const CommitFlag = { moves: 1 } as const;
 export const CancelFlag = { returnLeases: 1 } as const;
-/** `received`: messages that are leased for a time are dropped too. Since machine version 7. */
+/** `received`: messages that are leased for a time are dropped too. Since machine version 7; from 12 on also the deduplication ids. */
 export const PurgeFlag = { received: 1 } as const;
+/** `first`: where the reader begins, unless it has a place. Since machine version 12. */
+export const PlaceFlag = { first: 1 } as const;
 export const RemoveFlag = { ifUnused: 1, ifEmpty: 2 } as const;
 
 /** The result of a command. Results other than a plain `ok` are stored in the machine until the origin acknowledges them. */
@@ -140,7 +142,7 @@ export const ResultCode = {
   notFound: 10,
   /** Metadata: the queue belongs to another connection. */
   locked: 11,
-  /** Get: messages of a removed consumer are being returned, and come first. Retry later. */
+  /** Get, purge: messages of a removed consumer are being returned, or messages are in reserves. Nothing has happened: retry later. */
   returning: 12,
   /**
    * Publish that asked for its place: the message has it. `value` is the index of its entry, `extra` its ordinal there. A confirm for its publisher.
@@ -161,6 +163,8 @@ export const ResultCode = {
   outOfOrder: 17,
   /** Batch for a stream: its producer has begun a later epoch. */
   oldEpoch: 18,
+  /** Batch for a stream: its producer is new, and no place to remember it is free. */
+  tooManyProducers: 19,
 } as const;
 export type ResultCode = (typeof ResultCode)[keyof typeof ResultCode];
 
@@ -409,6 +413,7 @@ export const readPlace = (payload: Buffer, at: number) => {
   const nameAt = at + fixedBytes[CommandKind.place];
   return {
     stream: payload.readUInt32LE(at + 4),
+    flags: payload[at + 2]!,
     next: readU64(payload, at + 8),
     name: payload.toString('utf8', nameAt, nameAt + payload[at + 1]!),
   };

@@ -57,6 +57,8 @@ export interface PipeSink {
   lease(lease: NewLease): void;
   /** The consumer was removed without a request, because its queue was deleted. Its leases are gone. */
   consumerCancelled(consumer: number): void;
+  /** A more urgent message waits, so the node should return the consumer's reserve. Not repeated by `resume`: a reserve lasts only milliseconds. */
+  reserveRecalled(consumer: number): void;
   /** The pipe was fenced: its leases were returned, its later batches are refused. */
   fenced(): void;
 }

@@ -14,6 +14,7 @@ import {
   seventhStoreBounds,
   storeBounds,
   thirdStoreBounds,
+  twelfthStoreBounds,
 } from './queue/bounds.ts';
 import type { StreamBounds } from './streams/bounds.ts';
 
@@ -59,6 +60,7 @@ export const shardVersions: readonly StoreBounds[] = [
   eighthStoreBounds,
   eighthStoreBounds,
   eighthStoreBounds,
+  twelfthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -82,6 +84,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighthMetadataRules,
   ninthMetadataRules,
   tenthMetadataRules,
+  eleventhMetadataRules,
   eleventhMetadataRules,
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
@@ -125,6 +128,10 @@ export const since = {
   rateLimits: 11,
   /** `keyChange` of `setUser`: one access key changes, so that changes at the same time keep each other's effect. */
   keyChanges: 11,
+  /** `PlaceFlag.first`: where a named reader of a stream has begun. */
+  firstPlaces: 12,
+  /** A stream forgets no idempotent producer that may still repeat a batch, and refuses new ones instead: `ResultCode.tooManyProducers`. */
+  borrowedProducers: 12,
 } as const;
 export type Novelty = keyof typeof since;
 

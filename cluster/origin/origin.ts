@@ -414,6 +414,7 @@ export class LocalOrigin {
       result: (sequence, ordinal, code, value, extra) => pipe.result(sequence, ordinal, code, value, extra),
       lease: (lease) => this.#feed?.lease(group, lease),
       consumerCancelled: (consumer) => this.#feed?.consumerCancelled(group, consumer),
+      reserveRecalled: (consumer) => this.#feed?.reserveRecalled(group, consumer),
       fenced: () => this.fenced(),
     };
   }

@@ -294,8 +294,8 @@ export class Pipe {
     this.#command(this.#laneOf(source), source, (builder) => builder.addRemove(queue, flags), reply);
   }
   /** Stores the place of a named reader of a stream. */
-  place(source: Source, stream: number, name: Buffer, next: number): void {
-    this.#command(this.#laneOf(source), source, (builder) => builder.addPlace(stream, name, next), null);
+  place(source: Source, stream: number, name: Buffer, next: number, flags = 0): void {
+    this.#command(this.#laneOf(source), source, (builder) => builder.addPlace(stream, name, next, flags), null);
   }
   /** Removes the records of a stream before an offset. */
   trim(source: Source, stream: number, offset: number, reply: CommandReply): void {

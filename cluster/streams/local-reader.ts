@@ -229,7 +229,7 @@ function rowsFrom(length: number, next: number, rowOf: (number: number) => Row):
 }
 
 export function statusOf(stream: Stream): StreamStatus {
-  const { uid, first, next, bytes, firstTime, lastTime, places } = stream;
+  const { uid, first, next, bytes, firstTime, lastTime, places, firstPlaces } = stream;
   const hasRecords = next > first;
   return {
     uid,
@@ -238,6 +238,6 @@ export function statusOf(stream: Stream): StreamStatus {
     bytes,
     firstTime: hasRecords ? firstTime : null,
     lastTime: hasRecords ? lastTime : null,
-    places: Object.fromEntries(places ?? []),
+    places: Object.fromEntries([...(firstPlaces ?? []), ...(places ?? [])]),
   };
 }

@@ -215,6 +215,11 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     consumer.channel.consumerCancelled(consumer);
   }
 
+  reserveRecalled(_shard: number, number: number): void {
+    const consumer = this.consumers.get(number);
+    if (consumer?.reserve?.waiting.length) this.reserves.release(consumer);
+  }
+
   nextLease(_shard: number, number: number): number {
     // The consumer is unknown, so it is being cancelled: it needs no missed leases.
     return this.consumers.get(number)?.nextLease ?? this.receivers.nextLease(number) ?? Number.MAX_SAFE_INTEGER;

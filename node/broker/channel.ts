@@ -39,7 +39,7 @@ import type {
 } from './api.ts';
 import { noted } from './auditing.ts';
 import { Confirms } from './confirms.ts';
-import { dropConsumer, hasRoomToSpare, returnRest } from './consumer.ts';
+import { dropConsumer, hasRoomToSpare, returnUndelivered } from './consumer.ts';
 import { consumerTerms, queueTimeout } from './consumer-arguments.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
 import { DeadLetters } from './dead-letters.ts';
@@ -58,8 +58,11 @@ import { streamRefusal } from './streams/refusals.ts';
 import type { RouteTally } from './tallies.ts';
 import * as topology from './topology.ts';
 import { commit } from './transactions.ts';
-import { metadataUnavailable } from './unavailable.ts';
+import { metadataUnavailable, notReturned } from './unavailable.ts';
 import { Windows } from './windows.ts';
+
+/** About the time of a commit. */
+const retryMilliseconds = 5;
 
 const noMetadata = () => ({ ok: false, error: metadataUnavailable() }) as const;
 
@@ -137,7 +140,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
   purgeQueue(name: string, reply: Reply<{ readonly messages: number }>, takesReceived = false): void {
     const answer = noted(this.session, 'purgeQueue', name, reply);
-    this.#whenFresh(answer, () => topology.purgeQueue(this.session, name, answer, takesReceived));
+    this.#whenReturned(answer, (retry) => topology.purgeQueue(this.session, name, answer, takesReceived, retry));
   }
   redriveQueue(name: string, to: string | null, perSecond: number, reply: Reply<void>): void {
     const answer = noted(this.session, 'moveMessages', name, reply);
@@ -194,6 +197,18 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     whenFresh(this.session, reply, () => {
       if (!this.#closed) run();
     });
+  }
+
+  /** As `#whenFresh`, for a request that the shard answers with `returning` while messages may come back to its queue. It then calls `retry`. */
+  #whenReturned<T>(reply: Reply<T>, run: (retry: (queue: QueueRecord) => void) => void): void {
+    const { clock, options } = this.broker;
+    const deadline = clock.now() + options.reserveWaitMilliseconds;
+    const attempt = () => this.#whenFresh(reply, () => run(retry));
+    const retry = (queue: QueueRecord) => {
+      if (clock.now() < deadline) clock.after(retryMilliseconds, attempt);
+      else reply({ ok: false, error: notReturned(queue) });
+    };
+    attempt();
   }
 
   // -- publishing -----------------------------------------------------------------------------------------------------------------
@@ -429,7 +444,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       return reply({ ok: true, value: undefined });
     }
     consumer.cancelling = true;
-    this.broker.reserves.release(consumer);
+    returnUndelivered(this.broker, consumer);
     this.broker.cluster.pipe(consumer.shard).cancel(this.session, number, 0, () => {
       consumer.cancelled = true;
       this.#dropWhenSettled(consumer);
@@ -455,10 +470,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   get(name: string, noAck: boolean, done: Reply<Got | null>): void {
     // People read by the management API, programs by their protocols.
     const reply = this.session.info.protocol === 'HTTP' ? noted(this.session, 'readMessages', name, done) : done;
-    this.#whenFresh(reply, () => this.#get(name, noAck, reply));
+    this.#whenReturned(reply, (retry) => this.#get(name, noAck, reply, retry));
   }
 
-  #get(name: string, noAck: boolean, reply: Reply<Got | null>): void {
+  #get(name: string, noAck: boolean, reply: Reply<Got | null>, retry: (queue: QueueRecord) => void): void {
     const queue = topology.queueFor(this.session, 'receive messages', name);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
     let getter = this.#getters.get(queue.uid);
@@ -474,7 +489,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     // Takes a lease even without acknowledgement, so that the message can be read again if this node's replica skipped it.
     this.broker.cluster.pipe(queue.shard).get(this.session, number, queue.uid, 0, (result) => {
       getter.polling = false;
-      if (result?.code === ResultCode.returning) return this.get(name, noAck, reply);
+      if (result?.code === ResultCode.returning) return retry(queue);
       if (result?.code === ResultCode.empty) {
         if (this.#deadLetters?.mayBeInFlight)
           return this.#deadLetters.whenDelivered(() => this.get(name, noAck, reply));
@@ -618,9 +633,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     for (const consumer of this.#consumers) {
       if (!this.broker.consumers.has(consumer.number)) continue;
       pending++;
-      const reserved = this.broker.reserves.take(consumer);
-      const waiting = unwritten.get(consumer) ?? [];
-      this.#end(consumer, reserved === null ? waiting : [...waiting, reserved], oneIsDone);
+      this.#end(consumer, unwritten.get(consumer) ?? [], oneIsDone);
     }
     this.#consumers.clear();
     this.#getters.clear();
@@ -628,8 +641,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   /**
-   * Removes a consumer. Messages that were never written to the socket return first, as if they had not been leased. This happens after the machine
-   * has stopped leasing to the consumer, or it would get the same messages again.
+   * Removes a consumer. Messages that were never written to the socket return first, as if they had not been leased. By then the machine must
+   * have stopped leasing to the consumer, or it would get the same messages again.
    */
   #end(
     consumer: Consumer,
@@ -637,15 +650,16 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     done: () => void,
   ): void {
     const { broker } = this;
-    const { shard, number, getter, unseen, prefetch, outstanding, reserve } = consumer;
+    const { shard, number, getter, unseen, prefetch, outstanding } = consumer;
+    consumer.cancelling = true;
+    if (returnUndelivered(broker, consumer)) return dropConsumer(broker, consumer, done);
     const drop = () => {
       if (!broker.consumers.has(number)) return done();
       this.#delivering.release(consumer, unwritten);
       if (unseen > 0) this.#delivering.release(consumer, [{ first: unseen, count: 1 }]);
       dropConsumer(broker, consumer, done);
     };
-    const mayBeLeasedMore = getter ? consumer.polling : prefetch === 0 || outstanding < prefetch || reserve !== null;
-    consumer.cancelling = true;
+    const mayBeLeasedMore = getter ? consumer.polling : prefetch === 0 || outstanding < prefetch;
     if (consumer.cancelled || !mayBeLeasedMore) drop();
     else broker.cluster.pipe(shard).cancel(this.session, number, 0, drop);
   }
@@ -759,9 +773,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (consumer.outstanding > 0 || this.#closed || !this.broker.consumers.has(consumer.number)) return;
     this.#consumers.delete(consumer);
     // No client has seen the messages that wait for the socket.
-    const { deliveredTo, nextLease, reserve } = consumer;
-    if (reserve !== null) returnRest(this.broker, consumer, deliveredTo + 1);
-    else if (nextLease > deliveredTo + 1)
+    const { deliveredTo, nextLease } = consumer;
+    if (!returnUndelivered(this.broker, consumer) && nextLease > deliveredTo + 1)
       this.#delivering.release(consumer, [{ first: deliveredTo + 1, count: nextLease - deliveredTo - 1 }]);
     dropConsumer(this.broker, consumer);
   }

@@ -1,6 +1,6 @@
 // What consumers have in common with getters: room for more, and their end.
 
-import { CancelFlag, restOrdinals, SettleOperation, settleRest } from '../../cluster/index.ts';
+import { CancelFlag, isInForce, restOrdinals, SettleOperation, settleRest } from '../../cluster/index.ts';
 import type { BrokerContext, Consumer } from './context.ts';
 
 /**
@@ -35,6 +35,22 @@ export function returnRest(
   consumer.grantedTo = consumer.nextLease + broker.options.consumerWindow;
   consumer.reserveMax = 0;
   tellCredit(broker, consumer);
+}
+
+/**
+ * Returns all leases that a consumer's client has not got, and leaves the consumer without credit. A cancel that follows hands the queue to other
+ * consumers in order. False, and nothing is done, if the machine cannot do that for this consumer.
+ */
+export function returnUndelivered(broker: BrokerContext, consumer: Consumer): boolean {
+  const { shard, number, getter, attached, grantedTo, deliveredTo } = consumer;
+  if (getter || !attached || !isInForce('reserves', broker.cluster.metadata.machineVersion)) return false;
+  broker.reserves.take(consumer);
+  consumer.reserveMax = 0;
+  consumer.nextLease = grantedTo + 1;
+  // The first settlement moves the next ordinal beyond the grant, so that the messages of the second are not leased to this consumer again.
+  for (const first of [grantedTo + 1, deliveredTo + 1])
+    broker.cluster.pipe(shard).settle(SettleOperation.release, settleRest, number, first, 1);
+  return true;
 }
 
 /** Ends a consumer in the machine, which returns its messages. */

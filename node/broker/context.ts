@@ -35,6 +35,8 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly reserveMax: number;
   /** Messages leased beyond a consumer's limit return to their queue if it takes longer than this for its present one. Slower consumers get none. */
   readonly reserveMilliseconds: number;
+  /** Longest wait of a purge or a get for messages in reserves. */
+  readonly reserveWaitMilliseconds: number;
   /** While other clients are busy, deliveries to a consumer pause as long as the last ones took, at most this time. */
   readonly consumerRestMillisecondsMax: number;
   /** A message that exceeds the channel-wide limit returns to its queue after this time. */
@@ -68,12 +70,6 @@ export interface Reserve {
   movedAt: number;
 }
 
-/** Leases [first, first + count). */
-export interface LeaseRange {
-  readonly first: number;
-  readonly count: number;
-}
-
 /** Leases messages ahead to quick workers. `reserves.ts` implements it. */
 export interface WorkerReserves {
   /** Takes a new lease, unless the client has room for it: then this returns false. */
@@ -82,8 +78,8 @@ export interface WorkerReserves {
   settled(consumer: Consumer, count: number): void;
   /** Returns the consumer's reserve to the queue, in its place and uncounted, also what is still on its way. It stays empty until the next `settled`. */
   release(consumer: Consumer): void;
-  /** Empties the reserve. Returns its leases; null: there are none. */
-  take(consumer: Consumer): LeaseRange | null;
+  /** Empties the reserve, whose leases the caller must return. Returns the ordinal of the first one; null: there is none. */
+  take(consumer: Consumer): number | null;
 }
 
 /** A consumer of a stream. */

@@ -12,11 +12,12 @@
 //   - No client gets more than its prefetch, and all get their messages in the order of their leases.
 //   - A message leaves its reserve only while its worker is quick. After a pause of this process others may have it, so it returns to the queue, as if it
 //     had never been leased.
+//   - The size of a reserve becomes 0 only when its messages return. So the shard knows whether a reserve may have any (`machine/queue/reserves.ts`).
 //   - A consumer under a channel-wide limit, or in a channel with transactions, has no reserve.
 
 import { isInForce, type NewLease, type Timer } from '../../cluster/index.ts';
 import { returnRest, tellCredit } from './consumer.ts';
-import type { BrokerContext, Consumer, LeaseRange, Reserve, WorkerReserves } from './context.ts';
+import type { BrokerContext, Consumer, Reserve, WorkerReserves } from './context.ts';
 import { Deliveries } from './deliveries.ts';
 
 /** Weights of the latest job in the average. */
@@ -65,8 +66,9 @@ export class Reserves implements WorkerReserves {
     reserve.jobMilliseconds +=
       (job - reserve.jobMilliseconds) * (job > reserve.jobMilliseconds ? longerWeight : shorterWeight);
     reserve.movedAt = now;
-    if (took > this.#lateAfter(consumer, reserve)) this.release(consumer);
-    const size = this.#sizeFor(consumer, reserve);
+    const isSlow = reserve.jobMilliseconds > this.#longestJob(consumer);
+    if (isSlow || took > this.#lateAfter(consumer, reserve)) this.release(consumer);
+    const size = isSlow ? 0 : this.#sizeFor(consumer, reserve);
     if (size > consumer.reserveMax || size * shrinkFactor < consumer.reserveMax) {
       consumer.reserveMax = size;
       tellCredit(this.#broker, consumer);
@@ -75,19 +77,19 @@ export class Reserves implements WorkerReserves {
   }
 
   release(consumer: Consumer): void {
-    const first = this.take(consumer)?.first ?? consumer.nextLease;
+    const first = this.take(consumer) ?? consumer.nextLease;
     if (first === consumer.nextLease && consumer.reserveMax === 0) return;
     returnRest(this.#broker, consumer, first);
   }
 
-  take(consumer: Consumer): LeaseRange | null {
+  take(consumer: Consumer): number | null {
     const waiting = consumer.reserve?.waiting;
     if (waiting === undefined || waiting.length === 0) return null;
-    const range = { first: waiting.leaseOrdinal, count: waiting.length };
+    const first = waiting.leaseOrdinal;
     while (waiting.length > 0) waiting.shift();
     consumer.channel.reserveReturned();
     this.#filled.delete(consumer);
-    return range;
+    return first;
   }
 
   /** The node's sessions have ended. */
@@ -126,12 +128,12 @@ export class Reserves implements WorkerReserves {
   }
 
   #sizeFor(consumer: Consumer, { jobMilliseconds }: Reserve): number {
-    const { shard, prefetch } = consumer;
-    if (jobMilliseconds > this.#longestJob(consumer)) return 0;
+    const { shard, prefetch, reserveMax } = consumer;
     const { commitMilliseconds } = this.#broker.cluster.pipe(shard);
     const size = Math.ceil((commitsCovered * commitMilliseconds) / Math.max(jobMilliseconds, 0.001));
     // A prefetch that lasts as long needs no reserve.
-    return size < prefetch ? 0 : Math.min(Math.max(size, sizeMin), this.#broker.options.reserveMax);
+    if (size < prefetch && reserveMax === 0) return 0;
+    return Math.min(size < prefetch ? sizeMin : Math.max(size, sizeMin), this.#broker.options.reserveMax);
   }
 
   #deliver(consumer: Consumer, waiting: Deliveries<Consumer>): void {

@@ -102,6 +102,8 @@ export class Tallies {
   confirmed = 0;
   /** Publishes that were refused, or whose result is unknown. */
   refused = 0;
+  /** The stream that last had no place for a new idempotent producer, and when, in milliseconds since 1970. */
+  refusedProducer: { readonly uid: number; readonly at: number } | null = null;
   /** Deliveries that clients have settled; without those that need no acknowledgement. */
   readonly settled: Record<LeaseSettlement, number> = { accept: 0, requeue: 0, reject: 0, discard: 0, release: 0 };
   /** Publishes that found no queue in this node's metadata. */

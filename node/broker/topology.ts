@@ -362,7 +362,14 @@ function deleteRecord(session: SessionContext, queue: QueueRecord, messages: num
   });
 }
 
-export function purgeQueue(session: SessionContext, name: string, reply: Reply<Count>, takesReceived: boolean): void {
+/** `retry` is called if the purge must wait for messages that may come back. */
+export function purgeQueue(
+  session: SessionContext,
+  name: string,
+  reply: Reply<Count>,
+  takesReceived: boolean,
+  retry: (queue: QueueRecord) => void,
+): void {
   const queue = queueFor(session, 'delete waiting messages', name);
   if (queue instanceof BrokerError) return fail(reply, queue);
   const { cluster } = session.broker;
@@ -372,6 +379,7 @@ export function purgeQueue(session: SessionContext, name: string, reply: Reply<C
   cluster.pipe(queue.shard).purge(session, queue.uid, flags, (result) => {
     if (result === null) fail(reply, unavailable(queue));
     else if (result.code === ResultCode.noQueue) fail(reply, noQueue(queue.vhost, name));
+    else if (result.code === ResultCode.returning) retry(queue);
     else reply({ ok: true, value: { messages: result.value } });
   });
 }

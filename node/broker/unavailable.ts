@@ -1,9 +1,17 @@
 // Errors for clients while the metadata, or a queue, has no majority.
 
+import type { QueueRecord } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
 
 export const metadataUnavailable = () =>
   new BrokerError('unavailable', 'the cluster has no majority of its nodes at the moment');
+
+/** The error for a purge or a get that has waited too long for messages to come back to their queue. */
+export const notReturned = ({ name, vhost }: QueueRecord) =>
+  new BrokerError(
+    'unavailable',
+    `a node that does not answer holds messages of queue '${name}' in vhost '${vhost}'; nothing was done, try again`,
+  );
 
 /** The error for a publish during an alarm, which makes publishers wait. */
 export const alarmed = (alarm: string) => new BrokerError('resource-error', `publishers have to wait: ${alarm}`);

@@ -106,6 +106,12 @@ export const amqpSettings = {
     1_000,
     'such messages return to their queue if their consumer takes longer than this for its present one',
   ),
+  'consumer.reserve.wait.milliseconds': integer(
+    10_000,
+    100,
+    3_600_000,
+    'a purge or basic.get fails if a silent node holds such messages for longer than this; keep it above node.dead.milliseconds',
+  ),
   'consumer.rest.milliseconds.max': integer(
     20,
     0,

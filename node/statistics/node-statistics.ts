@@ -46,7 +46,7 @@ import { errorConditions, fileConditions } from './own-conditions.ts';
 import { type OwnProcesses, processConditions } from './process-conditions.ts';
 import { ResourceWatch } from './resources.ts';
 import { Returning } from './returning.ts';
-import { findingOfFullStreams, findingsOfGaps } from './stream-findings.ts';
+import { findingOfFullStreams, findingOfProducers, findingsOfGaps } from './stream-findings.ts';
 
 export interface StatisticsOptions {
   readonly intervalMilliseconds: number;
@@ -195,7 +195,10 @@ export class NodeStatistics {
     const queueOf = (uid: number) => cluster.metadata.queueByUid(uid);
     const { largest } = status.streams;
     const full = findingOfFullStreams(status, largest === null ? undefined : queueOf(largest.uid));
-    this.#ofStreams.update([...(full === null ? [] : [full]), ...findingsOfGaps(status, queueOf)], now);
+    const refused = this.#sources.tallies.refusedProducer;
+    const isRefusing = refused !== null && refused.at > now - this.#options.queueMilliseconds;
+    const crowded = isRefusing ? findingOfProducers(queueOf(refused.uid)) : null;
+    this.#ofStreams.update([...[full, crowded].filter((one) => one !== null), ...findingsOfGaps(status, queueOf)], now);
     return [...this.#returning.findings(now, queueOf), ...this.#ofStreams.all, ...this.groups.findings(now)];
   }
 

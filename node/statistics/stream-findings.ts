@@ -1,4 +1,4 @@
-// Findings about streams: a disk without room for more records, and records that are missing. Pure.
+// Findings about streams: a disk without room for more records, too many producers, and records that are missing. Pure.
 
 import type { ClusterStatus, QueueRecord, StreamGap } from '../../cluster/index.ts';
 import type { Condition } from './conditions.ts';
@@ -17,6 +17,20 @@ export function findingOfFullStreams(
     text: `Publishers to streams wait: stream ${name} fills the disk of ${self}`,
     cause: `the stream holds ${streams.largest?.bytes ?? 0} bytes there, and ${disk.free ?? 'few'} are free`,
     hint: `limit it with a policy that has max-length-bytes or max-age, or make room on the disk; queues still take messages`,
+  };
+}
+
+/** Returns the finding of a stream that has just refused a new idempotent producer. */
+export function findingOfProducers(stream: QueueRecord | undefined): Condition | null {
+  if (stream === undefined) return null;
+  const { vhost, name } = stream;
+  return {
+    severity: 'critical',
+    kind: 'producers-refused',
+    object: { kind: 'queue', name, vhost },
+    text: `New idempotent producers of Kafka wait: stream ${name} cannot remember more of them`,
+    cause: 'too many producers have written to it, and to the streams of its group, in the last 15 minutes',
+    hint: 'let programs keep their producer instead of making one for each record, or set enable.idempotence=false in them',
   };
 }
 

@@ -126,6 +126,7 @@ class Replica {
         if (this.handedOut++ % keptEvery > 0) this.#leases.push(leaseOrdinal);
       },
       consumerCancelled: nothing,
+      reserveRecalled: nothing,
       fenced: nothing,
     };
     this.machine.watch({ node: 1, incarnation: 1 }, sink);

@@ -7,6 +7,7 @@
 //                    deliveries than attempts; purge and delete remove the right messages, and no others
 //   `leases.ts`      a message that is leased for a time has one holder until then
 //   `order.ts`       first deliveries come in the order of the queue
+//   `workers.ts`     a consumer holds no more than its prefetch, as far as purges, gets, priorities, successors and counts can tell
 //   `delays.ts`      no message comes before its time
 //   `groups.ts`      an ordered group has one consumer at a time, and its messages come in order, whichever consumers get them
 //   `copies.ts`      every delivered message was sent, and is unchanged
@@ -24,6 +25,7 @@ import { type Invocation, type Lifetimes, never, readLifetimes } from './lifetim
 import { checkOrder } from './order.ts';
 import { checkTransactions } from './transactions.ts';
 import type { ReportViolation, Violation, ViolationKind } from './violations.ts';
+import { checkWorkers } from './workers.ts';
 
 export interface Counts {
   readonly events: number;
@@ -62,6 +64,7 @@ export function checkHistory(
   checkDeliveries(gathered, lifetimes, events, drained, report);
   if (drained) checkPurges(gathered, lifetimes, events.length, report);
   checkOrder(events, gathered, lifetimes, report);
+  checkWorkers(events, gathered, lifetimes, report);
   checkLeases(gathered, report);
   checkDelays(events, gathered, report);
   checkGroups(gathered, lifetimes, report);

@@ -19,6 +19,8 @@ export interface QueueTraits {
   readonly deadLetterTo: string | null;
   /** A returned message is not delivered again for at least this long. */
   readonly retryMilliseconds?: number;
+  /** Only gets, and consumers with a prefetch of their own, take its messages. `single`: one consumer at a time, which is never cancelled. */
+  readonly workers?: 'competing' | 'single';
 }
 
 export type Operation =
@@ -37,6 +39,8 @@ export type Operation =
       readonly noAck: boolean;
       /** The consumer may return messages that it never showed: under a channel-wide prefetch, or if its node has messages ready for it beyond its own. */
       readonly releases: boolean;
+      /** The consumer's own limit of unsettled messages. Absent: none. */
+      readonly prefetch?: number;
     }
   | { readonly kind: 'cancel'; readonly consumer: string }
   | { readonly kind: 'get'; readonly queue: string; readonly consumer: string; readonly noAck: boolean }

@@ -36,6 +36,8 @@ export interface ConsumerLifetime {
   readonly channel: string;
   readonly noAck: boolean;
   readonly releases: boolean;
+  /** The most messages that the consumer may have at a time. */
+  readonly prefetch: number;
   /** Place of the consumer's request; for a getter, of the first. */
   readonly begin: number;
   /** Place from which on the consumer may have returned messages that it was not shown. */
@@ -176,20 +178,31 @@ function readConsumers(
   for (const { operation, channel, place, answer, answered } of invocations) {
     if (operation.kind === 'consume') {
       if (answer === 'refused' || answer === 'missing') continue;
-      const { consumer: name, queue, noAck, releases } = operation;
+      const { consumer: name, queue, noAck, releases, prefetch = Number.POSITIVE_INFINITY } = operation;
       const lifetime = channels.get(channel);
       const ended = lifetime?.end ?? never;
       // The time at which the other side ended a channel is unknown.
       const isVague = ended !== never && lifetime?.graceful === false;
       const stopping = isVague ? place : Math.min(ended, cancelledAt.get(name) ?? never);
-      consumers.set(name, { name, queue, channel, noAck, releases, begin: place, stopping, over: never });
+      consumers.set(name, { name, queue, channel, noAck, releases, prefetch, begin: place, stopping, over: never });
     } else if (operation.kind === 'get') {
       const { consumer: name, queue, noAck } = operation;
       // A message that a get found is shown at once, or the get is not answered and the message returns at some time.
       const over = answer === 'ok' || answer === 'empty' || answer === 'missing' ? -1 : never;
       const known = consumers.get(name);
       if (known !== undefined) known.over = Math.max(known.over, over);
-      else consumers.set(name, { name, queue, channel, noAck, releases: false, begin: place, stopping: place, over });
+      else
+        consumers.set(name, {
+          name,
+          queue,
+          channel,
+          noAck,
+          releases: false,
+          prefetch: 1,
+          begin: place,
+          stopping: place,
+          over,
+        });
     } else if (operation.kind === 'cancel') {
       const consumer = consumers.get(operation.consumer);
       if (consumer === undefined) continue;
@@ -273,5 +286,6 @@ function together(left: QueueTraits, right: QueueTraits): QueueTraits {
     lasting: left.lasting && right.lasting,
     drops: left.drops || right.drops || !sameTarget,
     deadLetterTo: sameTarget ? left.deadLetterTo : null,
+    ...(left.workers === undefined ? {} : { workers: left.workers }),
   };
 }

@@ -33,6 +33,8 @@ export type ViolationKind =
   | 'hidden'
   /** A purge removed more than it reported. */
   | 'purge'
+  /** More deliveries count as failed than consumers can have had. */
+  | 'overcounted'
   /** No answer though the channel stayed open. */
   | 'unanswered'
   /** Messages were left after the drain, or nodes report different counts. */

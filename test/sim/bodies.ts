@@ -33,14 +33,16 @@ export function idOf(body: Buffer): string | null {
 const headersFlag = 0x2000;
 const messageIdFlag = 0x0080;
 const expirationFlag = 0x0100;
+const priorityFlag = 0x0800;
 const deliveryModeFlag = 0x1000;
 
-/** What a message asks for by its headers. */
+/** What a message asks for by its properties. */
 export interface Wishes {
   /** In milliseconds; 0: none. */
   readonly delay?: number;
   /** Its ordered group. */
   readonly group?: string;
+  readonly priority?: number;
   /** Its id is also its deduplication id. */
   readonly deduplicates?: boolean;
 }
@@ -49,7 +51,7 @@ export interface Wishes {
 export function propertiesOf(
   id: string,
   expirationMilliseconds: number | null = null,
-  { delay = 0, group, deduplicates = false }: Wishes = {},
+  { delay = 0, group, priority, deduplicates = false }: Wishes = {},
 ): Buffer {
   const short = (text: string) => Buffer.concat([Buffer.from([text.length]), Buffer.from(text, 'latin1')]);
   const table = {
@@ -61,11 +63,18 @@ export function propertiesOf(
   const flags =
     deliveryModeFlag |
     messageIdFlag |
+    (priority === undefined ? 0 : priorityFlag) |
     (expirationMilliseconds === null ? 0 : expirationFlag) |
     (hasWishes ? headersFlag : 0);
   const headers = hasWishes ? [encodeTable(table)] : [];
   const expiration = expirationMilliseconds === null ? [] : [short(String(expirationMilliseconds))];
-  return Buffer.concat([Buffer.from([flags >>> 8, flags & 0xff]), ...headers, Buffer.of(2), ...expiration, short(id)]);
+  return Buffer.concat([
+    Buffer.from([flags >>> 8, flags & 0xff]),
+    ...headers,
+    Buffer.from(priority === undefined ? [2] : [2, priority]),
+    ...expiration,
+    short(id),
+  ]);
 }
 
 const scan = new PropertyScan();

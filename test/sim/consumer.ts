@@ -19,6 +19,8 @@ export interface ConsumerOptions {
   /** Longest time that a delivery is held, in milliseconds. */
   readonly holdMilliseconds?: number;
   readonly dropsOften?: boolean;
+  /** It ends its channel instead of settling one of this many deliveries; 0: none. */
+  readonly endsOneIn?: number;
   /** While this returns true it settles nothing. */
   isStuck?(): boolean;
   received?(received: Received, session: Session): void;
@@ -95,6 +97,8 @@ export class Consumer {
     if (held > 1) return;
     this.#context.world.clock.after(this.#context.between(0, this.#options.holdMilliseconds ?? 100), () => {
       if (this.#options.isStuck?.() === true) return;
+      const { endsOneIn = 0 } = this.#options;
+      if (endsOneIn > 0 && !this.#isPaused && this.#context.oneIn(endsOneIn)) return this.#reopen(session);
       if (this.#session === session) for (const held of this.#held.splice(0)) this.#settle(session, held);
     });
   }

@@ -16,6 +16,7 @@ import { compacting } from './workloads/compacting.ts';
 import { declaring } from './workloads/declaring.ts';
 import { delaying } from './workloads/delaying.ts';
 import { grouping } from './workloads/grouping.ts';
+import { interrupting } from './workloads/interrupting.ts';
 import { leasing } from './workloads/leasing.ts';
 import { moving, redriving } from './workloads/redriving.ts';
 import { refusedDeadLetters } from './workloads/refused-dead-letters.ts';
@@ -111,7 +112,8 @@ export function planOf(options: SeedOptions): Plan {
   if (createMemoryRandom(Math.imul(options.seed, 0x1656_67b1)).integer(delayingSeeds) === 0) chosen.push(delaying);
   if (createMemoryRandom(Math.imul(options.seed, 0xd3a2_646d)).integer(groupingSeeds) === 0) chosen.push(grouping);
   if (createMemoryRandom(Math.imul(options.seed, 0x7fea_b3d7)).integer(movingSeeds) === 0) chosen.push(moving);
-  if (createMemoryRandom(Math.imul(options.seed, 0x3c6e_f372)).integer(workingSeeds) === 0) chosen.push(working);
+  if (createMemoryRandom(Math.imul(options.seed, 0x3c6e_f372)).integer(workingSeeds) === 0)
+    chosen.push(working, interrupting);
   const drawn = createMemoryRandom(Math.imul(options.seed, 0x94d0_49bb)).integer(rareSeeds * rareWorkloads.length);
   chosen.push(...rareWorkloads.slice(drawn, drawn + 1));
   let versions = versionsOf(pick);

@@ -18,6 +18,7 @@ export interface Route {
   readonly delay?: number;
   /** For a queue with ordered groups. */
   readonly group?: string;
+  readonly priority?: number;
   readonly deduplicates?: boolean;
 }
 

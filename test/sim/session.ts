@@ -62,6 +62,8 @@ export class Session {
   readonly #hasReserves: boolean;
   /** Its consumers may return messages that they never showed. */
   #releases = false;
+  /** The limit of each of its next consumers. */
+  #limit: { readonly prefetch?: number } = {};
   #confirms = false;
   #closedByUs = false;
   #consumersBegun = 0;
@@ -111,7 +113,7 @@ export class Session {
 
   declare(
     queue: string,
-    traits: Partial<Pick<QueueTraits, 'drops' | 'deadLetterTo' | 'retryMilliseconds'>> = {},
+    traits: Partial<Pick<QueueTraits, 'drops' | 'deadLetterTo' | 'retryMilliseconds' | 'workers'>> = {},
     options: {
       readonly durable?: boolean;
       readonly exclusive?: boolean;
@@ -124,7 +126,7 @@ export class Session {
     const lasting = durable && !exclusive && !autoDelete && !('x-expires' in args);
     const { drops = 'x-message-ttl' in args, deadLetterTo = null, retryMilliseconds = 0 } = traits;
     this.#call(
-      { kind: 'declare', queue, lasting, drops, deadLetterTo, retryMilliseconds },
+      { kind: 'declare', queue, lasting, ...traits, drops, deadLetterTo, retryMilliseconds },
       {
         kind: 'queue.declare',
         ticket: 0,
@@ -226,6 +228,7 @@ export class Session {
   /** `wholeChannel`: the limit applies to all consumers of the channel together. */
   prefetch(count: number, wholeChannel = false): void {
     this.#releases = wholeChannel || (count > 0 && this.#hasReserves);
+    this.#limit = wholeChannel || count === 0 ? {} : { prefetch: count };
     this.#call(
       { kind: 'other', name: 'qos' },
       { kind: 'basic.qos', prefetchSize: 0, prefetchCount: count, global: wholeChannel },
@@ -272,7 +275,7 @@ export class Session {
     const name = `${this.name}.${++this.#consumersBegun}`;
     this.#consumers.set(name, { queue, name, noAck });
     this.#call(
-      { kind: 'consume', queue, consumer: name, noAck, releases: this.#releases },
+      { kind: 'consume', queue, consumer: name, noAck, releases: this.#releases, ...this.#limit },
       {
         kind: 'basic.consume',
         ticket: 0,
@@ -345,7 +348,7 @@ export class Session {
     targets: readonly Target[],
     options: { readonly mandatory?: boolean; readonly expiration?: number | null } & Wishes = {},
   ): void {
-    const { mandatory = false, expiration = null, delay = 0, group, deduplicates = false } = options;
+    const { mandatory = false, expiration = null, delay = 0, group, priority, deduplicates = false } = options;
     const publication: Publication = {
       id,
       channel: this.name,
@@ -355,6 +358,7 @@ export class Session {
       ...(expiration === null ? {} : { expires: true }),
       ...(delay === 0 ? {} : { delay }),
       ...(group === undefined ? {} : { group }),
+      ...(priority === undefined ? {} : { priority }),
       ...(deduplicates ? { deduplicates } : {}),
       ...(this.#transaction === null ? {} : { inTransaction: true }),
     };

@@ -401,6 +401,7 @@ export class World implements FaultTarget, ClientWorld {
       consumerRestMillisecondsMax: 20,
       reserveMax: this.hasReserves ? 16 : 0,
       reserveMilliseconds: 10,
+      reserveWaitMilliseconds: 10_000 * stretch,
       parkedMilliseconds: 100 * stretch,
       lettersMilliseconds: 100,
       batchLimits: testLimits,

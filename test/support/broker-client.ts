@@ -46,6 +46,7 @@ export const createBroker = (
       consumerRestMillisecondsMax: 20,
       reserveMax: 16,
       reserveMilliseconds: 10,
+      reserveWaitMilliseconds: 10_000,
       parkedMilliseconds: 100,
       lettersMilliseconds: 100,
       batchLimits: testLimits,
@@ -143,14 +144,15 @@ export class BrokerClient {
   }
 
   /** Publishes through the default exchange. Returns the tag and the result of `publish`. */
-  publish(queue: string, body: string | Buffer, mandatory = false) {
+  publish(queue: string, body: string | Buffer, mandatory = false, priority = -1) {
     this.connection.received();
     const tag = ++this.#tag;
     const name = Buffer.from(queue, 'utf8');
     const key = Buffer.concat([Buffer.from([0, name.length]), name]);
     const bytes = Buffer.from(body);
     const publication = { exchange: '', routingKey: queue, key, mandatory, route: null };
-    const message = { properties: Buffer.alloc(2), body: [bytes], bodyBytes: bytes.length, traits: null };
+    const traits = priority < 0 ? null : { moreKeys: [], received: null, priority, expiration: -1, wishes: null };
+    const message = { properties: Buffer.alloc(2), body: [bytes], bodyBytes: bytes.length, traits };
     return { tag, answer: this.channel.publish({ publication, ...message }, tag) };
   }
 

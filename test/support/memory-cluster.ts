@@ -51,6 +51,7 @@ export class RecordingFeed implements Feed {
     const numbers = new Set(this.leases.filter((lease) => lease.shard === shard).map(({ consumer }) => consumer));
     return Array.from(numbers, (consumer) => ({ consumer, nextLease: this.nextLease(shard, consumer) }));
   }
+  reserveRecalled() {}
   reconciled() {}
   turnEnded() {}
   congestionChanged() {}

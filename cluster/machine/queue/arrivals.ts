@@ -6,6 +6,7 @@ import type { Drops } from './drops.ts';
 import { Expirations } from './expirations.ts';
 import type { QueueHost } from './host.ts';
 import type { Consumer, Queue } from './queue.ts';
+import { recallReserves } from './reserves.ts';
 import { standingOf } from './standing.ts';
 
 /** Maximum of messages that one publish drops from a queue that is too long. The rest is dropped when the queue is next served. */
@@ -50,6 +51,8 @@ export class Arrivals {
     this.#host.messages.retain(index, ordinal);
     this.#host.mix(queue.uid, 0x85ebca6b, bytes);
     if (queue.stamps !== null) this.#host.expiry.noteArrival(queue, index);
+    if (priority > queue.terms.rankUsual && this.#rankOf(queue, priority) > queue.terms.rankUsual)
+      recallReserves(this.#host, queue);
     const expires = keepsLimits && expiration >= 0;
     if (delay > 0) {
       const due = dueTime(this.#host.now, delay);

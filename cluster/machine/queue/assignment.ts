@@ -8,6 +8,7 @@ import type { Drops } from './drops.ts';
 import { Fifo } from './fifo.ts';
 import type { QueueHost } from './host.ts';
 import { type Consumer, ConsumerMode, type Front, type Queue } from './queue.ts';
+import { reviewPause } from './reserves.ts';
 import { acquiredCountOf, deliveryCountMax, redeliveredBit, standingOf } from './standing.ts';
 
 export class Assignment {
@@ -124,6 +125,7 @@ export class Assignment {
   #serve(queue: Queue): boolean {
     if (!queue.sealed && queue.leaving === null) {
       this.#host.touch(queue);
+      reviewPause(this.#host, queue);
       if (this.#host.bounds.keepsLimits && queue.isTooLong && !this.#drops.shorten(queue)) return false;
       let consumer: Consumer | null = null;
       while (queue.ready > 0 && this.#host.expiry.isFresh(queue)) {

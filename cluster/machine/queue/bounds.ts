@@ -36,6 +36,10 @@ export interface StoreBounds {
   readonly movesMessages?: boolean;
   /** Quick consumers are leased more than they may have (`Consumer.reserveMax`). Absent: that part of a credit has no effect. */
   readonly fillsReserves?: boolean;
+  /** Reserves change nothing that clients see (`reserves.ts`). Absent: purges, gets, priorities and counts of failures take them for delivered. */
+  readonly hidesReserves?: boolean;
+  /** `PurgeFlag.received` also drops the deduplication ids. */
+  readonly purgesRepeats?: boolean;
 }
 
 export const storeBounds: StoreBounds = {
@@ -64,3 +68,4 @@ export const eighthStoreBounds: StoreBounds = {
   movesMessages: true,
   fillsReserves: true,
 };
+export const twelfthStoreBounds: StoreBounds = { ...eighthStoreBounds, hidesReserves: true, purgesRepeats: true };

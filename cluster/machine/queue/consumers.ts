@@ -8,6 +8,7 @@ import type { Assignment } from './assignment.ts';
 import type { QueueHost } from './host.ts';
 import { Consumer, ConsumerMode, type ConsumerOptions, type Owner, type Queue } from './queue.ts';
 import { isReturn, type Settlements } from './settlements.ts';
+import { reservedBit } from './standing.ts';
 import { Suspicions } from './suspicions.ts';
 
 export class Consumers {
@@ -134,10 +135,11 @@ export class Consumers {
     if (queue.autoDelete && consumer.receiver === 0 && !queue.hasSubscribers) this.#host.sealForRemoval(queue);
   }
 
-  /** Removes a consumer. Its leases return as failed deliveries: at once if there are few, otherwise in steps. */
+  /** Removes a consumer. Its leases return, at once if there are few, otherwise in steps. Those within its prefetch count as failed deliveries. */
   withdraw(consumer: Consumer): void {
-    const { leases } = consumer;
+    const { leases, reserved, unsettledMax } = consumer;
     this.#host.touch(consumer.queue);
+    if (this.#host.bounds.hidesReserves && reserved > 0) leases.markLast(leases.unsettled - unsettledMax, reservedBit);
     if (this.#settlements.countReturns(leases.unsettled))
       this.settle(consumer, SettleOperation.requeue, true, 0, leases.next);
     else this.#settlements.returnInSteps(consumer);

@@ -159,6 +159,19 @@ export class Leases {
     if (chunk.unsettled % joinStep === 0 && chunk.unsettled <= joinMax && this.#chunks.length > 1) this.#join();
   }
 
+  /** Sets `bit` in the histories of the last `count` unsettled leases. Makes the cursor invalid. */
+  markLast(count: number, bit: number): void {
+    let left = count;
+    for (this.#at = this.#chunks.length - 1; this.#at >= 0 && left > 0; this.#at--) {
+      const { words, start, end } = this.#chunks[this.#at]!.shared ? this.#copyShared() : this.#chunks[this.#at]!;
+      for (let slot = end - 1; slot >= start && left > 0; slot--) {
+        if (words[slot * wordsPerLease + 3]! >= settledBit) continue;
+        words[slot * wordsPerLease + 3]! |= bit;
+        left--;
+      }
+    }
+  }
+
   /** The bytes do not depend on how the leases are spread over chunks. */
   capture(sections: Sections, keepsStandings = true): void {
     sections.bytes.u64(this.next);

@@ -206,6 +206,8 @@ export class Queue {
   unsettled = 0;
   /** Unsettled messages in the reserves of consumers: no client has them yet, so people see them as ready. */
   reserved = 0;
+  /** No reserve is filled until the queue is served at this stamp or later; 0: there is no pause. */
+  reservesPausedUntil = 0;
   bytes = 0;
   sealed = false;
   /** `Totals` has this queue's numbers. */
@@ -494,6 +496,7 @@ export class Queue {
     const { head } = this.#reserving;
     if (head === null || this.ranks !== null || this.leaving !== null || this.prioritised > 0 || this.isGrouped)
       return null;
+    if (this.reservesPausedUntil > 0) return null;
     const { single } = this;
     return single === null ? head : single.reserving ? single : null;
   }

@@ -9,7 +9,7 @@ import type { QueueHost } from './host.ts';
 import { Leases } from './leases.ts';
 import type { Consumer, Queue } from './queue.ts';
 import { retryDelay } from './retries.ts';
-import { deliveryCountMax, returnedHistory, returnedStanding } from './standing.ts';
+import { deliveryCountMax, reservedBit, returnedHistory, returnedStanding } from './standing.ts';
 
 export class Settlements {
   readonly #host: QueueHost;
@@ -141,6 +141,11 @@ export class Settlements {
   /** Returns the message of the present lease to the queue, unless it has failed too often. Returns the bytes that left the queue. */
   #return(queue: Queue, leases: Leases, operation: SettleOperation, failed: boolean): number {
     const { index, ordinal } = leases;
+    if ((leases.history & reservedBit) !== 0) {
+      // The consumer's node may have delivered the message in its last moments.
+      queue.giveBack(index, ordinal, leases.bytes, returnedHistory(leases.history, false), leases.standing);
+      return 0;
+    }
     const isRelease = operation === SettleOperation.release;
     const next = isRelease ? leases.history : returnedHistory(leases.history, failed);
     const standing = isRelease ? leases.standing : this.#standingAfter(leases);
@@ -152,9 +157,8 @@ export class Settlements {
 
   #returnSome(queue: Queue, leases: Leases): void {
     for (let more = leases.seek(0); more && this.#left > 0; more = leases.advance()) {
-      const history = returnedHistory(leases.history, true);
-      if (this.#exceedsDeliveryLimit(queue, history)) queue.bytes -= this.#dropFailed(queue, leases);
-      else this.#retry(queue, leases, history, this.#standingAfter(leases), true);
+      const dropped = this.#return(queue, leases, SettleOperation.requeue, true);
+      queue.bytes -= dropped;
       leases.settle();
       this.#left--;
     }

@@ -26,7 +26,7 @@ import { Returned } from './returned.ts';
 import { Stamps } from './stamps.ts';
 import type { QueueStore } from './store.ts';
 
-const QueueFlag = { autoDelete: 1, sealed: 2, due: 4, stamps: 8, expirations: 16, ranks: 32 } as const;
+const QueueFlag = { autoDelete: 1, sealed: 2, due: 4, stamps: 8, expirations: 16, ranks: 32, paused: 64 } as const;
 const ConsumerRole = { exclusive: 1, single: 2 } as const;
 /** A piece may exceed the requested size, mostly by at most this much: as much as is written in one step. */
 const pieceSlackBytes = 16 * 1024;
@@ -201,12 +201,14 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
       (isDue ? QueueFlag.due : 0) |
       (queue.stamps !== null ? QueueFlag.stamps : 0) |
       (queue.expirations !== null ? QueueFlag.expirations : 0) |
-      (hasRanks(queue, keepsRanks) ? QueueFlag.ranks : 0),
+      (hasRanks(queue, keepsRanks) ? QueueFlag.ranks : 0) |
+      (queue.reservesPausedUntil > 0 ? QueueFlag.paused : 0),
   );
   bytes.text(queue.vhost);
   bytes.text(queue.name);
   if (isDue) bytes.u64(queue.due);
   bytes.u64(queue.lastUsed);
+  if (queue.reservesPausedUntil > 0) bytes.u64(queue.reservesPausedUntil);
   queue.stamps?.serialise(bytes);
   queue.expirations?.capture(sections);
   captureReady(sections, queue, keepsRanks);
@@ -288,6 +290,7 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
   if (queue.sealed) queue.policy = null;
   if ((flags & QueueFlag.due) !== 0) store.expiry.restore(queue, reader.u64());
   queue.lastUsed = reader.u64();
+  if ((flags & QueueFlag.paused) !== 0) queue.reservesPausedUntil = reader.u64();
   if ((flags & QueueFlag.stamps) !== 0) {
     queue.stamps = new Stamps();
     queue.stamps.restore(reader);

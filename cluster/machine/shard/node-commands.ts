@@ -40,6 +40,7 @@ import { type Arrival, enqueueWithExtras } from '../queue/features.ts';
 import { type Consumer, ConsumerMode, type Queue } from '../queue/queue.ts';
 import { parseRedrive } from '../queue/redrive.ts';
 import { beginRedrive, cancelRedrive } from '../queue/redriving.ts';
+import { mustGetWait, mustPurgeWait } from '../queue/reserves.ts';
 import type { QueueStore } from '../queue/store.ts';
 
 /** One command of a node's batch, with its result besides the code. */
@@ -165,6 +166,7 @@ function get(command: NodeCommand): ResultCode {
   store.touch(queue);
   store.expiry.noteUse(queue);
   if (queue.leaving !== null) return store.bounds.tellsReturning ? ResultCode.returning : ResultCode.empty;
+  if (mustGetWait(store, queue)) return ResultCode.returning;
   if (!store.expiry.isFresh(queue) || queue.frontFor(consumer ?? null) === null) return ResultCode.empty;
   consumer ??= store.consumers.attach(store.consumers.owner(header.id, header.incarnation, sink), queue, {
     number,
@@ -184,9 +186,11 @@ function purge(command: NodeCommand): ResultCode {
   const { queue: uid, flags } = readQueueCommand(command.payload, command.at);
   const queue = command.store.openQueue(uid);
   if (queue === undefined) return ResultCode.noQueue;
+  if (mustPurgeWait(command.store, queue)) return ResultCode.returning;
   const isWhole = (flags & PurgeFlag.received) !== 0 && command.store.bounds.hasWorkFeatures;
   const received = isWhole ? command.store.dropReceived(queue) : 0;
   command.value = received + command.store.purge(queue);
+  if (isWhole && command.store.bounds.purgesRepeats) queue.repeats = null;
   // Held dead letters of the queue are dropped too: an empty queue must be able to take messages.
   if (queue.policy !== null && queue.policy.kept > 0) queue.policy = command.store.messages.letters.purge(queue.policy);
   return ResultCode.ok;

@@ -10,8 +10,12 @@ export interface StreamBounds {
   readonly rangeMillisecondsMax: number;
   /** Records with a larger body are refused. Properties do not count: they are in one entry, whose size is limited. */
   readonly bodyBytesMax: number;
-  /** Named readers whose places a stream keeps. A further one replaces the one that stored its place longest ago. */
+  /** Named readers whose places a stream keeps. A further one replaces the one that stored its place longest ago. As many first places are kept apart. */
   readonly placesMax: number;
+  /** Idempotent producers that each stream can remember. Before machine version 12 a further one replaces the one that was silent longest. */
+  readonly producersMax: number;
+  /** Further producers that the streams of a group can remember together. Each takes about 200 bytes of memory. */
+  readonly borrowedProducersMax: number;
   /** Retention looks at all streams at most this often, unless a range was closed or a limit changed. */
   readonly sweepMilliseconds: number;
   /** Streams that one entry looks at for retention. */
@@ -30,6 +34,8 @@ export const streamBounds: StreamBounds = {
   rangeMillisecondsMax: 30 * 24 * 3600 * 1000,
   bodyBytesMax: 16 * mib,
   placesMax: 1_024,
+  producersMax: 1_024,
+  borrowedProducersMax: 262_144,
   sweepMilliseconds: 10_000,
   sweptPerEntryMax: 4_096,
   droppedPerEntryMax: 256,

@@ -2,94 +2,112 @@
 //
 // State owned: the epoch and the last batches of each producer. The producer that was silent longest comes first, and is forgotten first.
 // A producer that is not known may begin with any number: it was forgotten, or its earlier records were removed with another stream of this name.
+//
+// A producer is one row, in memory as in snapshots. Rows are strings of bytes, which take a third of the memory of objects:
+//
+//   8 bytes id, i32 epoch, u64 time, u8 count, then for each batch: u32 sequence, u32 records, u64 offset
 
-import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
+import { type ByteReader, type ByteWriter, readU32, readU64, type Steps, writeU64 } from '../bytes.ts';
 import type { BatchClaim } from './record-batch.ts';
 
 /** Kafka's clients have five requests in flight at most. */
 const batchesKept = 5;
-export const producersMax = 1_024;
 const producerMilliseconds = 24 * 3600 * 1000;
+/** Producers that are forgotten with one batch, at most. */
+const forgottenMax = 2_048;
 /** After the highest sequence comes 0. */
 const sequences = 2 ** 31;
+
+const layout = { epoch: 8, time: 12, count: 20, batches: 21 } as const;
+const batchBytes = 16;
+/** The row that is being read or written. */
+const row = Buffer.alloc(layout.batches + (batchesKept + 1) * batchBytes);
 
 /** Verdicts other than the offset of the earlier batch that is repeated. */
 export const Verdict = { append: -1, outOfOrder: -2, oldEpoch: -3 } as const;
 
-interface KnownBatch {
-  readonly sequence: number;
-  readonly records: number;
-  readonly offset: number;
-}
-
-interface Producer {
-  epoch: number;
-  time: number;
-  batches: readonly KnownBatch[];
-}
-
 export class Producers {
-  readonly #known = new Map<string, Producer>();
+  /** When a new producer last found no place (`producer-places.ts`); 0: never. */
+  refusedAt = 0;
+  /** Rows by id. */
+  readonly #known = new Map<string, string>();
+  /** No producer's time is earlier. It saves looking for the first row, which skips every deleted one. Not part of the state. */
+  #timeMin = 0;
 
   get size(): number {
     return this.#known.size;
   }
 
-  /** Returns the offset of the batch that this one repeats, or a `Verdict`. */
-  judge({ producer, epoch, sequence, records }: BatchClaim): number {
-    const known = producer === null ? undefined : this.#known.get(producer);
-    if (known === undefined) return Verdict.append;
-    if (epoch < known.epoch) return Verdict.oldEpoch;
-    if (epoch > known.epoch) return sequence === 0 ? Verdict.append : Verdict.outOfOrder;
-    for (const batch of known.batches)
-      if (batch.sequence === sequence && batch.records === records) return batch.offset;
-    const last = known.batches[known.batches.length - 1]!;
-    return sequence === (last.sequence + last.records) % sequences ? Verdict.append : Verdict.outOfOrder;
+  has(producer: string): boolean {
+    return this.#known.has(producer);
   }
 
-  /** The batch was stored at this offset. */
-  remember({ producer, epoch, sequence, records }: BatchClaim, offset: number, now: number): void {
+  /** Returns the offset of the batch that this one repeats, or a `Verdict`. */
+  judge({ producer, epoch, sequence, records }: BatchClaim): number {
+    const end = producer === null ? 0 : this.#load(producer);
+    if (end === 0) return Verdict.append;
+    const knownEpoch = row.readInt32LE(layout.epoch);
+    if (epoch < knownEpoch) return Verdict.oldEpoch;
+    if (epoch > knownEpoch) return sequence === 0 ? Verdict.append : Verdict.outOfOrder;
+    for (let at: number = layout.batches; at < end; at += batchBytes)
+      if (row.readInt32LE(at) === sequence && readU32(row, at + 4) === records) return readU64(row, at + 8);
+    const last = end - batchBytes;
+    const next = (row.readInt32LE(last) + readU32(row, last + 4)) % sequences;
+    return sequence === next ? Verdict.append : Verdict.outOfOrder;
+  }
+
+  /** The batch was stored at this offset. Producers beyond `countMax` are forgotten, and those that were silent for a day. */
+  remember({ producer, epoch, sequence, records }: BatchClaim, offset: number, now: number, countMax: number): void {
     if (producer === null) return;
-    const known = this.#known.get(producer);
-    const before = known?.epoch === epoch ? known.batches : [];
+    const isContinued = this.#load(producer) > 0 && row.readInt32LE(layout.epoch) === epoch;
+    const before = isContinued ? row[layout.count]! : 0;
+    const at = layout.batches + before * batchBytes;
+    row.writeInt32LE(sequence, at);
+    row.writeUInt32LE(records, at + 4);
+    writeU64(row, offset, at + 8);
+    if (before === batchesKept) row.copyWithin(layout.batches, layout.batches + batchBytes);
+    const count = Math.min(before + 1, batchesKept);
+    row.write(producer, 'latin1');
+    row.writeInt32LE(epoch, layout.epoch);
+    writeU64(row, now, layout.time);
+    row[layout.count] = count;
     this.#known.delete(producer);
-    this.#known.set(producer, {
-      epoch,
-      time: now,
-      batches: [...before.slice(1 - batchesKept), { sequence, records, offset }],
-    });
-    for (const [oldest, { time }] of this.#known) {
-      if (this.#known.size <= producersMax && time + producerMilliseconds >= now) break;
-      this.#known.delete(oldest);
+    this.#known.set(producer, row.toString('latin1', 0, layout.batches + count * batchBytes));
+    for (let left = forgottenMax; left > 0; left--) {
+      if (this.#known.size <= countMax && !this.hasSilent(now - producerMilliseconds)) break;
+      this.forgetFirst();
     }
+  }
+
+  /** True if the first producer has stored nothing since before `time`. */
+  hasSilent(time: number): boolean {
+    if (this.#timeMin >= time || this.#known.size === 0) return false;
+    this.#load(this.#known.keys().next().value!);
+    this.#timeMin = readU64(row, layout.time);
+    return this.#timeMin < time;
+  }
+
+  forgetFirst(): void {
+    this.#known.delete(this.#known.keys().next().value!);
   }
 
   serialise(writer: ByteWriter): void {
     writer.u32(this.#known.size);
-    for (const [producer, { epoch, time, batches }] of this.#known) {
-      writer.bytes(Buffer.from(producer, 'latin1'));
-      writer.i32(epoch);
-      writer.u64(time);
-      writer.u8(batches.length);
-      for (const { sequence, records, offset } of batches) {
-        writer.u32(sequence);
-        writer.u32(records);
-        writer.u64(offset);
-      }
-    }
+    writer.bytes(Buffer.from([...this.#known.values()].join(''), 'latin1'));
   }
 
   *restore(reader: ByteReader): Steps {
     for (let left = reader.u32(); left > 0; left--) {
       if (reader.isTired) yield;
-      const producer = reader.take(8).toString('latin1');
-      const [epoch, time] = [reader.i32(), reader.u64()];
-      const batches = Array.from({ length: reader.u8() }, () => ({
-        sequence: reader.u32(),
-        records: reader.u32(),
-        offset: reader.u64(),
-      }));
-      this.#known.set(producer, { epoch, time, batches });
+      reader.take(layout.batches).copy(row);
+      const end = layout.batches + reader.take(row[layout.count]! * batchBytes).copy(row, layout.batches);
+      this.#known.set(row.toString('latin1', 0, layout.epoch), row.toString('latin1', 0, end));
     }
+  }
+
+  /** Copies a producer into `row`. Returns its bytes; 0: it is not known. */
+  #load(producer: string): number {
+    const known = this.#known.get(producer);
+    return known === undefined ? 0 : row.write(known, 'latin1');
   }
 }

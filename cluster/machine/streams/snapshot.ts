@@ -4,6 +4,7 @@ import { type ByteReader, ByteWriter, type Steps } from '../bytes.ts';
 import { Sections } from '../images.ts';
 import type { SnapshotPieces } from '../machine.ts';
 import { Repeats } from '../queue/repeats.ts';
+import { isInForce } from '../versions.ts';
 import { readCompacted, writeCompacted } from './compacted.ts';
 import { ConsumerGroups } from './consumer-groups.ts';
 import type { OpenRange } from './open-range.ts';
@@ -21,11 +22,13 @@ export function snapshotOf(
   streams: ReadonlyMap<number, Stream>,
   range: OpenRange,
   ranges: Ranges,
+  version: number,
 ): SnapshotPieces {
   const sections = new Sections(writer);
   writer.u32(streams.size);
   for (const stream of streams.values()) {
-    writeStream(writer, stream);
+    if (isInForce('firstPlaces', version)) writePlaces(writer, stream.firstPlaces);
+    writeStream(writer, stream, version);
     stream.repeats?.capture(sections);
   }
   const open = range.serialise(writer);
@@ -81,11 +84,14 @@ export function* restoreTables(
   streams: Map<number, Stream>,
   range: OpenRange,
   ranges: Ranges,
+  version: number,
 ): Steps {
   for (let left = reader.u32(); left > 0; left--) {
     if (reader.isTired) yield;
-    const stream = readStream(reader);
+    const firstPlaces = isInForce('firstPlaces', version) ? readPlaces(reader) : null;
+    const stream = Object.assign(readStream(reader), { firstPlaces });
     if (reader.u8() === 1) yield* (stream.producers = new Producers()).restore(reader);
+    if (stream.producers !== null && isInForce('borrowedProducers', version)) stream.producers.refusedAt = reader.u64();
     if (reader.u8() === 1) yield* (stream.groups = new ConsumerGroups()).restore(reader);
     if (reader.u8() === 1) yield* (stream.repeats = new Repeats()).restore(reader);
     streams.set(stream.uid, stream);
@@ -109,7 +115,7 @@ export function* restoreTables(
   ranges.last = last;
 }
 
-function writeStream(writer: ByteWriter, stream: Stream): void {
+function writeStream(writer: ByteWriter, stream: Stream, version: number): void {
   const { uid, first, next, bytes, firstTime, lastTime, firstRange, limits, places } = stream;
   const { groups, producers, repeats } = stream;
   writer.u32(uid);
@@ -121,13 +127,10 @@ function writeStream(writer: ByteWriter, stream: Stream): void {
   writer.u8(compaction === null ? 0 : 1);
   if (compaction !== null) for (const value of [compaction.after, compaction.tombstones]) writer.u64(value);
   writeCompacted(writer, stream.compacted);
-  writer.u32(places?.size ?? 0);
-  for (const [name, place] of places ?? []) {
-    writer.text(name);
-    writer.u64(place);
-  }
+  writePlaces(writer, places);
   writer.u8(producers === null ? 0 : 1);
   producers?.serialise(writer);
+  if (producers !== null && isInForce('borrowedProducers', version)) writer.u64(producers.refusedAt);
   writer.u8(groups === null ? 0 : 1);
   groups?.serialise(writer);
   writer.u8(repeats === null ? 0 : 1);
@@ -147,7 +150,19 @@ function readStream(reader: ByteReader): Stream {
   const limits = { age: age === 0 ? never : age - 1, bytes: size === 0 ? never : size - 1, repeatWindow, compaction };
   const stream = Object.assign(new Stream(uid, limits), { first, next, bytes, firstTime, lastTime, firstRange });
   stream.compacted = readCompacted(reader);
-  const places = reader.u32();
-  if (places > 0) stream.places = new Map(Array.from({ length: places }, () => [reader.text(), reader.u64()]));
+  stream.places = readPlaces(reader);
   return stream;
+}
+
+function writePlaces(writer: ByteWriter, places: ReadonlyMap<string, number> | null): void {
+  writer.u32(places?.size ?? 0);
+  for (const [name, place] of places ?? []) {
+    writer.text(name);
+    writer.u64(place);
+  }
+}
+
+function readPlaces(reader: ByteReader): Map<string, number> | null {
+  const length = reader.u32();
+  return length === 0 ? null : new Map(Array.from({ length }, () => [reader.text(), reader.u64()]));
 }

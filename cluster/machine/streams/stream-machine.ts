@@ -16,6 +16,7 @@ import { ByteReader, ByteWriter, dataViewOf, foldHash, type Steps } from '../byt
 import {
   CommandKind,
   PartFlag,
+  PlaceFlag,
   PublishFlag,
   publishLayout,
   publishOffset,
@@ -50,6 +51,7 @@ import { PipeTable } from '../pipes.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { eachChange } from '../shard/changes.ts';
 import type { ShardTotals } from '../shard/shard.ts';
+import { isInForce } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
 import { type StreamBounds, streamBounds } from './bounds.ts';
 import { applyCompaction, forgetCompacted, type Offer, parseCompaction, Rewriting } from './compaction.ts';
@@ -57,6 +59,7 @@ import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
 import { limitsOf } from './limits.ts';
 import { type ClosedRecords, type LogRange, OpenRange } from './open-range.ts';
 import { type BodyStart, RecordParts } from './parts.ts';
+import { ProducerPlaces } from './producer-places.ts';
 import { Producers, Verdict } from './producers.ts';
 import { type ClosedRange, type RangePart, Ranges } from './ranges.ts';
 import { batchHeadBytes, batchKeyBytes, readClaim } from './record-batch.ts';
@@ -356,7 +359,7 @@ export class StreamMachine implements Machine {
     parts.serialise(writer);
     retention.serialise(writer);
     rewriting.serialise(writer);
-    return snapshotOf(writer, streams, range, ranges);
+    return snapshotOf(writer, streams, range, ranges, this.#version);
   }
 
   restoring(): StreamsRestoring {
@@ -387,7 +390,8 @@ export class StreamMachine implements Machine {
     state.parts.restore(reader);
     state.retention.restore(reader);
     state.rewriting.restore(reader);
-    yield* restoreTables(reader, state.streams, state.range, state.ranges);
+    yield* restoreTables(reader, state.streams, state.range, state.ranges, version);
+    state.producerPlaces.restored(state.streams.values());
     yield* reader.end();
     return () => {
       this.#state = state;
@@ -474,6 +478,7 @@ export class StreamMachine implements Machine {
     if (change.kind === 'delete') {
       if (stream === undefined) return;
       streams.delete(uid);
+      this.#state.producerPlaces.deleted(stream);
       range.forget(stream);
       ranges.dropAll(stream);
       forgetCompacted(this.#state, uid);
@@ -518,8 +523,9 @@ export class StreamMachine implements Machine {
         return ResultCode.ok;
       }
       case CommandKind.place: {
-        const { stream: uid, name, next } = readPlace(payload, at);
-        streams.get(uid)?.storePlace(name, next, this.#bounds.placesMax);
+        const { stream: uid, name, next, flags } = readPlace(payload, at);
+        const isFirst = (flags & PlaceFlag.first) !== 0 && isInForce('firstPlaces', this.#version);
+        streams.get(uid)?.[isFirst ? 'storeFirstPlace' : 'storePlace'](name, next, this.#bounds.placesMax);
         return ResultCode.ok;
       }
       case CommandKind.trim: {
@@ -631,7 +637,7 @@ export class StreamMachine implements Machine {
     content: Buffer,
     start: BodyStart | null,
   ): ResultCode | Placed {
-    const { parts, streams, range } = this.#state;
+    const { parts, streams, range, producerPlaces } = this.#state;
     const stream = streams.get(uid);
     if (stream === undefined) return ResultCode.noQueue;
     const claim =
@@ -645,11 +651,18 @@ export class StreamMachine implements Machine {
       if (known >= 0) return { offset: known, isRepeat: true };
       return known === Verdict.oldEpoch ? ResultCode.oldEpoch : ResultCode.outOfOrder;
     }
+    const borrows = isInForce('borrowedProducers', this.#version);
+    if (borrows && !producerPlaces.admit(stream, claim, this.#now)) {
+      range.refusals++;
+      return ResultCode.tooManyProducers;
+    }
     const offset = stream.next;
     range.append(stream, index, ordinal, head, content, start, claim.records);
     this.#fold(stream.open!.sum);
     if (start !== null) parts.join(index, ordinal, start);
-    if (claim.producer !== null) (stream.producers ??= new Producers()).remember(claim, offset, this.#now);
+    const producersMax = borrows ? Number.POSITIVE_INFINITY : this.#bounds.producersMax;
+    if (claim.producer !== null)
+      (stream.producers ??= new Producers()).remember(claim, offset, this.#now, producersMax);
     return { offset, isRepeat: false };
   }
 }
@@ -664,9 +677,11 @@ class State {
   readonly inbox = new Inbox();
   readonly parts: RecordParts;
   readonly pipes: PipeTable;
+  readonly producerPlaces: ProducerPlaces;
 
-  constructor({ bodyBytesMax }: StreamBounds) {
-    this.parts = new RecordParts(bodyBytesMax);
+  constructor(bounds: StreamBounds) {
+    this.parts = new RecordParts(bounds.bodyBytesMax);
+    this.producerPlaces = new ProducerPlaces(bounds);
     this.pipes = new PipeTable((origin) => this.parts.drop(origin.id));
   }
 

@@ -98,6 +98,8 @@ export class Stream {
   open: OpenPart | null = null;
   /** By the name of the reader: the offset after the last record that it has acknowledged. The one that was stored longest ago comes first. */
   places: Map<string, number> | null = null;
+  /** Where named readers without a place have begun. Kept apart, so that no number of new readers replaces one that has acknowledged. */
+  firstPlaces: Map<string, number> | null = null;
   /** The deduplication ids of its latest records, with their offsets; null if none counts. */
   repeats: Repeats | null = null;
   /** Consumer groups that are kept with it; null: it never had one. */
@@ -130,13 +132,29 @@ export class Stream {
   }
 
   storePlace(name: string, next: number, placesMax: number): void {
-    this.places ??= new Map();
-    const { places } = this;
-    places.delete(name);
-    places.set(name, Math.min(next, this.next));
-    for (const oldest of places.keys()) {
-      if (places.size <= placesMax) break;
-      places.delete(oldest);
-    }
+    this.firstPlaces?.delete(name);
+    this.places = withPlace(this.places, name, Math.min(next, this.next), placesMax);
   }
+
+  /** Has no effect if the reader has a place, or a first one. */
+  storeFirstPlace(name: string, next: number, placesMax: number): void {
+    if (this.places?.has(name) || this.firstPlaces?.has(name)) return;
+    this.firstPlaces = withPlace(this.firstPlaces, name, Math.min(next, this.next), placesMax);
+  }
+}
+
+function withPlace(
+  known: Map<string, number> | null,
+  name: string,
+  next: number,
+  placesMax: number,
+): Map<string, number> {
+  const places = known ?? new Map<string, number>();
+  places.delete(name);
+  places.set(name, next);
+  for (const oldest of places.keys()) {
+    if (places.size <= placesMax) break;
+    places.delete(oldest);
+  }
+  return places;
 }

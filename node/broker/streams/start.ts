@@ -1,13 +1,20 @@
 // Finds where a new reader of a stream begins. Stateless.
 //
-// The place is fixed before the client hears that it consumes, so it gets all records from then on. For a reader with a name it is also stored by then,
-// while the stream has few names: if that reader ends before its first acknowledgement, it comes back to the same place.
+// The place is fixed before the client hears that it consumes, so it gets all records from then on. For a reader with a name it is also stored by then:
+// if that reader ends before its first acknowledgement, it comes back to the same place.
 
-import { type QueueRecord, type StreamStart, type StreamStatus, streamBounds } from '../../../cluster/index.ts';
+import {
+  isInForce,
+  PlaceFlag,
+  type QueueRecord,
+  type StreamStart,
+  type StreamStatus,
+  streamBounds,
+} from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 
-/** A full table forgets its oldest name, whether or not that reader has acknowledged records. So readers that only begin may fill a small part of it. */
-const firstPlacesMax = streamBounds.placesMax / 8;
+/** Before machine version 12 a first place can replace that of a reader which has acknowledged records. So first places fill only a part of the table. */
+const olderFirstPlacesMax = streamBounds.placesMax / 8;
 
 interface Wish {
   readonly start: StreamStart;
@@ -32,13 +39,14 @@ export function findStart(
     cluster.pipe(shard).whenUpToDate(session, (result) => (result === null ? done(null) : go()));
   const unlessStored = (go: (status: StreamStatus) => void) =>
     withStatus((status) => (Object.hasOwn(status.places, name) ? done(status.places[name]!) : go(status)));
+  const areApart = isInForce('firstPlaces', cluster.metadata.machineVersion);
   const store = (offset: number) => {
-    cluster.pipe(shard).place(session, uid, Buffer.from(name), offset);
+    cluster.pipe(shard).place(session, uid, Buffer.from(name), offset, areApart ? PlaceFlag.first : 0);
     upToDate(() => done(offset));
   };
   const begin = (status: StreamStatus) => {
     const from = offsetOf(start, status);
-    if (Object.keys(status.places).length >= firstPlacesMax) return done(from);
+    if (!areApart && Object.keys(status.places).length >= olderFirstPlacesMax) return done(from);
     if (typeof from !== 'number') return findTime(from);
     // The stream keeps no place beyond its end: such a reader names its offset again.
     if (from > status.next) done(from);

@@ -64,7 +64,17 @@ export const isLost = (answer: ReadAnswer): answer is LostRecords => answer !== 
  */
 export type Appended =
   | { readonly kind: 'stored'; readonly offset: number }
-  | { readonly kind: 'out-of-order' | 'old-epoch' | 'no-room' | 'no-majority' | 'unknown' | 'refused' | 'gone' };
+  | {
+      readonly kind:
+        | 'out-of-order'
+        | 'old-epoch'
+        | 'too-many-producers'
+        | 'no-room'
+        | 'no-majority'
+        | 'unknown'
+        | 'refused'
+        | 'gone';
+    };
 
 /** Kafka's settings of a topic, by name. */
 export type TopicSettings = Readonly<Record<string, string>>;

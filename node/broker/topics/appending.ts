@@ -39,11 +39,12 @@ export class Appending {
   }
 
   append(partition: TopicPartition, batch: Buffer, records: number, done: (outcome: Appended) => void): void {
-    const { cluster, tallies } = this.#session.broker;
+    const { cluster, tallies, clock } = this.#session.broker;
     // Bytes count as they came: most batches are compressed.
     tallies.published(records, batch.length, true);
     const reply = (outcome: Appended) => {
       tallies[outcome.kind === 'stored' ? 'confirmed' : 'refused'] += records;
+      if (outcome.kind === 'too-many-producers') tallies.refusedProducer = { uid: partition.uid, at: clock.wall() };
       done(outcome);
     };
     // The batch has waited for its check, and the earlier ones have ended with their incarnation.
@@ -99,5 +100,6 @@ export class Appending {
 
 function refusalOf(code: ResultCode): Appended {
   if (code === ResultCode.outOfOrder) return { kind: 'out-of-order' };
+  if (code === ResultCode.tooManyProducers) return { kind: 'too-many-producers' };
   return { kind: code === ResultCode.oldEpoch ? 'old-epoch' : 'refused' };
 }

@@ -15,6 +15,7 @@ const features = {
   tenants: 'virtual hosts, users, permissions, policies and parameters',
   workFeatures: 'deduplication, delayed messages and groups in queues',
   exchangeDelays: 'exchanges of the type x-delayed-message keep their messages until these are due',
+  borrowedProducers: 'more than 1,024 idempotent producers of Kafka on a partition',
 } as const satisfies Partial<Record<Novelty, string>>;
 type Feature = keyof typeof features;
 

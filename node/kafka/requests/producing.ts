@@ -51,6 +51,10 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
     message: 'earlier records of this producer are missing',
   },
   'old-epoch': { error: ErrorCode.invalidProducerEpoch, message: 'the producer has begun again since' },
+  'too-many-producers': {
+    error: ErrorCode.notEnoughReplicas,
+    message: 'too many idempotent producers have written in the last 15 minutes: use each producer for longer',
+  },
   'no-room': { error: ErrorCode.notEnoughReplicas, message: 'a disk of the cluster is nearly full' },
   'no-majority': {
     error: ErrorCode.notEnoughReplicas,

@@ -22,6 +22,7 @@ function recorder() {
     // The reader reuses the lease.
     lease: (lease) => tell('lease')({ ...lease }),
     consumerCancelled: tell('cancelled'),
+    reserveRecalled: tell('recalled'),
     fenced: tell('fenced'),
     opened: tell('opened'),
   };
@@ -87,6 +88,7 @@ describe('feeds', () => {
       visitor.lease(returned);
       visitor.lease(newLease({ consumer: 4, leaseOrdinal: 1, entryIndex: 2 }));
       visitor.consumerCancelled(3);
+      visitor.reserveRecalled(4);
       visitor.fenced();
     };
     const expected = recorder();

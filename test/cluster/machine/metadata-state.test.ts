@@ -201,6 +201,7 @@ const silent: PipeSink = {
   result: () => {},
   lease: () => {},
   consumerCancelled: () => {},
+  reserveRecalled: () => {},
   fenced: () => {},
 };
 

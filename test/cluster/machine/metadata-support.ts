@@ -113,6 +113,7 @@ export class Bench {
       result: (sequence, ordinal, code, value) => void told.results.push([sequence, ordinal, code, value]),
       lease: () => expect.unreachable(),
       consumerCancelled: () => expect.unreachable(),
+      reserveRecalled: () => expect.unreachable(),
       fenced: () => void told.fenced++,
     };
     this.machine.watch({ node: 1, incarnation: 1 }, sink);

@@ -226,6 +226,7 @@ describe('the end of an incarnation', () => {
         result: (_sequence: number, ordinal: number, code: ResultCode) => void (codes[ordinal] = code),
         lease: () => {},
         consumerCancelled: () => {},
+        reserveRecalled: () => {},
         fenced: () => {},
       };
       bench.machine.watch({ node: 8, incarnation: 1 }, sink);

@@ -248,6 +248,7 @@ const histories: readonly (readonly StoreBounds[])[] = [
   [fourth, fifth],
   [fifth, seventh],
   [{ ...seventh, ...small }],
+  [{ ...shardVersions[11]!, ...small }],
   [
     { ...fourth, ...small },
     { ...fifth, ...small },

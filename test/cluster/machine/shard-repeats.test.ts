@@ -30,6 +30,22 @@ const ready = (script: Script, uid = 7) => script.machine.queueStatus(uid)?.read
 const results = (lines: readonly string[]) => lines.filter((line) => line.startsWith('result'));
 
 describe('a publish with the deduplication id of an earlier one', () => {
+  it.each([
+    [12, true, 1],
+    [12, false, 0],
+    [11, true, 0],
+  ])(
+    'after a purge in version %i that takes received messages (%s) leaves %i in the queue',
+    (version, received, count) => {
+      const script = begun();
+      script.version = version;
+      script.send(me, [publish(1), { kind: 'purge', queue: 7, received }]);
+      script.roundTrip();
+      script.send(me, [publish(1)]);
+      expect(ready(script)).toBe(count);
+    },
+  );
+
   it('is answered with the place of that one, and not enqueued', () => {
     const script = begun();
     expect(results(script.send(me, [publish(1), publish(2), publish(1)]))).toEqual([

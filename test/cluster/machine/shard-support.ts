@@ -284,6 +284,9 @@ export class Recorder implements PipeSink {
   consumerCancelled(consumer: number): void {
     this.lines.push(`cancelled ${consumer}`);
   }
+  reserveRecalled(consumer: number): void {
+    this.lines.push(`recalled ${consumer}`);
+  }
   fenced(): void {
     this.lines.push('fenced');
   }

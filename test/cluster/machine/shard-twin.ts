@@ -22,6 +22,8 @@ interface Message {
   count: number;
   /** How often a consumer returned the message; counted from version 5 on. */
   acquired: number;
+  /** The message was in the reserve of a consumer that has ended, and has not returned yet. */
+  wasReserved?: boolean;
   /** The message's delay ends then; 0: it has none. */
   due: number;
   /** The entry that gives the message its place in the queue: its own, or the one with which it became due. */
@@ -76,6 +78,8 @@ interface TwinQueue {
   waiting: TwinConsumer[];
   /** Consumers whose reserve has room, in the same order. */
   reserving: TwinConsumer[];
+  /** Why no reserve is filled. No pause ends, because a history takes less than a second. */
+  pause?: 'request' | 'urgent';
   /** Messages leased for a time, each with its receiver and the ordinal there, unless the lease was extended since. */
   timed: {
     readonly message: Message;
@@ -117,6 +121,10 @@ const beforeInOlderVersions = (a: Message, b: Message): number =>
 /** A message of the usual priority that was never delivered. */
 const isFresh = ({ rankUsual }: TwinQueue, message: Message): boolean =>
   message.group === undefined && message.priority === rankUsual && !message.redelivered;
+
+/** The leases of a consumer with a reserve beyond its limit. */
+const reserveOf = ({ mode, leases, unsettledMax, reserveMax }: TwinConsumer) =>
+  mode === 'active' && unsettledMax > 0 && reserveMax > 0 ? leases.slice(unsettledMax) : [];
 
 function retryOf(table: Arguments): Retry | null {
   const [type, min] = [table['x-delayed-retry-type'], table['x-delayed-retry-min']];
@@ -376,6 +384,7 @@ export class Twin {
           const behind = !isServed || target.leaving.length > 0;
           const max = isGrouped ? 0 : this.#bounds.keepsRanks ? target.rankMax : target.priorityMax;
           const priority = max === 0 ? target.rankUsual : Math.min(command.priority ?? target.rankUsual, max);
+          if (this.#bounds.hidesReserves && priority > target.rankUsual) this.#recall(target);
           const fresh = { isBack: false, redelivered: false, count: 0, acquired: 0, due: 0, place: index };
           const group = isGrouped ? command.group : undefined;
           const message = { index, ordinal, bytes: command.bytes, priority, group, ...fresh };
@@ -445,6 +454,7 @@ export class Twin {
           return [ResultCode.refused, 0, 0];
         if (queue.leaving.length > 0)
           return [this.#bounds.tellsReturning ? ResultCode.returning : ResultCode.empty, 0, 0];
+        if (this.#waitsForReserves(queue)) return [ResultCode.returning, 0, 0];
         if (this.#firstFor(queue, consumer) === undefined) return [ResultCode.empty, 0, 0];
         const polled: TwinConsumer = consumer ?? {
           ...{
@@ -465,6 +475,9 @@ export class Twin {
       }
       case 'purge': {
         if (queue === undefined) return [ResultCode.noQueue, 0, 0];
+        if (this.#waitsForReserves(queue) || (this.#bounds.hidesReserves && queue.leaving.length > 0))
+          return [ResultCode.returning, 0, 0];
+        if (command.received === true && this.#bounds.purgesRepeats) queue.ids.clear();
         const received = command.received === true && this.#bounds.hasWorkFeatures ? queue.timed : [];
         this.debt.push(...received.map(({ message }) => message).sort(inOrder));
         queue.timed = queue.timed.filter((lease) => !received.includes(lease));
@@ -488,6 +501,20 @@ export class Twin {
       case 'metadata':
         return [ResultCode.refused, 0, 0];
     }
+  }
+
+  #waitsForReserves(queue: TwinQueue): boolean {
+    if (!this.#bounds.hidesReserves || this.#reservedOf(queue) === 0) return false;
+    queue.pause ??= 'request';
+    return true;
+  }
+
+  #recall(queue: TwinQueue): void {
+    const own = queue.pause === 'urgent' ? [] : this.consumers.filter((consumer) => consumer.queue === queue);
+    queue.pause = 'urgent';
+    for (const consumer of own.sort((a, b) => a.number - b.number))
+      if (reserveOf(consumer).length > 0 && this.#isWatchedConsumer(consumer))
+        this.sink.reserveRecalled(consumer.number);
   }
 
   #change(change: ShardChange): void {
@@ -542,6 +569,8 @@ export class Twin {
   #cancel(consumer: TwinConsumer, returnLeases: boolean): void {
     const { queue } = consumer;
     const wasActive = consumer.mode === 'active';
+    if (returnLeases && this.#bounds.hidesReserves)
+      for (const { message } of reserveOf(consumer)) message.wasReserved = true;
     if (wasActive) consumer.mode = 'draining';
     this.#update(consumer);
     const messages = consumer.leases.map(({ message }) => message);
@@ -688,6 +717,7 @@ export class Twin {
 
   /** Leases to reserves what nobody may have at once. */
   #fillReserves(queue: TwinQueue): void {
+    if (queue.pause !== undefined || (this.#bounds.hidesReserves && queue.priorityMax > 0)) return;
     for (;;) {
       const own = this.consumers.filter((consumer) => consumer.queue === queue && consumer.mode === 'active');
       const isMixed = own.some(({ priority }) => priority !== 0) || this.#isGrouped(queue);
@@ -705,6 +735,12 @@ export class Twin {
 
   /** Returns a message as a failed delivery, unless it exceeds the limit. */
   #giveBack(queue: TwinQueue, message: Message): void {
+    if (message.wasReserved) {
+      Object.assign(message, { wasReserved: false, redelivered: true, isBack: true });
+      message.acquired ||= 1;
+      queue.ready.push(message);
+      return this.#sort(queue);
+    }
     this.#wasShown(message);
     message.count++;
     if (queue.failuresMax >= 0 && message.count > queue.failuresMax) return;

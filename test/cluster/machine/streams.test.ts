@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { OriginKind } from '../../../cluster/machine/batch.ts';
 import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
-import { PartFlag, PublishFlag, ResultCode } from '../../../cluster/machine/commands.ts';
+import { PartFlag, PlaceFlag, PublishFlag, ResultCode } from '../../../cluster/machine/commands.ts';
 import { viewMessage } from '../../../cluster/machine/message-view.ts';
 import type { ShardChange } from '../../../cluster/machine/metadata-types.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
@@ -34,6 +34,7 @@ class Script {
   readonly sink = new Recorder();
   machine: StreamMachine;
   stamp = 1_000;
+  machineVersion = 10;
   readonly #bounds: StreamBounds;
   readonly #builder = new BatchBuilder(256);
   readonly #sequences = new Map<number, number>();
@@ -45,7 +46,7 @@ class Script {
   }
 
   #newMachine(): StreamMachine {
-    const machine = new StreamMachine(30, 10, this.#bounds);
+    const machine = new StreamMachine(30, 12, this.#bounds);
     machine.watch({ node: 1, incarnation: 1 }, this.sink);
     return machine;
   }
@@ -53,7 +54,7 @@ class Script {
   apply(payload: Buffer): void {
     this.entries.push(payload);
     const index = this.entries.length - 1;
-    this.machine.apply({ index, term: 1, stamp: this.stamp, machineVersion: 10, payload });
+    this.machine.apply({ index, term: 1, stamp: this.stamp, machineVersion: this.machineVersion, payload });
   }
 
   send(node: number, add: (builder: BatchBuilder) => void): string[] {
@@ -231,6 +232,25 @@ describe('a stream', () => {
       ['x', 0],
       ['z', 1],
       ['ä', 1],
+    ]);
+  });
+
+  it('keeps first places apart, and takes none for a reader that it knows', () => {
+    const script = new Script();
+    script.machineVersion = 12;
+    script.change(stream(1));
+    script.send(1, (builder) => void builder.addPublish([1], newMessage(Buffer.from('a'))));
+    const store = (name: string, next: number, flags: number) =>
+      script.send(1, (builder) => void builder.addPlace(1, Buffer.from(name), next, flags));
+    store('known', 0, 0);
+    for (const name of ['a', 'b', 'c', 'd']) store(name, 0, PlaceFlag.first);
+    for (const name of ['known', 'd']) store(name, 1, PlaceFlag.first);
+    store('c', 1, 0);
+    script.restart();
+    const { places, firstPlaces } = script.machine.stream(1)!;
+    expect([Object.fromEntries(places!), Object.fromEntries(firstPlaces!)]).toEqual([
+      { known: 0, c: 1 },
+      { b: 0, d: 0 },
     ]);
   });
 

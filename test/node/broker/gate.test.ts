@@ -27,6 +27,7 @@ const options = {
   consumerRestMillisecondsMax: 20,
   reserveMax: 16,
   reserveMilliseconds: 10,
+  reserveWaitMilliseconds: 10_000,
   parkedMilliseconds: 100,
   lettersMilliseconds: 100,
   batchLimits: testLimits,

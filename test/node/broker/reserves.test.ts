@@ -2,19 +2,19 @@
 // else notices.
 
 import { describe, expect, test } from 'vitest';
-import { BrokerClient, createBroker } from '../../support/broker-client.ts';
+import { BrokerClient, createBroker, textOf } from '../../support/broker-client.ts';
 import { MemoryCluster, statusOf } from '../../support/memory-cluster.ts';
 
 const commitMilliseconds = 8;
 
 /** A node with one queue of so many messages, whose commits take some `commitMilliseconds`. */
-async function started(seed: number, messages: number) {
+async function started(seed: number, messages: number, further = {}) {
   const cluster = new MemoryCluster(1, seed);
   await cluster.start();
   const broker = createBroker(cluster.node(1), cluster);
   const connect = () => new BrokerClient(broker, cluster);
   const publisher = connect();
-  await publisher.declare('q', { arguments: { 'x-queue-type': 'quorum' } });
+  await publisher.declare('q', { arguments: { 'x-queue-type': 'quorum', ...further } });
   const publish = async (count: number) => {
     const before = publisher.confirmed.length;
     for (let i = 0; i < count; i++) publisher.publish('q', `m${before + i}`);
@@ -85,6 +85,12 @@ const numbered = (count: number, first = 0) => Array.from({ length: count }, (_,
 /** Lets time pass without work until all commits have ended. */
 const settle = ({ cluster }: World) => cluster.clock.run(5 * commitMilliseconds);
 
+const ends = {
+  'is cancelled': async ({ client }: Worker) => client.channel.cancel(client.delivered[0]!.consumer, () => {}),
+  'closes its channel': async ({ client }: Worker) => client.channel.close(),
+  'loses its connection': async ({ client }: Worker) => client.close(),
+};
+
 describe('a worker with a prefetch of 1', () => {
   test('gets one message at a time, in order, and does not wait for commits if it is quick', async () => {
     const world = await started(90, 300);
@@ -151,11 +157,7 @@ describe('a worker with a prefetch of 1', () => {
     expect(worker.client.bodies.slice(next)).toEqual(numbered(300 - next + 1, next - 1));
   });
 
-  for (const [how, end] of Object.entries({
-    'is cancelled': async ({ client }: Worker) => client.channel.cancel(client.delivered[0]!.consumer, () => {}),
-    'closes its channel': async ({ client }: Worker) => client.channel.close(),
-    'loses its connection': async ({ client }: Worker) => client.close(),
-  }))
+  for (const [how, end] of Object.entries(ends))
     test(`returns its reserve uncounted when it ${how}`, async () => {
       const world = await started(94, 300);
       const worker = await Worker.start(world, 1);
@@ -170,6 +172,57 @@ describe('a worker with a prefetch of 1', () => {
       const others = other.client.bodies.filter((body) => !counted.includes(body));
       expect(others.toSorted()).toEqual(numbered(300 - seen, seen).toSorted());
     });
+
+  for (const [how, end] of Object.entries(ends))
+    test(`is followed in order by the next single active consumer when it ${how}`, async () => {
+      const world = await started(97, 300, { 'x-single-active-consumer': true });
+      const worker = await Worker.start(world, 1);
+      const next = await Worker.start(world, 0, 1_000);
+      await run(world, [worker], 200);
+      const done = worker.client.bodies.length - (how === 'is cancelled' ? 0 : worker.held.length);
+      await end(worker);
+      await run(world, [next], 100);
+      expect(next.client.bodies).toEqual(numbered(300 - done, done));
+    });
+
+  test.each([1, 1_000])(
+    'gets nothing from its reserve after a purge, if its next job takes %i ms',
+    async (milliseconds) => {
+      const world = await started(98, 600);
+      const worker = await Worker.start(world, 1);
+      await run(world, [worker], 200);
+      worker.jobMilliseconds = milliseconds;
+      let [purged, seen] = [0, 0];
+      world.connect().channel.purgeQueue('q', (outcome) => {
+        [purged, seen] = [outcome.ok ? outcome.value.messages : -1, worker.client.bodies.length];
+      });
+      await run(world, [worker], 200);
+      worker.jobMilliseconds = 1;
+      await run(world, [worker], 200);
+      expect(worker.client.bodies.length - seen).toBeLessThanOrEqual(1);
+      expect(purged + worker.client.bodies.length).toBe(600);
+    },
+  );
+
+  test('leaves its next message to a get', async () => {
+    const world = await started(99, 600);
+    const worker = await Worker.start(world, 1);
+    await run(world, [worker], 200);
+    const got = await world.connect().get('q');
+    expect(textOf(got!.message)).toBe(`m${worker.client.bodies.length}`);
+  });
+
+  test('gets an urgent message next once it is confirmed', async () => {
+    const world = await started(100, 600);
+    const worker = await Worker.start(world, 1);
+    await run(world, [worker], 200);
+    const publisher = world.connect();
+    publisher.publish('q', 'urgent', false, 9);
+    while (publisher.confirmed.length === 0) await run(world, [worker], 1);
+    const seen = worker.client.bodies.length;
+    await run(world, [worker], 100);
+    expect(worker.client.bodies.slice(seen, seen + 2)).toContain('urgent');
+  });
 
   test('shares fairly with another one', async () => {
     const world = await started(95, 1_000);

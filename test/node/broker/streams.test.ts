@@ -324,6 +324,24 @@ describe('a reader with a name', () => {
     expect(second.bodies()).toEqual(expected);
   });
 
+  test('that has acknowledged nothing misses nothing, however many names its stream has', async () => {
+    const speaker = await start();
+    const { cluster } = world.cluster.node(1);
+    await withRecords(speaker, ['old']);
+    const { shard, uid } = cluster.metadata.queue('/', 's')!;
+    for (let number = 0; number < 1_024; number++) cluster.storeStreamPlace(shard, uid, `reader ${number}`, 1);
+    await world.run(2_500);
+    const tracked = consume('s', { 'x-stream-automatic-offset-tracking': true });
+    const first = world.connect();
+    await first.send(qos(5), tracked);
+    await first.send({ kind: 'channel.close', replyCode: 200, replyText: '', classId: 0, methodId: 0 });
+    await speaker.publish('', 's', 'new');
+    const second = world.connect();
+    await second.send(qos(5), tracked);
+    await world.run(100);
+    expect(second.bodies()).toEqual(['new']);
+  });
+
   test("that only begins takes no other reader's place away", async () => {
     const speaker = await start();
     await withRecords(speaker, ['a', 'b']);

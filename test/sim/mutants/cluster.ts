@@ -380,6 +380,52 @@ const reserves: readonly Row[] = [
     replace: '',
     workloads: ['working'],
   },
+  {
+    name: 'reserve-survives-purge',
+    pitfall: 'back',
+    mistake: 'a purge does not wait for reserves',
+    file: 'cluster/machine/shard/node-commands.ts',
+    find: 'mustPurgeWait(command.store, queue)',
+    replace: 'false',
+    workloads: ['interrupting'],
+  },
+  {
+    name: 'reserve-hides-from-get',
+    pitfall: 'hidden',
+    mistake: 'a get does not wait for reserves',
+    file: 'cluster/machine/shard/node-commands.ts',
+    find: 'mustGetWait(store, queue)',
+    replace: 'false',
+    workloads: ['interrupting'],
+  },
+  {
+    name: 'reserve-passes-urgent-message',
+    pitfall: 'order',
+    mistake: 'queues with priorities fill reserves',
+    file: 'cluster/machine/queue/queue.ts',
+    find: 'this.reservesPausedUntil > 0',
+    replace: 'false',
+    workloads: ['interrupting'],
+  },
+  {
+    name: 'reserve-counts-as-failed',
+    pitfall: 'overcounted',
+    mistake: 'the reserve of a dead node counts as failed deliveries',
+    file: 'cluster/machine/queue/consumers.ts',
+    find: 'leases.markLast(leases.unsettled - unsettledMax, reservedBit);',
+    replace: ';',
+    workloads: ['working', 'interrupting'],
+  },
+  {
+    name: 'successor-comes-before-return',
+    pitfall: 'order',
+    mistake: 'a single active consumer is cancelled before its messages return',
+    file: 'node/broker/channel.ts',
+    find: 'return dropConsumer(broker, consumer, done);',
+    replace:
+      'return broker.cluster.pipe(shard).cancel(this.session, number, 0, () => dropConsumer(broker, consumer, done));',
+    workloads: ['interrupting'],
+  },
 ];
 
 const workFeatures: readonly Row[] = [

@@ -22,7 +22,12 @@ export const working: Workload = {
     let isEnding = false;
     let isStuck = false;
     const prepare = (session: Session, start: () => void) =>
-      session.declare(queue, {}, { arguments: { 'x-queue-type': 'quorum' } }, (answer) => answer === 'ok' && start());
+      session.declare(
+        queue,
+        { workers: 'competing' },
+        { arguments: { 'x-queue-type': 'quorum' } },
+        (answer) => answer === 'ok' && start(),
+      );
     const publisher: Publisher = new Publisher(context, {
       prepare,
       next: () => (waiting.size < backlogMax ? toQueue(queue) : null),

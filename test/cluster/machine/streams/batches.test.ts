@@ -6,7 +6,6 @@ import { BatchBuilder } from '../../../../cluster/machine/batch-builder.ts';
 import { ResultCode } from '../../../../cluster/machine/commands.ts';
 import { drain } from '../../../../cluster/machine/snapshot-pieces.ts';
 import { type StreamBounds, streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
-import { producersMax } from '../../../../cluster/machine/streams/producers.ts';
 import { batchHeadBytes } from '../../../../cluster/machine/streams/record-batch.ts';
 import { StreamMachine } from '../../../../cluster/machine/streams/stream-machine.ts';
 import { createMemoryRandom } from '../../../support/memory-random.ts';
@@ -31,6 +30,8 @@ function batch({ records = 1, producer = -1n, epoch = 0, sequence = -1, headByte
   return newMessage(Buffer.alloc(100), { key: Buffer.from([2]), properties: head });
 }
 
+const { producersMax } = streamBounds;
+const minute = 60 * 1000;
 const day = 24 * 3600 * 1000;
 
 class Script {
@@ -43,7 +44,10 @@ class Script {
 
   readonly #bounds: StreamBounds;
 
-  constructor(bounds: StreamBounds = streamBounds) {
+  readonly #version: number;
+
+  constructor(bounds: StreamBounds = streamBounds, version = 12) {
+    this.#version = version;
     this.#bounds = bounds;
     this.machine = this.#newMachine();
     this.machine.watch({ node: 1, incarnation: 1 }, this.#sink);
@@ -52,10 +56,10 @@ class Script {
     this.#apply(this.#builder.seal({ kind: OriginKind.group, id: 30, incarnation: 1 }, 1, 0, 0));
   }
   #newMachine() {
-    return new StreamMachine(30, 10, this.#bounds);
+    return new StreamMachine(30, 12, this.#bounds);
   }
   #apply(payload: Buffer): void {
-    this.machine.apply({ index: ++this.#index, term: 1, stamp: this.stamp, machineVersion: 10, payload });
+    this.machine.apply({ index: ++this.#index, term: 1, stamp: this.stamp, machineVersion: this.#version, payload });
   }
 
   /** The outcome: `CODE OFFSET`. */
@@ -74,6 +78,11 @@ class Script {
     this.#sink.take();
   }
 
+  delete(uid: number): void {
+    this.#builder.addChanges(2, JSON.stringify({ changes: [{ kind: 'delete', uid, version: 2 }] }));
+    this.#apply(this.#builder.seal({ kind: OriginKind.group, id: 30, incarnation: 1 }, 2, 0, 0));
+  }
+
   /** Continues with a machine that was restored from a snapshot. */
   restart(): void {
     const bytes = Buffer.concat(drain(this.machine.snapshot()));
@@ -84,7 +93,7 @@ class Script {
   }
 }
 
-const { placed, repeated, outOfOrder, oldEpoch, refused, noQueue } = ResultCode;
+const { placed, repeated, outOfOrder, oldEpoch, refused, noQueue, tooManyProducers } = ResultCode;
 
 describe('a batch', () => {
   it('takes an offset for each record, and is refused if it cannot have that many', () => {
@@ -162,8 +171,8 @@ describe('an idempotent producer', () => {
     expect(send(2 ** 31 - 3, 5)).toBe(`${repeated} 0`);
   });
 
-  it('is forgotten after a day, or when too many came after it', () => {
-    const script = new Script();
+  it('is forgotten after a day; before machine version 12 also when too many came after it', () => {
+    const script = new Script(streamBounds, 11);
     const send = (id: number, sequence: number) => script.send({ producer: BigInt(id), sequence });
     send(0, 0);
     script.stamp += day + 1;
@@ -174,5 +183,56 @@ describe('an idempotent producer', () => {
     expect(script.machine.stream(1)!.producers!.size).toBe(producersMax);
     expect(send(0, 0)).toBe(`${outOfOrder} 0`);
     expect(send(1, 7)).toBe(`${placed} ${producersMax + 2}`);
+  });
+});
+
+describe.each([false, true])('many idempotent producers, restored after each batch: %s', (isRestored) => {
+  const full = `${tooManyProducers} 0`;
+  /** Stream 1 has its own two places, and the three of the group. */
+  function crowded() {
+    const script = new Script({ ...streamBounds, producersMax: 2, borrowedProducersMax: 3 });
+    const send = (id: number, sequence = 0, uid = 1) => {
+      if (isRestored) script.restart();
+      return script.send({ producer: BigInt(id), sequence }, uid);
+    };
+    for (let id = 0; id < 5; id++) expect(send(id)).toBe(`${placed} ${id}`);
+    return { script, send };
+  }
+
+  it('are all remembered, and a new one is refused when no place is free', () => {
+    const { script, send } = crowded();
+    script.stamp += 15 * minute;
+    expect(send(5)).toBe(full);
+    for (let id = 0; id < 5; id++) expect(send(id)).toBe(`${repeated} ${id}`);
+    expect(send(0, 1)).toBe(`${placed} 5`);
+    expect(script.send({})).toBe(`${placed} 6`);
+  });
+
+  it('leave another stream its own places, and give back what they borrowed after 15 silent minutes', () => {
+    const { script, send } = crowded();
+    expect([10, 11, 12].map((id) => send(id, 0, 2))).toEqual([`${placed} 0`, `${placed} 1`, full]);
+    script.stamp += 15 * minute + 1;
+    for (const id of [10, 11]) send(id, 1, 2);
+    expect([12, 13, 14, 15].map((id) => send(id, 0, 2))).toEqual([`${placed} 4`, `${placed} 5`, `${placed} 6`, full]);
+    expect([send(3), send(4)]).toEqual([`${repeated} 3`, `${repeated} 4`]);
+    // A stream's own silent producer makes room too.
+    expect(send(5)).toBe(`${placed} 5`);
+    expect(script.machine.stream(1)!.producers!.size).toBe(2);
+  });
+
+  it('give their places back with their stream', () => {
+    const { script, send } = crowded();
+    script.delete(1);
+    for (let id = 0; id < 5; id++) expect(send(id, 0, 2)).toBe(`${placed} ${id}`);
+  });
+
+  it('do not let a second batch overtake a first one that was refused', () => {
+    const { script, send } = crowded();
+    script.stamp += 15 * minute;
+    expect(send(5, 0)).toBe(full);
+    script.stamp += 1;
+    expect([send(5, 1), send(5, 0), send(5, 1)]).toEqual([full, `${placed} 5`, `${placed} 6`]);
+    script.stamp += minute;
+    expect(send(0, 1)).toBe(`${placed} 7`);
   });
 });
