@@ -166,6 +166,7 @@ function withStreams(versions: MachineVersions, random: Random): MachineVersions
       rangeBytesMax: pick(2 * kib, 16 * kib, 64 * kib),
       rangeRowsMax: pick(10, 1_000),
       bodyBytesMax: 64 * kib,
+      producersMax: 1,
       sweptPerEntryMax: pick(1, 4_096),
       droppedPerEntryMax: pick(1, 256),
     },

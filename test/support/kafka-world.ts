@@ -2,6 +2,7 @@
 
 import { connect, type Socket } from 'node:net';
 import { groupKinds } from '../../cluster/machine/kinds.ts';
+import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import { createClock, createNet, createRandom } from '../../cluster/os.ts';
 import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
@@ -51,8 +52,10 @@ export class KafkaWorld {
     given: Partial<KafkaOptions> = {},
     logins?: Logins,
     bulkhead = strictBulkhead(),
+    versions?: MachineVersions,
   ): Promise<KafkaWorld> {
     const world = new KafkaWorld(nodes, seed);
+    world.cluster.machineVersions = versions;
     await world.cluster.start();
     for (const row of world.cluster.nodes) {
       const broker = createBroker(row, world.cluster, 1000, logins, { note: (entry) => world.audit.push(entry) });

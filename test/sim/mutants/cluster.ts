@@ -358,8 +358,8 @@ const reserves: readonly Row[] = [
     pitfall: 'lost',
     mistake: 'messages that a quick worker had in reserve count as accepted when they return',
     file: 'node/broker/consumer.ts',
-    find: 'settle(SettleOperation.release, settleRest, number, first, 1);',
-    replace: 'settle(SettleOperation.accept, 0, number, first, 64);',
+    find: 'settle(SettleOperation.release, settleRest, number, first, 1); consumer.nextLease',
+    replace: 'settle(SettleOperation.accept, 0, number, first, 64); consumer.nextLease',
     workloads: ['working'],
   },
   {

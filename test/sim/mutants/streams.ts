@@ -49,8 +49,16 @@ const rows: readonly Row[] = [
     pitfall: 'streams',
     mistake: 'a stream forgets the last batches of its producers when another one comes, so a retry is stored twice',
     file: 'cluster/machine/streams/producers.ts',
-    find: 'if (known === undefined) return Verdict.append;',
-    replace: 'if (known === undefined || sequence !== 0) return Verdict.append;',
+    find: 'if (end === 0) return Verdict.append;',
+    replace: 'if (end === 0 || sequence !== 0) return Verdict.append;',
+  },
+  {
+    name: 'young-producer-is-forgotten',
+    pitfall: 'streams',
+    mistake: 'a stream forgets a producer that may still repeat, to remember another one',
+    file: 'cluster/machine/streams/stream-machine.ts',
+    find: 'borrows ? Number.POSITIVE_INFINITY : this.#bounds.producersMax',
+    replace: 'this.#bounds.producersMax',
   },
   {
     name: 'offset-of-a-group-moves-back',
