@@ -387,6 +387,7 @@ const reserves: readonly Row[] = [
     file: 'cluster/machine/shard/node-commands.ts',
     find: 'mustPurgeWait(command.store, queue)',
     replace: 'false',
+    seedsMax: 400,
     workloads: ['interrupting'],
   },
   {
@@ -396,6 +397,7 @@ const reserves: readonly Row[] = [
     file: 'cluster/machine/shard/node-commands.ts',
     find: 'mustGetWait(store, queue)',
     replace: 'false',
+    seedsMax: 400,
     workloads: ['interrupting'],
   },
   {
@@ -405,6 +407,7 @@ const reserves: readonly Row[] = [
     file: 'cluster/machine/queue/queue.ts',
     find: 'this.reservesPausedUntil > 0',
     replace: 'false',
+    seedsMax: 400,
     workloads: ['interrupting'],
   },
   {
@@ -414,7 +417,8 @@ const reserves: readonly Row[] = [
     file: 'cluster/machine/queue/consumers.ts',
     find: 'leases.markLast(leases.unsettled - unsettledMax, reservedBit);',
     replace: ';',
-    workloads: ['working', 'interrupting'],
+    seedsMax: 400,
+    workloads: ['interrupting'],
   },
   {
     name: 'successor-comes-before-return',
@@ -424,6 +428,7 @@ const reserves: readonly Row[] = [
     find: 'return dropConsumer(broker, consumer, done);',
     replace:
       'return broker.cluster.pipe(shard).cancel(this.session, number, 0, () => dropConsumer(broker, consumer, done));',
+    seedsMax: 400,
     workloads: ['interrupting'],
   },
 ];

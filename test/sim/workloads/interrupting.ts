@@ -1,5 +1,5 @@
-// A quick worker is interrupted while its node keeps messages ready for it: by a purge or a get, by urgent messages, or by its own end as the single
-// active consumer. `history/workers.ts` has the rules.
+// A quick worker is interrupted while its node keeps messages ready for it: by a purge or a get, by urgent messages, by its own end as the single
+// active consumer, or by the faults of its node. `history/workers.ts` has the rules.
 
 import { Consumer } from '../consumer.ts';
 import { Publisher, toQueue } from '../publisher.ts';
@@ -10,16 +10,19 @@ import { type RunningWorkload, running, type Workload } from '../workload.ts';
 const argumentsBy = {
   purge: {},
   get: {},
+  fault: {},
   urgency: { 'x-max-priority': 2 },
   succession: { 'x-single-active-consumer': true },
 } as const;
+
+const backlogMax = 100;
 
 export const interrupting: Workload = {
   name: 'interrupting',
   needsReserves: true,
   start(context): RunningWorkload {
     const queue = `${context.name}-q`;
-    const way = context.pick(['purge', 'get', 'urgency', 'succession'] as const);
+    const way = context.pick(['purge', 'get', 'fault', 'urgency', 'succession'] as const);
     const isSingle = way === 'succession';
     const prepare = (session: Session, start = () => {}) =>
       session.declare(
@@ -28,10 +31,17 @@ export const interrupting: Workload = {
         { arguments: { 'x-queue-type': 'quorum', ...argumentsBy[way] } },
         (answer) => answer === 'ok' && start(),
       );
+    /** Published messages that the worker has not got, about. */
+    let backlog = 0;
     const publisher = new Publisher(context, {
       prepare,
-      next: () => ({ ...toQueue(queue), ...(way === 'urgency' && context.oneIn(30) ? { priority: 2 } : {}) }),
-      everyMilliseconds: 1_000,
+      next() {
+        if (way === 'fault' && backlog > backlogMax) return null;
+        backlog++;
+        return { ...toQueue(queue), ...(way === 'urgency' && context.oneIn(30) ? { priority: 2 } : {}) };
+      },
+      // A fault comes at any time, so the worker must be busy most of the time.
+      everyMilliseconds: way === 'fault' ? 100 : 1_000,
       burstMax: 20,
       bytes: () => 100,
     });
@@ -52,11 +62,12 @@ export const interrupting: Workload = {
       new Consumer(context, {
         queue,
         prefetch: context.pick([1, 1, 2]),
-        holdMilliseconds: 2,
+        holdMilliseconds: way === 'fault' ? 10 : 2,
         prepare,
         endsOneIn: isSingle ? 25 : 0,
         received() {
-          if ((way === 'purge' || way === 'get') && visiting?.isOpen && context.oneIn(25)) interrupt(visiting);
+          backlog--;
+          if ((way === 'purge' || way === 'get') && visiting?.isOpen && context.oneIn(15)) interrupt(visiting);
         },
       });
     return running(context, [publisher], [visitor, worker(), ...(isSingle ? [worker()] : [])], () => [queue]);
