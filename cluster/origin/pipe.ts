@@ -15,7 +15,7 @@
 // State owned: the open batches of both lanes (`lanes.ts`). `sent-batches.ts` keeps sealed ones until they are applied here; `outcomes.ts` tells
 // publishers and callers the outcome.
 //
-// Invariant: the requests of one source get their sequences in the order of asking, except settlements and credits.
+// Invariant: the requests of one source get their sequences in the order of asking, except that settlements and credits may come earlier.
 
 import {
   batchHeaderBytes,
@@ -502,7 +502,11 @@ export class Pipe {
     const before = builder.bytes;
     const ordinal = add(builder);
     lane.bytes += builder.bytes - before;
-    if (lane === this.#largeLane) this.#noteLargeSource(source);
+    if (lane === this.#largeLane) {
+      this.#noteLargeSource(source);
+      // The source's earlier settlements are in the other lane, and a cancel or a purge must not overtake them.
+      lane.last.after = this.#lane.batches;
+    }
     if (reply !== null) replies.push({ ordinal, reply });
     this.#markUrgent();
   }

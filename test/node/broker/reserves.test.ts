@@ -243,3 +243,32 @@ test('what is in a reserve counts as ready', async () => {
   expect(ready + unsettled).toBeGreaterThanOrEqual(300 - worker.client.bodies.length);
   await worker.client.declare('other');
 });
+
+test.each([
+  ['has got nothing', false, 10],
+  ['has accepted all', true, 0],
+])(
+  'the end of a consumer that %s does not overtake its settlements behind a large publish',
+  async (_, isDelivered, left) => {
+    for (const wait of [3, 4, 5, 6]) {
+      const world = await started(1, 10, isDelivered ? {} : { 'x-delivery-limit': 0 });
+      const [worker, other] = [world.connect(), world.connect()];
+      const shardOf = (name: string) => world.cluster.node(1).cluster.metadata.queue('/', name)?.shard;
+      let sink = '';
+      while (shardOf(sink) !== shardOf('q')) await other.declare((sink += 's'));
+      worker.canDeliver = isDelivered;
+      await worker.consume('q', { prefetch: 10 });
+      await settle(world);
+      // Small publishes keep the places of the settlements' lane taken.
+      for (let now = 0; now < 6 + wait; now++) {
+        if (now === 6) worker.publish(sink, Buffer.alloc(300 * 1024));
+        other.publish(sink, 'small');
+        await world.cluster.clock.run(1);
+      }
+      worker.acceptAll();
+      worker.channel.close();
+      await world.cluster.clock.run(300);
+      expect(world.status().ready, `after ${wait} ms`).toBe(left);
+    }
+  },
+);
