@@ -6,14 +6,17 @@
 // State owned: the streams that may have borrowed places. It follows from the streams, so snapshots do not have it.
 
 import type { StreamBounds } from './bounds.ts';
-import { Producers } from './producers.ts';
+import type { Forgetting } from './producers.ts';
 import type { BatchClaim } from './record-batch.ts';
-import type { Stream } from './stream.ts';
+import { type Stream, withPlace } from './stream.ts';
 
 /** Kafka's clients give a batch up long before this time. */
 const repeatMilliseconds = 15 * 60 * 1000;
 /** Batches that were in flight behind a refused one arrive within this time. */
 const overtakeMilliseconds = 60 * 1000;
+
+/** No producer is forgotten for the number of others, and one batch causes little work however many there are. */
+export const forgettingByTime: Forgetting = { countMax: Number.POSITIVE_INFINITY, forgottenMax: 4 };
 
 export class ProducerPlaces {
   readonly #bounds: StreamBounds;
@@ -26,13 +29,15 @@ export class ProducerPlaces {
   /** True if the batch's producer has a place, or gets one. The caller must then remember the batch. */
   admit(stream: Stream, { producer, sequence }: BatchClaim, now: number): boolean {
     if (producer === null || stream.producers?.has(producer)) return true;
-    const producers = (stream.producers ??= new Producers());
-    // The producer's first batch may have been refused, and this one must not overtake it.
-    if (sequence !== 0 && producers.refusedAt > 0 && now < producers.refusedAt + overtakeMilliseconds) return false;
-    if (producers.size < this.#bounds.producersMax) return true;
-    this.#borrowers.add(stream);
-    if (this.#borrowed() < this.#bounds.borrowedProducersMax || this.#freePlace(stream, now)) return true;
-    producers.refusedAt = now;
+    if (stream.refusedProducers !== null && now >= stream.refusedProducers.at + overtakeMilliseconds)
+      stream.refusedProducers = null;
+    const sequences = stream.refusedProducers?.sequences ?? null;
+    const lowest = sequences?.get(producer);
+    // An earlier batch may have been refused. Clients repeat in order, so the lowest one that comes twice is the producer's first.
+    const isFirst = sequence === 0 || sequences === null || lowest === sequence;
+    if (isFirst && this.#findPlace(stream, now)) return true;
+    const next = Math.min(lowest ?? sequence, sequence) >>> 0;
+    stream.refusedProducers = { at: now, sequences: withPlace(sequences, producer, next, this.#bounds.placesMax) };
     return false;
   }
 
@@ -42,6 +47,12 @@ export class ProducerPlaces {
 
   deleted(stream: Stream): void {
     this.#borrowers.delete(stream);
+  }
+
+  #findPlace(stream: Stream, now: number): boolean {
+    if ((stream.producers?.size ?? 0) < this.#bounds.producersMax) return true;
+    this.#borrowers.add(stream);
+    return this.#borrowed() < this.#bounds.borrowedProducersMax || this.#freePlace(stream, now);
   }
 
   #borrowedBy({ producers }: Stream): number {

@@ -13,8 +13,7 @@ import type { BatchClaim } from './record-batch.ts';
 /** Kafka's clients have five requests in flight at most. */
 const batchesKept = 5;
 const producerMilliseconds = 24 * 3600 * 1000;
-/** Producers that are forgotten with one batch, at most. */
-const forgottenMax = 2_048;
+const oldestMax = 256;
 /** After the highest sequence comes 0. */
 const sequences = 2 ** 31;
 
@@ -26,12 +25,19 @@ const row = Buffer.alloc(layout.batches + (batchesKept + 1) * batchBytes);
 /** Verdicts other than the offset of the earlier batch that is repeated. */
 export const Verdict = { append: -1, outOfOrder: -2, oldEpoch: -3 } as const;
 
+export interface Forgetting {
+  /** Producers beyond this number are forgotten, however recent they are. */
+  readonly countMax: number;
+  /** Producers that are forgotten with one batch, at most. */
+  readonly forgottenMax: number;
+}
+
 export class Producers {
-  /** When a new producer last found no place (`producer-places.ts`); 0: never. */
-  refusedAt = 0;
   /** Rows by id. */
   readonly #known = new Map<string, string>();
-  /** No producer's time is earlier. It saves looking for the first row, which skips every deleted one. Not part of the state. */
+  /** Ids and rows that were the first ones, the first one last. Each new iteration of a Map skips all its deleted entries. Not part of the state. */
+  readonly #oldest: [id: string, row: string][] = [];
+  /** No producer's time is earlier. Not part of the state. */
   #timeMin = 0;
 
   get size(): number {
@@ -56,8 +62,13 @@ export class Producers {
     return sequence === next ? Verdict.append : Verdict.outOfOrder;
   }
 
-  /** The batch was stored at this offset. Producers beyond `countMax` are forgotten, and those that were silent for a day. */
-  remember({ producer, epoch, sequence, records }: BatchClaim, offset: number, now: number, countMax: number): void {
+  /** The batch was stored at this offset. Producers that were silent for a day are forgotten. */
+  remember(
+    { producer, epoch, sequence, records }: BatchClaim,
+    offset: number,
+    now: number,
+    { countMax, forgottenMax }: Forgetting,
+  ): void {
     if (producer === null) return;
     const isContinued = this.#load(producer) > 0 && row.readInt32LE(layout.epoch) === epoch;
     const before = isContinued ? row[layout.count]! : 0;
@@ -82,13 +93,13 @@ export class Producers {
   /** True if the first producer has stored nothing since before `time`. */
   hasSilent(time: number): boolean {
     if (this.#timeMin >= time || this.#known.size === 0) return false;
-    this.#load(this.#known.keys().next().value!);
+    this.#load(this.#firstId());
     this.#timeMin = readU64(row, layout.time);
     return this.#timeMin < time;
   }
 
   forgetFirst(): void {
-    this.#known.delete(this.#known.keys().next().value!);
+    this.#known.delete(this.#firstId());
   }
 
   serialise(writer: ByteWriter): void {
@@ -102,6 +113,15 @@ export class Producers {
       reader.take(layout.batches).copy(row);
       const end = layout.batches + reader.take(row[layout.count]! * batchBytes).copy(row, layout.batches);
       this.#known.set(row.toString('latin1', 0, layout.epoch), row.toString('latin1', 0, end));
+    }
+  }
+
+  /** There must be a producer. */
+  #firstId(): string {
+    for (const oldest = this.#oldest; ; oldest.pop()) {
+      if (oldest.length === 0) for (const entry of this.#known) if (oldest.unshift(entry) === oldestMax) break;
+      const [id, known] = oldest.at(-1)!;
+      if (this.#known.get(id) === known) return id;
     }
   }
 

@@ -91,7 +91,8 @@ export function* restoreTables(
     const firstPlaces = isInForce('firstPlaces', version) ? readPlaces(reader) : null;
     const stream = Object.assign(readStream(reader), { firstPlaces });
     if (reader.u8() === 1) yield* (stream.producers = new Producers()).restore(reader);
-    if (stream.producers !== null && isInForce('borrowedProducers', version)) stream.producers.refusedAt = reader.u64();
+    const sequences = isInForce('borrowedProducers', version) ? readPlaces(reader) : null;
+    if (sequences !== null) stream.refusedProducers = { at: reader.u64(), sequences };
     if (reader.u8() === 1) yield* (stream.groups = new ConsumerGroups()).restore(reader);
     if (reader.u8() === 1) yield* (stream.repeats = new Repeats()).restore(reader);
     streams.set(stream.uid, stream);
@@ -117,7 +118,7 @@ export function* restoreTables(
 
 function writeStream(writer: ByteWriter, stream: Stream, version: number): void {
   const { uid, first, next, bytes, firstTime, lastTime, firstRange, limits, places } = stream;
-  const { groups, producers, repeats } = stream;
+  const { groups, producers, refusedProducers, repeats } = stream;
   writer.u32(uid);
   writer.u32(firstRange);
   // Infinity as 0, and all others one higher.
@@ -130,7 +131,8 @@ function writeStream(writer: ByteWriter, stream: Stream, version: number): void 
   writePlaces(writer, places);
   writer.u8(producers === null ? 0 : 1);
   producers?.serialise(writer);
-  if (producers !== null && isInForce('borrowedProducers', version)) writer.u64(producers.refusedAt);
+  if (isInForce('borrowedProducers', version)) writePlaces(writer, refusedProducers?.sequences ?? null);
+  if (refusedProducers !== null) writer.u64(refusedProducers.at);
   writer.u8(groups === null ? 0 : 1);
   groups?.serialise(writer);
   writer.u8(repeats === null ? 0 : 1);

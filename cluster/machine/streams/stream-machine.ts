@@ -59,8 +59,8 @@ import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
 import { limitsOf } from './limits.ts';
 import { type ClosedRecords, type LogRange, OpenRange } from './open-range.ts';
 import { type BodyStart, RecordParts } from './parts.ts';
-import { ProducerPlaces } from './producer-places.ts';
-import { Producers, Verdict } from './producers.ts';
+import { forgettingByTime, ProducerPlaces } from './producer-places.ts';
+import { type Forgetting, Producers, Verdict } from './producers.ts';
 import { type ClosedRange, type RangePart, Ranges } from './ranges.ts';
 import { batchHeadBytes, batchKeyBytes, readClaim } from './record-batch.ts';
 import type { RecordHead } from './record-sum.ts';
@@ -89,6 +89,8 @@ export interface StreamsRestoring extends Restoring {
 export class StreamMachine implements Machine {
   readonly group: number;
   readonly #bounds: StreamBounds;
+  /** How streams forget producers before machine version 12. */
+  readonly #forgettingByCount: Forgetting;
   /** The latest machine version that this code knows. */
   readonly #knownVersion: number;
   #appliedIndex = 0;
@@ -113,6 +115,7 @@ export class StreamMachine implements Machine {
     this.group = group;
     this.#knownVersion = knownVersion;
     this.#bounds = bounds;
+    this.#forgettingByCount = { countMax: bounds.producersMax, forgottenMax: Number.POSITIVE_INFINITY };
     this.#state = new State(bounds);
   }
 
@@ -660,9 +663,8 @@ export class StreamMachine implements Machine {
     range.append(stream, index, ordinal, head, content, start, claim.records);
     this.#fold(stream.open!.sum);
     if (start !== null) parts.join(index, ordinal, start);
-    const producersMax = borrows ? Number.POSITIVE_INFINITY : this.#bounds.producersMax;
-    if (claim.producer !== null)
-      (stream.producers ??= new Producers()).remember(claim, offset, this.#now, producersMax);
+    const forgetting = borrows ? forgettingByTime : this.#forgettingByCount;
+    if (claim.producer !== null) (stream.producers ??= new Producers()).remember(claim, offset, this.#now, forgetting);
     return { offset, isRepeat: false };
   }
 }

@@ -106,6 +106,8 @@ export class Stream {
   groups: ConsumerGroups | null = null;
   /** Idempotent producers; null: it never had one. */
   producers: Producers | null = null;
+  /** When a new producer was last refused, and the lowest refused sequence of the latest ones (`producer-places.ts`); null: none was lately. */
+  refusedProducers: { readonly at: number; readonly sequences: Map<string, number> } | null = null;
   /** The closed range that was read last: the next read begins to search there. Not part of the state. */
   lastRead = 0;
   /** Readers here wait for its next record. Not part of the state. */
@@ -143,7 +145,8 @@ export class Stream {
   }
 }
 
-function withPlace(
+/** Stores a number under a name, as the newest. The oldest names beyond `placesMax` go. */
+export function withPlace(
   known: Map<string, number> | null,
   name: string,
   next: number,

@@ -57,8 +57,8 @@ const rows: readonly Row[] = [
     pitfall: 'streams',
     mistake: 'a stream forgets a producer that may still repeat, to remember another one',
     file: 'cluster/machine/streams/stream-machine.ts',
-    find: 'borrows ? Number.POSITIVE_INFINITY : this.#bounds.producersMax',
-    replace: 'this.#bounds.producersMax',
+    find: 'borrows ? forgettingByTime : this.#forgettingByCount',
+    replace: 'this.#forgettingByCount',
   },
   {
     name: 'offset-of-a-group-moves-back',

@@ -235,4 +235,25 @@ describe.each([false, true])('many idempotent producers, restored after each bat
     script.stamp += minute;
     expect(send(0, 1)).toBe(`${placed} 7`);
   });
+
+  it('let a forgotten producer continue in order after a refusal, whenever its batches come', () => {
+    const { script, send } = crowded();
+    script.stamp += 15 * minute;
+    expect(send(5)).toBe(full);
+    script.stamp += minute - 1;
+    expect(send(6, 7)).toBe(full);
+    script.stamp += 1;
+    expect([send(6, 8), send(6, 7), send(6, 8)]).toEqual([full, `${placed} 5`, `${placed} 6`]);
+  });
+});
+
+it('a batch forgets few silent producers, however many there are', () => {
+  const script = new Script();
+  for (let id = 0; id < 2_000; id++) script.send({ producer: BigInt(id), sequence: 0 });
+  script.stamp += day + 1;
+  const sizes = Array.from({ length: 501 }, (_, sequence) => {
+    script.send({ producer: 5_000n, sequence });
+    return script.machine.stream(1)!.producers!.size;
+  });
+  expect([sizes[0], sizes[1], sizes[500]]).toEqual([1_997, 1_993, 1]);
 });
