@@ -264,7 +264,7 @@ class Parts implements NodeParts {
       reserveMax: settings['consumer.reserve.max'],
       batchLimits: batchLimits(settings),
       reserveMilliseconds: settings['consumer.reserve.milliseconds'],
-      reserveWaitMilliseconds: settings['consumer.reserve.wait.milliseconds'],
+      reserveWaitMilliseconds: settings['node.dead.milliseconds'] + settings['consumer.reserve.wait.milliseconds'],
       parkedMilliseconds: settings['consumer.parked.milliseconds'],
       lettersMilliseconds: settings['get.letters.milliseconds'],
       argumentsBytesMax: settings['arguments.bytes.max'],

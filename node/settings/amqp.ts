@@ -107,10 +107,10 @@ export const amqpSettings = {
     'such messages return to their queue if their consumer takes longer than this for its present one',
   ),
   'consumer.reserve.wait.milliseconds': integer(
-    10_000,
+    5_000,
     100,
     3_600_000,
-    'a purge or basic.get fails if a silent node holds such messages for longer than this; keep it above node.dead.milliseconds',
+    'a purge or basic.get fails if a silent node still holds such messages this long after node.dead.milliseconds',
   ),
   'consumer.rest.milliseconds.max': integer(
     20,

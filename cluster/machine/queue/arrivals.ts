@@ -52,7 +52,7 @@ export class Arrivals {
     this.#host.mix(queue.uid, 0x85ebca6b, bytes);
     if (queue.stamps !== null) this.#host.expiry.noteArrival(queue, index);
     if (priority > queue.terms.rankUsual && this.#rankOf(queue, priority) > queue.terms.rankUsual)
-      recallReserves(this.#host, queue);
+      recallReserves(this.#host, queue, delay);
     const expires = keepsLimits && expiration >= 0;
     if (delay > 0) {
       const due = dueTime(this.#host.now, delay);

@@ -26,12 +26,12 @@ export function mustGetWait(host: QueueHost, queue: Queue): boolean {
   return queue.ready === 0 || queue.attached.some(({ reserved, owner }) => reserved > 0 && !owner.suspended);
 }
 
-/** A message has arrived that comes before those in reserves: their nodes are told to return them. */
-export function recallReserves(host: QueueHost, queue: Queue): void {
+/** A message has arrived that comes before those in reserves: their nodes are told to return them. `delay`: the message's own. */
+export function recallReserves(host: QueueHost, queue: Queue, delay: number): void {
   if (!host.bounds.hidesReserves) return;
   const { reserved, reservesPausedUntil } = queue;
   const wereRecalled = reservesPausedUntil > host.now + requestPauseMilliseconds;
-  pause(host, queue, urgentPauseMilliseconds);
+  pause(host, queue, delay + urgentPauseMilliseconds);
   if (reserved === 0 || wereRecalled) return;
   for (const consumer of queue.attachedSorted())
     if (consumer.reserved > 0) consumer.owner.sink?.reserveRecalled(consumer.number);
