@@ -88,7 +88,7 @@ export default defineConfig({
       project('full', [...thorough, ...shortened], { testTimeout: 90_000, env: { TEST_ROUNDS: 'all' } }),
       project('seeds', seeds, { testTimeout: 600_000 }),
       // Clients of all languages, chaos, nodes that die: most of the time they wait, so files run beside each other.
-      project('full clusters', ['test/{interop,chaos,processes}/**/*.test.ts'], {
+      project('full clusters', ['test/{interop,chaos,processes,generated}/**/*.test.ts'], {
         ...processes,
         exclude: [...quickProcesses, ...judgingTimes],
       }),
