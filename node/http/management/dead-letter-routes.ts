@@ -14,7 +14,7 @@ import { describeRedrive, statusOf } from './objects.ts';
 import type { ApiRequest } from './requests.ts';
 import { visibleVhosts } from './roles.ts';
 import { created, done, ok, type Route, route } from './routes.ts';
-import { badRequest, propertiesAsJson } from './values.ts';
+import { asNumber, asText, badRequest, propertiesAsJson } from './values.ts';
 
 /** Dead letters are read from at most this many queues, the fullest ones. */
 const queuesMax = 50;
@@ -69,13 +69,13 @@ export function deadLetterRoutes(context: Context): Route[] {
         if (!Number.isInteger(count) || (count as number) < 1 || (count as number) > movedMax)
           throw badRequest(`count must be a whole number from 1 to ${movedMax}`);
         const { name } = context.queue(vhost, queue);
-        if (to !== undefined) context.queue(vhost, `${to}`);
+        if (to !== undefined) context.queue(vhost, asText(to));
         if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
         const targetOf = (message: StoredMessage): string | null => {
           const death = deathOf(message);
           const isMeant = (from ?? death?.queue) === death?.queue && (reason ?? death?.reason) === death?.reason;
           if (!isMeant) return null;
-          const target = to === undefined ? death?.queue : `${to}`;
+          const target = to === undefined ? death?.queue : asText(to);
           return target === name ? null : (target ?? null);
         };
         const moved = await context.as(request, vhost, (client) => client.move(name, count as number, targetOf));
@@ -129,10 +129,10 @@ function deathOf(message: StoredMessage): Death | null {
   const { queue, reason, exchange, time, 'routing-keys': keys } = last;
   return {
     queue,
-    reason: `${reason}`,
-    exchange: `${exchange ?? ''}`,
-    key: `${[keys].flat()[0] ?? ''}`,
-    time: Number(time),
+    reason: asText(reason),
+    exchange: asText(exchange ?? ''),
+    key: asText([keys].flat()[0] ?? ''),
+    time: asNumber(time),
   };
 }
 

@@ -21,7 +21,7 @@ import { type Given, readBinding, readExchange, readQueue } from './definitions.
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
-import { badRequest, isObject, restoredArguments, Unsupported } from './values.ts';
+import { asText, badRequest, isObject, restoredArguments, Unsupported, wellFormed } from './values.ts';
 import { queueTypes } from './vhost-routes.ts';
 
 /** Fields that describe the cluster or the virtual host that the file is of, so ignoring them loses nothing. */
@@ -205,7 +205,7 @@ export class ImportPlan {
 
   #readExchange(item: Given, what: string): void {
     const vhost = this.#tenants.vhostOf(item, what);
-    const name = withoutLineBreaks(`${item.name}`);
+    const name = withoutLineBreaks(asText(item.name));
     const present = this.#presentExchange(vhost, name);
     // Every virtual host has the brokers' own exchanges from the start.
     if (name === '' || (name.startsWith('amq.') && present !== undefined)) return;
@@ -280,7 +280,7 @@ export class ImportPlan {
 }
 
 /** Names without line breaks, as the broker stores them. */
-const keyOf = (vhost: string, name: unknown): string => `${vhost}\0${withoutLineBreaks(`${name}`)}`;
+const keyOf = (vhost: string, name: unknown): string => `${vhost}\0${withoutLineBreaks(wellFormed(asText(name)))}`;
 
 const restored = <T extends { readonly arguments: Arguments }>(declaration: T): T => ({
   ...declaration,

@@ -3,17 +3,17 @@
 import type { Got, LeasedMessage, Peeked } from '../../broker/api.ts';
 import { readStored } from '../../message/stored.ts';
 import { textOfBytes } from './long-text.ts';
-import { badRequest, type Description, propertiesAsJson } from './values.ts';
+import { asNumber, badRequest, type Description, propertiesAsJson } from './values.ts';
 
 const getMax = 1000;
 
 /** Reads how many messages a request wants, and how much of each payload: all of it, unless the request says otherwise. */
 export function readExtent(count: unknown, encoding: unknown, truncate: unknown) {
-  const messages = Number(count);
+  const messages = asNumber(count);
   if (!Number.isInteger(messages) || messages < 1 || messages > getMax)
     throw badRequest(`count must be a whole number from 1 to ${getMax}`);
   if (encoding !== 'auto' && encoding !== 'base64') throw badRequest('encoding must be auto or base64');
-  const shownBytes = Number(truncate ?? Number.POSITIVE_INFINITY);
+  const shownBytes = asNumber(truncate ?? Number.POSITIVE_INFINITY);
   if (!(shownBytes >= 0)) throw badRequest('truncate must be a number of bytes');
   return { count: messages, shownBytes };
 }

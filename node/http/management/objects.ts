@@ -22,7 +22,7 @@ import { type Depth, messagesIn } from '../../statistics/counts.ts';
 import { countedColumn, depthFields, exchangeStats, queueStats } from './figures.ts';
 import type { Kind } from './lists.ts';
 import { describeStream } from './stream-rows.ts';
-import { argumentsAsJson, type Description } from './values.ts';
+import { argumentsAsJson, type Description, encodeName } from './values.ts';
 
 /** Fields that only a queue's shard knows, here or on other nodes, and the place of that shard. */
 const statusFields: ReadonlySet<string> = new Set([
@@ -233,7 +233,7 @@ export function describeBinding(binding: BindingRecord): Description {
 
 /** Returns the key that distinguishes the bindings between two names in a path. */
 export function bindingKey({ routingKey, arguments: declared }: BindingRecord): string {
-  const key = encodeURIComponent(routingKey).replaceAll('~', '%7E');
+  const key = encodeName(routingKey).replaceAll('~', '%7E');
   if (Object.keys(declared).length === 0) return key === '' ? '~' : key;
   const names = Object.entries(declared).sort(([a], [b]) => (a < b ? -1 : 1));
   return `${key}~${createHash('sha256').update(JSON.stringify(names)).digest('base64url').slice(0, 22)}`;

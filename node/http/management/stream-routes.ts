@@ -8,7 +8,7 @@ import { Rows } from './lists.ts';
 import { describeMessage } from './message-rows.ts';
 import type { ApiRequest } from './requests.ts';
 import { type Answer, created, done, type Route, route } from './routes.ts';
-import { badRequest, type Description, readArguments } from './values.ts';
+import { asNumber, badRequest, type Description, readArguments, shortText } from './values.ts';
 
 const waitSecondsMax = 30;
 const partitionsMax = 1_000;
@@ -98,7 +98,7 @@ const prefixed = (table: Arguments): Arguments =>
   Object.fromEntries(Object.entries(table).map(([name, value]) => [/^x-/.test(name) ? name : `x-${name}`, value]));
 
 function numbered(partitions: unknown): string[] {
-  const count = Number(partitions);
+  const count = asNumber(partitions);
   if (!Number.isInteger(count) || count < 1 || count > partitionsMax)
     throw badRequest(`partitions must be a whole number from 1 to ${partitionsMax}`);
   return Array.from({ length: count }, (_, partition) => `${partition}`);
@@ -107,7 +107,8 @@ function numbered(partitions: unknown): string[] {
 function readKeys(given: unknown): string[] {
   const keys = typeof given === 'string' ? given.split(',').map((key) => key.trim()) : given;
   const isList = Array.isArray(keys) && keys.length > 0 && keys.length <= partitionsMax;
-  if (!isList || keys.some((key) => typeof key !== 'string' || key === '') || new Set(keys).size < keys.length)
+  const texts = isList ? keys.map((key) => shortText(key, 'a key in binding-keys')) : [];
+  if (!isList || texts.includes('') || new Set(texts).size < texts.length)
     throw badRequest('binding-keys must be different texts, with commas between them');
-  return keys;
+  return texts;
 }

@@ -26,12 +26,25 @@ export const isObject = (value: unknown): value is Description =>
 export const isNothing = (value: unknown): boolean =>
   value === undefined || value === null || (Array.isArray(value) && value.length === 0);
 
+/** Converts any value of a request to text. A template throws for an object that has a field `toString`. */
+export const asText = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : `${value}`);
+
+/** Converts any value of a request to a number; NaN for objects and lists. */
+export const asNumber = (value: unknown): number =>
+  typeof value === 'object' && value !== null ? Number.NaN : Number(value);
+
+/** Replaces lone surrogates, as encoding in UTF-8 does. JSON can have them, but no path and no other protocol can name them. */
+export const wellFormed = (text: string): string => text.replace(/\p{Surrogate}/gu, '\ufffd');
+
+/** Percent-encodes a stored name. Earlier releases have stored names with lone surrogates. */
+export const encodeName = (name: string): string => encodeURIComponent(wellFormed(name));
+
 /** AMQP encodes the length of names and routing keys in one byte. */
 export function shortText(value: unknown, what: string): string {
   if (typeof value !== 'string') throw badRequest(`${what} must be text`);
   if (Buffer.byteLength(value) > shortStringBytesMax)
     throw badRequest(`${what} is longer than ${shortStringBytesMax} bytes`);
-  return value;
+  return wellFormed(value);
 }
 
 /** Reads bytes that a request gives as base64, with or without padding and line breaks. Node.js alone would skip what is no base64. */

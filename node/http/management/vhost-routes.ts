@@ -14,7 +14,7 @@ import { limitNamed, listed, readLimit } from './limits.ts';
 import { list } from './lists.ts';
 import { hasTag, visibleVhosts } from './roles.ts';
 import { created, done, ok, type Route, route } from './routes.ts';
-import { badRequest, type Description, isObject, shortText, textList } from './values.ts';
+import { asText, badRequest, type Description, isObject, shortText, textList } from './values.ts';
 
 /** Types of queues that can be declared now. */
 export const queueTypes = ({ machineVersion }: Pick<MetadataView, 'machineVersion'>): readonly unknown[] =>
@@ -28,7 +28,9 @@ export function defaultTypeIn(given: { readonly [name: string]: unknown }): stri
   const metadata = isObject(given.metadata) ? given.metadata : {};
   const type = given.default_queue_type ?? given.defaultqueuetype ?? metadata.default_queue_type;
   if (type === undefined) return undefined;
-  return type === null || type === 'undefined' || type === '' ? null : `${type}`.replace(/^rabbit_(\w+)_queue$/, '$1');
+  return type === null || type === 'undefined' || type === ''
+    ? null
+    : asText(type).replace(/^rabbit_(\w+)_queue$/, '$1');
 }
 
 /** Sets the given fields; a new virtual host starts with defaults. */

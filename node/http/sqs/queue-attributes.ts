@@ -1,5 +1,6 @@
 // The attributes of a queue as Amazon SQS has them: names, ranges, defaults. PURE.
 
+import { asNumber, asText } from '../management/values.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
 
@@ -71,7 +72,7 @@ export function readAttributes(given: Input, isFifo: boolean, before: QueueAttri
     const rule = Object.hasOwn(rules, name) ? rules[name]! : undefined;
     if (rule === undefined || (rule.isFifoOnly === true && !isFifo))
       throw new SqsError('InvalidAttributeName', `Unknown Attribute ${name}.`);
-    const text = rule.isTruth === true ? `${value}`.toLowerCase() : `${value}`;
+    const text = rule.isTruth === true ? asText(value).toLowerCase() : asText(value);
     const problem = text === '' && rule.isRemovable === true ? null : rule.problem(text);
     if (problem !== null)
       throw new SqsError('InvalidAttributeValue', `Invalid value for the parameter ${name}. Reason: ${problem}.`);
@@ -133,8 +134,8 @@ export function redrivePolicyOf(attributes: QueueAttributes): RedrivePolicy | nu
 
 /** The written policy, with a number as the service returns it. */
 export function readRedrivePolicy(text: string): RedrivePolicy {
-  const { deadLetterTargetArn, maxReceiveCount } = JSON.parse(text) as { readonly [name: string]: unknown };
-  const count = Number(maxReceiveCount);
+  const { deadLetterTargetArn, maxReceiveCount } = (JSON.parse(text) ?? {}) as Input;
+  const count = asNumber(maxReceiveCount);
   if (typeof deadLetterTargetArn !== 'string' || !Number.isInteger(count) || count < 1 || count > 1000)
     throw new SqsError(
       'InvalidParameterValueException',
@@ -176,7 +177,7 @@ export function readRedriveAllowPolicy(text: string): RedriveAllowPolicy {
 export function allowsSource(attributes: QueueAttributes, account: string, source: string): boolean {
   const text = attributes.RedriveAllowPolicy;
   if (text === undefined) return true;
-  const { redrivePermission = 'allowAll', sourceQueueArns = [] } = JSON.parse(text) as Partial<RedriveAllowPolicy>;
+  const { redrivePermission, sourceQueueArns } = readRedriveAllowPolicy(text);
   if (redrivePermission === 'byQueue') return sourceQueueArns.some((arn) => arn.endsWith(`:${account}:${source}`));
   return redrivePermission !== 'denyAll';
 }

@@ -1,6 +1,7 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
 import { statusOf } from '../management/objects.ts';
+import { asText, isObject } from '../management/values.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
 import { invalid, missing, SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
@@ -30,7 +31,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
     const isFifo = name.endsWith('.fifo');
     if (!namePattern.test(isFifo ? name.slice(0, -5) : name) || name.length > 80)
       throw invalid('Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length');
-    const wantsFifo = `${given.FifoQueue ?? 'false'}`.toLowerCase() === 'true';
+    const wantsFifo = asText(given.FifoQueue ?? 'false').toLowerCase() === 'true';
     if (isFifo !== wantsFifo)
       throw invalid(
         'The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix, and needs the attribute FifoQueue.',
@@ -220,7 +221,7 @@ interface Policy {
 function policyOf({ notes }: SqsQueue): Policy {
   const text = notes.attributes.Policy;
   const { Statement = [], ...policy } = text === undefined ? {} : (JSON.parse(text) as Partial<Policy>);
-  return { Version: '2008-10-17', ...policy, Statement: Array.isArray(Statement) ? Statement : [Statement] };
+  return { Version: '2008-10-17', ...policy, Statement: [Statement].flat().filter(isObject) };
 }
 
 async function setPolicy(
@@ -277,4 +278,4 @@ function withPolicies(
 }
 
 const textMap = (given: Input): { readonly [key: string]: string } =>
-  Object.fromEntries(Object.entries(given).map(([key, value]) => [key, `${value}`]));
+  Object.fromEntries(Object.entries(given).map(([key, value]) => [key, asText(value)]));

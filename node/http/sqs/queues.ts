@@ -4,6 +4,7 @@
 
 import type { Arguments, Cluster, QueueRecord } from '../../../cluster/index.ts';
 import { keepsGroups } from '../../broker/topics/group-store.ts';
+import { encodeName } from '../management/values.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
 import type { QueueAttributes } from './queue-attributes.ts';
@@ -92,7 +93,7 @@ export class Queues {
   }
 
   pathOf({ record }: SqsQueue): string {
-    return `/${this.accountOf(record.vhost)}/${encodeURIComponent(record.name)}`;
+    return `/${this.accountOf(record.vhost)}/${encodeName(record.name)}`;
   }
 
   arnOf({ record }: SqsQueue, region: string): string {

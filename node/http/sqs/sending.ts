@@ -5,6 +5,7 @@ import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
 import type { Place, Principal } from '../../broker/api.ts';
 import { delayHeader, groupHeader, repeatHeader } from '../../message/extras.ts';
 import { encodeProperties, type MessageProperties } from '../../message/fields.ts';
+import { asText } from '../management/values.ts';
 import type { Caller, SqsContext } from './context.ts';
 import { invalid, missing, SqsError } from './errors.ts';
 import {
@@ -55,11 +56,11 @@ export function bytesOf({ MessageBody = '', MessageAttributes }: Input): number 
   const attributes = Object.entries(Object(MessageAttributes) as { readonly [name: string]: unknown });
   const texts = attributes.flatMap(([name, attribute]) => {
     const { DataType = '', StringValue = '' } = Object(attribute) as { readonly [field: string]: unknown };
-    return [name, `${DataType}`, `${StringValue}`];
+    return [name, asText(DataType), asText(StringValue)];
   });
-  const binary = attributes.map(([, attribute]) => `${Object(attribute).BinaryValue ?? ''}`);
+  const binary = attributes.map(([, attribute]) => asText(Object(attribute).BinaryValue ?? ''));
   return (
-    [`${MessageBody}`, ...texts].reduce((sum, text) => sum + Buffer.byteLength(text), 0) +
+    [asText(MessageBody), ...texts].reduce((sum, text) => sum + Buffer.byteLength(text), 0) +
     binary.reduce((sum, text) => sum + Buffer.byteLength(text, 'base64'), 0)
   );
 }
@@ -77,7 +78,7 @@ export function readMessage(queue: SqsQueue, input: Input): Sent {
   const delay = numberIn(input, 'DelaySeconds', 0, 900);
   const [group, repeatId] = [printableIn(input, 'MessageGroupId'), printableIn(input, 'MessageDeduplicationId')];
   const system = objectIn(input, 'MessageSystemAttributes');
-  const trace = (system.AWSTraceHeader as { readonly StringValue?: string } | undefined)?.StringValue ?? null;
+  const trace = textOrNone(objectIn(system, 'AWSTraceHeader'), 'StringValue');
   // Only the queue sets the delay of FIFO messages. A 0 is allowed there, and has no effect.
   const delaySeconds = (queue.isFifo ? null : delay) ?? secondsOf(settings, 'DelaySeconds');
   const sent = { body, attributes, trace, group, delaySeconds };

@@ -1,5 +1,6 @@
 // Reads the parameters of a request to Amazon SQS. The older protocol sends all numbers as texts. PURE.
 
+import { asText } from '../management/values.ts';
 import { invalid, missing } from './errors.ts';
 import type { Input } from './protocol.ts';
 
@@ -22,7 +23,7 @@ export function numberIn(input: Input, name: string, least: number, most: number
   const number = typeof value === 'string' && /^-?\d{1,15}$/.test(value) ? Number(value) : value;
   if (typeof number !== 'number' || !Number.isInteger(number) || number < least || number > most)
     throw invalid(
-      `Value ${value} for parameter ${name} is invalid. Reason: Must be ${rangeOf(least, most)}, if provided.`,
+      `Value ${asText(value)} for parameter ${name} is invalid. Reason: Must be ${rangeOf(least, most)}, if provided.`,
     );
   return number;
 }
