@@ -286,6 +286,8 @@ class Parts implements NodeParts {
       bodyBytesMax: settings['http.body.bytes.max'],
       argumentsBytesMax: settings['arguments.bytes.max'],
       valueBytesMax: settings['http.value.bytes.max'],
+      valuesMax: settings['http.body.values.max'] || Math.ceil(settings['http.body.bytes.max'] / 4),
+      depthMax: settings['http.body.depth.max'],
       passwords: { lengthMin: settings['password.length.min'], pattern: settings['password.pattern'] },
       columnsMax: settings['http.columns.max'],
       turnMilliseconds: settings['http.turn.milliseconds'],

@@ -51,8 +51,15 @@ export const httpSettings = {
     128 * KiB,
     1 * KiB,
     16 * MiB,
-    'largest object or list in a request body; in definitions the limit holds for each queue, exchange and binding',
+    'largest object, list or text in a request body, except the body of a message; in definitions the limit holds for each queue, exchange and binding',
   ),
+  'http.body.values.max': integer(
+    0,
+    0,
+    1_000_000_000,
+    'values in the JSON of one request, where an object or a list counts as four; 0: one for every four bytes of http.body.bytes.max',
+  ),
+  'http.body.depth.max': integer(1000, 100, 2000, 'levels of objects and lists in the JSON of one request'),
   'http.publish.bytes.max': bytes(
     64 * MiB,
     1 * MiB,

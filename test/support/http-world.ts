@@ -37,6 +37,8 @@ export interface Answer {
 const options = {
   bodyBytesMax: 1024 * 1024,
   valueBytesMax: 1024,
+  valuesMax: 100_000,
+  depthMax: 100,
   columnsMax: 10,
   snapshotMilliseconds: 100,
   passwords: { lengthMin: 1, pattern: '' },

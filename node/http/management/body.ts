@@ -4,13 +4,14 @@
 import type { IncomingMessage } from 'node:http';
 import { BrokerError } from '../../errors.ts';
 import { toUtf8 } from '../../text.ts';
+import { type JsonBounds, measureJson } from './json-bounds.ts';
 import { JsonParts, type Part } from './json-parts.ts';
 import type { Turns } from './turns.ts';
 import { badRequest, isNothing, isObject } from './values.ts';
 
-export interface BodyLimits {
+export interface BodyLimits extends JsonBounds {
   readonly bodyBytesMax: number;
-  /** Largest object or list in a body, or item of a list of definitions. */
+  /** Largest object, list or text in a body, or item of a list of definitions. */
   readonly valueBytesMax: number;
 }
 
@@ -32,24 +33,34 @@ const itemsAtOnce = 100;
 export async function readObject(request: IncomingMessage, limits: BodyLimits, turns: Turns): Promise<Given> {
   const bytes = decoded(await receive(request, limits.bodyBytesMax), 'the body');
   if (bytes.length === 0) return {};
+  await checkBounds(bytes, 'the body', limits, turns);
   if (bytes.length <= limits.valueBytesMax) return parseWhole(bytes, turns);
   return parseFields(bytes, limits, turns);
 }
 
-/** Returns a list that is a field of an object: `{"messages": […]}`. Its items may be long because of long texts in their fields. */
-export async function parseItems(given: Buffer, name: string, limits: BodyLimits, turns: Turns): Promise<unknown[]> {
+/** Returns a list that is a field of an object: `{"messages": […]}`. Its items may be long because of their payloads. `checkCount` throws for too many. */
+export async function parseItems(
+  given: Buffer,
+  name: string,
+  checkCount: (count: number) => void,
+  limits: BodyLimits,
+  turns: Turns,
+): Promise<unknown[]> {
   const bytes = decoded(given, 'the body');
+  await checkBounds(bytes, 'the body', limits, turns);
   if (bytes.length <= limits.valueBytesMax) {
     const list = parseWhole(bytes, turns)[name];
     if (!Array.isArray(list)) throw badRequest(`${name} must be a list`);
+    checkCount(list.length);
     return list;
   }
   const parts = new JsonParts(bytes, turns, 'the body');
-  const list = new Map(await parts.fields()).get(name);
+  const list = new Map(await parts.fields(limits.valueBytesMax)).get(name);
   if (list === undefined || !parts.isList(list)) throw badRequest(`${name} must be a list`);
   const items: unknown[] = [];
   for await (const some of parts.items(list, itemsAtOnce))
     for (const item of some) {
+      checkCount(items.length + 1);
       const isLong = item.end - item.start > limits.valueBytesMax;
       if (turns.isOver) await turns.next();
       items.push(isLong ? await parseFields(bytes.subarray(item.start, item.end), limits, turns) : parts.parse(item));
@@ -57,12 +68,12 @@ export async function parseItems(given: Buffer, name: string, limits: BodyLimits
   return items;
 }
 
-/** Parses a long object. Its texts may have any length. */
+/** Parses a long object. Only the text of a message's `payload` may have any length. */
 async function parseFields(bytes: Buffer, limits: BodyLimits, turns: Turns): Promise<Given> {
   const parts = new JsonParts(bytes, turns, 'the body');
   const value: Record<string, unknown> = Object.create(null);
-  for (const [name, part] of await parts.fields()) {
-    if (!parts.isText(part)) checkSize(part, name, limits);
+  for (const [name, part] of await parts.fields(limits.valueBytesMax)) {
+    if (name !== 'payload' || !parts.isText(part)) checkSize(part, name, limits);
     if (turns.isOver) await turns.next();
     value[name] = parts.parse(part);
   }
@@ -75,7 +86,7 @@ export async function readDocument(request: IncomingMessage, limits: BodyLimits,
   const type = request.headers['content-type'] ?? '';
   const isForm = /^multipart\/form-data\b/i.test(type);
   const what = isForm ? 'the file' : 'the body';
-  return parseDocument(isForm ? fileOf(received, type) : received, what, limits, turns);
+  return parseDocument(isForm ? await fileOf(received, type, turns) : received, what, limits, turns);
 }
 
 /** `what`: names the bytes in errors. */
@@ -83,6 +94,7 @@ export async function parseDocument(given: Buffer, what: string, limits: BodyLim
   const bytes = decoded(given, what);
   if (bytes.toString('latin1', 0, 1024).trim() === '')
     throw badRequest(`${what} is empty: definitions are a JSON object`);
+  await checkBounds(bytes, what, limits, turns);
   const parts = new JsonParts(bytes, turns, what);
   // RabbitMQ 3.10 takes such commas, so files that were written by hand have them.
   await parts.dropLastCommas();
@@ -91,7 +103,10 @@ export async function parseDocument(given: Buffer, what: string, limits: BodyLim
 
 async function sectionsOf(parts: JsonParts, limits: BodyLimits, turns: Turns): Promise<Document> {
   const byName = new Map<string, Part[]>();
-  for (const [name, part] of await parts.fields()) byName.set(name, [...(byName.get(name) ?? []), part]);
+  for (const [name, part] of await parts.fields(limits.valueBytesMax)) {
+    if (!byName.has(name)) byName.set(name, []);
+    byName.get(name)!.push(part);
+  }
   const sections = new Map<string, Section>();
   for (const [name, all] of byName) sections.set(name, await sectionOf(name, all, parts, limits, turns));
   return sections;
@@ -107,8 +122,12 @@ async function sectionOf(
 ): Promise<Section> {
   const isList = all.every((part) => parts.isList(part));
   // Fields that are not lists are short: versions, notes.
-  if (!isList) for (const part of all) checkSize(part, name, limits);
-  let isEmpty = !isList && all.every((part) => isNothing(parts.parse(part)));
+  let isEmpty = !isList;
+  for (const part of isList ? [] : all) {
+    if (turns.isOver) await turns.next();
+    checkSize(part, name, limits);
+    isEmpty &&= isNothing(parts.parse(part));
+  }
   if (isList) isEmpty = (await parts.items(all[0]!, 1).next()).done === true && all.length === 1;
   return {
     isList,
@@ -128,6 +147,19 @@ async function sectionOf(
         }
     },
   };
+}
+
+async function checkBounds(bytes: Buffer, what: string, bounds: JsonBounds, turns: Turns): Promise<void> {
+  const steps = measureJson(bytes, bounds);
+  let step = steps.next();
+  for (; step.done !== true; step = steps.next()) if (turns.isOver) await turns.next();
+  if (step.value === 'depthMax')
+    throw badRequest(`${what} is nested deeper than ${bounds.depthMax} levels (http.body.depth.max)`);
+  if (step.value === 'valuesMax')
+    throw new BrokerError(
+      'content-too-large',
+      `${what} has more than ${bounds.valuesMax} values, where an object or a list counts as four (http.body.values.max): send it in parts`,
+    );
 }
 
 function checkSize({ start, end }: Part, what: string, { valueBytesMax }: BodyLimits): void {
@@ -211,23 +243,25 @@ export function receive(request: IncomingMessage, bytesMax: number, memory: Body
 }
 
 /** Returns the field `file` of a form (RFC 7578), or its only field. */
-function fileOf(form: Buffer, type: string): Buffer {
+async function fileOf(form: Buffer, type: string, turns: Turns): Promise<Buffer> {
   const [, quoted, plain] = /;\s*boundary=(?:"([^"]+)"|([^;\s]+))/i.exec(type) ?? [];
   const boundary = quoted ?? plain;
   if (boundary === undefined) throw badRequest('the content type of a form must name its boundary');
   const line = Buffer.from(`--${boundary}`, 'latin1');
-  const fields: { readonly name: string; readonly value: Buffer }[] = [];
-  for (let at = form.indexOf(line); at >= 0; ) {
+  let only: Buffer | null = null;
+  for (let at = form.indexOf(line), count = 1; at >= 0; count++) {
+    if (turns.isOver) await turns.next();
     const start = at + line.length;
     const next = form.indexOf(`\r\n--${boundary}`, start, 'latin1');
     const headEnd = form.indexOf('\r\n\r\n', start);
     if (next < 0 || headEnd < 0 || headEnd > next) break;
     const head = form.toString('utf8', start, headEnd);
     const [, name = ''] = /^content-disposition:.*?;\s*name="?([^";\r\n]*)/im.exec(head) ?? [];
-    fields.push({ name, value: form.subarray(Math.min(headEnd + 4, next), next) });
+    const value = form.subarray(Math.min(headEnd + 4, next), next);
+    if (name === 'file') return value;
+    only = count === 1 ? value : null;
     at = next + 2;
   }
-  const file = fields.find(({ name }) => name === 'file') ?? (fields.length === 1 ? fields[0] : undefined);
-  if (file === undefined) throw badRequest('the form has no field "file"');
-  return file.value;
+  if (only === null) throw badRequest('the form has no field "file"');
+  return only;
 }

@@ -16,12 +16,11 @@ export const columnOf = (text: string): Column => text.split('.');
 /** Reads the names of the wanted columns. Throws if there are more than `most`. */
 export function readColumns(text: string | null, most: number): Columns {
   if (text === null) return null;
-  const names = new Set(text.split(','));
-  if (names.size > most)
-    throw badRequest(`columns has ${names.size} different names, at most ${most} are taken (http.columns.max)`);
-  const isWithinAnother = (column: Column): boolean =>
-    column.some((_, length) => length > 0 && names.has(column.slice(0, length).join('.')));
-  return [...names].map(columnOf).filter((column) => !isWithinAnother(column));
+  const names = [...new Set(text.split(','))];
+  if (names.length > most)
+    throw badRequest(`columns has ${names.length} different names, at most ${most} are taken (http.columns.max)`);
+  const isWithinAnother = (name: string) => names.some((other) => name[other.length] === '.' && name.startsWith(other));
+  return names.filter((name) => !isWithinAnother(name)).map(columnOf);
 }
 
 /** Returns undefined for a missing field. */

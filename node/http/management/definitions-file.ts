@@ -239,7 +239,9 @@ export class DefinitionsFile {
     const { turns, options } = this.#context;
     const sources: Source[] = [];
     for (const { name, bytes } of all) {
-      const document = await parseDocument(bytes, name ?? 'the file', options, turns);
+      // The operator's own file may be larger than a request.
+      const limits = { ...options, valuesMax: Number.POSITIVE_INFINITY };
+      const document = await parseDocument(bytes, name ?? 'the file', limits, turns);
       sources.push({ prefix: name === null ? '' : `${name}: `, document });
     }
     return ImportPlan.read(this.#context, sources, null);

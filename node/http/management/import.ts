@@ -55,16 +55,19 @@ export async function carryOut(
   plan: ImportPlan,
   change: (command: TenantCommand) => Promise<void> = (command) => context.change(request, command),
 ): Promise<void> {
-  const stepsOf = <T>(items: readonly Item<T>[], declare: (client: RequestClient, wanted: T) => Promise<unknown>) =>
-    items.map(({ vhost, what, wanted }) => ({
-      what,
-      length: JSON.stringify(wanted).length,
-      run: () => context.as(request, vhost, (client) => declare(client, wanted), true),
-    }));
-  const changesOf = (changes: ImportPlan['changes']) =>
-    changes.map(({ what, command }) => ({ what, length: JSON.stringify(command).length, run: () => change(command) }));
+  // Steps are made when they are due: all at once would take a long turn.
+  function* stepsOf<T>(items: readonly Item<T>[], declare: (client: RequestClient, wanted: T) => Promise<unknown>) {
+    for (const { vhost, what, wanted } of items) {
+      const run = () => context.as(request, vhost, (client) => declare(client, wanted), true);
+      yield { what, length: JSON.stringify(wanted).length, run };
+    }
+  }
+  function* changesOf(changes: ImportPlan['changes']) {
+    for (const { what, command } of changes)
+      yield { what, length: JSON.stringify(command).length, run: () => change(command) };
+  }
   /** Groups of steps in the order in which they run, because each group needs the ones before it. */
-  const groups: readonly (readonly Step[])[] = [
+  const groups: readonly Iterable<Step>[] = [
     changesOf(plan.changes),
     stepsOf(plan.exchanges, (client, wanted) =>
       client.ask<unknown>((channel, reply) => channel.declareExchange(wanted, reply)),
@@ -75,7 +78,8 @@ export async function carryOut(
     stepsOf(plan.bindings, (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply))),
     changesOf(plan.late),
   ];
-  const total = groups.reduce((sum, steps) => sum + steps.length, 0);
+  const all = [plan.changes, plan.exchanges, plan.queues, plan.bindings, plan.late];
+  const total = all.reduce((sum, { length }) => sum + length, 0);
   let done = 0;
   for (const steps of groups)
     for (const some of batchesOf(steps)) {
@@ -86,7 +90,7 @@ export async function carryOut(
     }
 }
 
-function* batchesOf(steps: readonly Step[]): Generator<readonly Step[]> {
+function* batchesOf(steps: Iterable<Step>): Generator<readonly Step[]> {
   let batch: Step[] = [];
   let length = 0;
   for (const step of steps) {

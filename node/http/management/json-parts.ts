@@ -2,6 +2,7 @@
 //
 // Checks only the text between parts; each part is checked when it is parsed.
 
+import { BrokerError } from '../../errors.ts';
 import { findJsonProblem, type JsonProblem, searchJson } from './json-problem.ts';
 import type { Turns } from './turns.ts';
 import { badRequest } from './values.ts';
@@ -66,25 +67,32 @@ export class JsonParts {
     this.#bytes = bytes;
   }
 
-  /** Returns the fields of the text's object in their order; a name may come twice. Throws if the text is not an object. */
-  async fields(): Promise<readonly (readonly [name: string, value: Part])[]> {
+  /** Returns the fields of the text's object in their order; a name may come twice. Throws if the text is not an object, or its names are longer than `namesBytesMax` together. */
+  async fields(namesBytesMax: number): Promise<readonly (readonly [name: string, value: Part])[]> {
     try {
-      return await this.#fields();
+      return await this.#fields(namesBytesMax);
     } catch (error) {
       throw await this.#explained(error);
     }
   }
 
-  async #fields(): Promise<readonly (readonly [string, Part])[]> {
+  async #fields(namesBytesMax: number): Promise<readonly (readonly [string, Part])[]> {
     const bytes = this.#bytes;
     const fields: (readonly [string, Part])[] = [];
     let at = this.#afterSpace(0);
     if (bytes[at] !== code.objectStart) throw new Malformed();
     at = this.#afterSpace(at + 1);
     if (bytes[at] === code.objectEnd) return this.#ended(at, fields);
-    for (;;) {
+    for (let namesBytes = 0; ; ) {
+      if (this.#turns.isOver) await this.#turns.next();
       if (bytes[at] !== code.quote) throw new Malformed();
       const nameEnd = this.#textEnd(at);
+      namesBytes += nameEnd - at;
+      if (namesBytes > namesBytesMax)
+        throw new BrokerError(
+          'content-too-large',
+          `the names of the fields in ${this.#what} have more than ${namesBytesMax} bytes (http.value.bytes.max)`,
+        );
       const name = this.parse({ start: at, end: nameEnd });
       at = this.#afterSpace(nameEnd);
       if (bytes[at] !== code.colon) throw new Malformed();
@@ -226,7 +234,8 @@ export class JsonParts {
     const bytes = this.#bytes;
     const at = from + Buffer.byteLength(text.slice(0, found.at));
     let [line, lineStart] = [1, 0];
-    for (let end = bytes.indexOf(0x0a); end >= 0 && end < at; end = bytes.indexOf(0x0a, lineStart)) {
+    for (let end = 0; end < at; end++) {
+      if (bytes[end] !== 0x0a) continue;
       lineStart = end + 1;
       line++;
     }

@@ -3,6 +3,7 @@
 import type { QueueRecord } from '../../../cluster/index.ts';
 import type { Arguments, ReadRecord } from '../../broker/api.ts';
 import { offsetTextsAllowed, readOffsetText } from '../../broker/streams/offsets.ts';
+import { BrokerError } from '../../errors.ts';
 import type { Context } from './context.ts';
 import { Rows } from './lists.ts';
 import { describeMessage } from './message-rows.ts';
@@ -73,6 +74,13 @@ async function declarePartitions(context: Context, request: ApiRequest, vhost: s
   if (partitions !== undefined && keys !== undefined) throw badRequest('give partitions or binding-keys, not both');
   const names = keys === undefined ? numbered(partitions ?? partitionsUsual) : readKeys(keys);
   const declared = { ...prefixed(readArguments(given, 'arguments')), 'x-queue-type': 'stream' };
+  const { bodyBytesMax, valueBytesMax } = context.options;
+  const length = JSON.stringify(declared).length;
+  if (names.length * length > bodyBytesMax)
+    throw new BrokerError(
+      'content-too-large',
+      `the arguments of all ${names.length} partitions have more than ${bodyBytesMax} bytes (http.body.bytes.max): give fewer arguments`,
+    );
   const { metadata } = context.cluster;
   const isNew = metadata.exchange(context.vhost(vhost), name) === undefined;
   await context.as(request, vhost, async (client) => {
@@ -88,7 +96,10 @@ async function declarePartitions(context: Context, request: ApiRequest, vhost: s
       const args = { 'x-stream-partition-order': order };
       await client.ask<void>((channel, reply) => channel.bind({ ...binding, arguments: args }, reply));
     };
-    await Promise.all(names.map(declare));
+    // The declarations of one turn share a log entry, which every node applies in one turn.
+    const atOnce = Math.ceil(valueBytesMax / length);
+    for (let first = 0; first < names.length; first += atOnce)
+      await Promise.all(names.slice(first, first + atOnce).map((key, at) => declare(key, first + at)));
   });
   return isNew ? created : done;
 }

@@ -2,23 +2,31 @@
 
 import { answerOf } from '../management/error-answers.ts';
 import { type Answer, ok } from '../management/routes.ts';
+import type { Turns } from '../management/turns.ts';
 import type { Description } from '../management/values.ts';
 
 /**
  * Runs all operations at the same time. `name`: of the list in the answer. The status is 200 only if all succeeded, else that of the first failure: a
- * program that checks only the status must not miss a failure.
+ * program that checks only the status must not miss a failure. `turns`: for operations whose start takes long.
  */
 export async function answerAll<T>(
   name: string,
   items: readonly T[],
   run: (item: T) => Promise<Description>,
+  turns: Turns | null = null,
 ): Promise<Answer> {
   const errors: unknown[] = [];
-  const failure = (error: unknown) => {
+  const running: Promise<() => Answer>[] = [];
+  // `answerOf` throws for a bug, so it runs only when all operations are awaited.
+  const failure = (error: unknown) => () => {
     errors.push(error);
     return answerOf(error);
   };
-  const outcomes = await Promise.all(items.map((item) => run(item).then(ok, failure)));
+  for (const item of items) {
+    if (turns?.isOver) await turns.next();
+    running.push(run(item).then((body) => () => ok(body), failure));
+  }
+  const outcomes = (await Promise.all(running)).map((answer) => answer());
   const rows = outcomes.map(({ status, body }) => ({ status, ...(body as Description) }));
   const failed = outcomes.find(({ status }) => status !== 200);
   if (failed === undefined) return ok({ [name]: rows });

@@ -41,7 +41,7 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
           const send = (message: Incoming) => publish(context, clients, request, vhost, queue, message);
           if (request.query.get('batch') !== 'true')
             return ok(await send({ properties: propertiesIn(request.header), body }));
-          return await answerAll('messages', await readBatch(context, body, limits), send);
+          return await answerAll('messages', await readBatch(context, body, limits), send, context.turns);
         } finally {
           memory.free(body.length);
         }
@@ -52,13 +52,15 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
 
 async function readBatch(context: Context, body: Buffer, { batchMessagesMax }: PublishLimits): Promise<Incoming[]> {
   const { options, turns } = context;
-  const items = await parseItems(body, 'messages', options, turns);
+  const checkCount = (count: number) => {
+    if (count > batchMessagesMax)
+      throw new BrokerError(
+        'content-too-large',
+        `messages has more than ${batchMessagesMax} items (http.batch.messages.max): send several requests`,
+      );
+  };
+  const items = await parseItems(body, 'messages', checkCount, options, turns);
   if (items.length === 0) throw badRequest('messages is empty');
-  if (items.length > batchMessagesMax)
-    throw new BrokerError(
-      'content-too-large',
-      `messages has ${items.length} items, and ${batchMessagesMax} are allowed (http.batch.messages.max)`,
-    );
   const messages: Incoming[] = [];
   for (const [i, item] of items.entries()) {
     if (turns.isOver) await turns.next();

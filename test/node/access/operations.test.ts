@@ -127,6 +127,8 @@ async function serve(): Promise<void> {
     ...{
       bodyBytesMax: 1000,
       valueBytesMax: 100,
+      valuesMax: 1000,
+      depthMax: 100,
       columnsMax: 9,
       snapshotMilliseconds: 0,
       passwords: { lengthMin: 1, pattern: '' },

@@ -9,7 +9,7 @@ import { Turns } from '../../../node/http/management/turns.ts';
 import { fc } from '../../support/fast-check.ts';
 
 const turns = new Turns(1);
-const limits = { bodyBytesMax: 1 << 20, valueBytesMax: 1 << 16 };
+const limits = { bodyBytesMax: 1 << 20, valueBytesMax: 1 << 16, valuesMax: 1 << 20, depthMax: 1000 };
 /** Limits so low that everything is read part by part. */
 const narrow = { ...limits, valueBytesMax: 64 };
 
@@ -111,19 +111,22 @@ describe('a JSON text read part by part', () => {
   const read = async (json: string): Promise<unknown> => ({ ...(await readObject(request(json), narrow, turns)) });
 
   it('gives the same as parsing the whole text', async () => {
-    const objects = fc.dictionary(fc.string({ unit: 'binary' }), fc.jsonValue({ maxDepth: 3 }));
+    const objects = fc.dictionary(fc.string({ unit: 'binary', maxLength: 4 }), fc.jsonValue({ maxDepth: 3 }), {
+      maxKeys: 4,
+    });
     await fc.assert(
       fc.asyncProperty(objects, fc.boolean(), async (value, isSpaced) => {
-        const json = JSON.stringify({ ...value, text: 'x'.repeat(64) }, null, isSpaced ? 2 : 0);
-        const all = { bodyBytesMax: 1 << 20, valueBytesMax: 1 << 20 };
-        const isWhole = Object.values(value).every((one) => typeof one === 'string' || JSON.stringify(one).length < 20);
+        const json = JSON.stringify({ ...value, payload: 'x'.repeat(64) }, null, isSpaced ? 2 : 0);
+        const all = { ...limits, valueBytesMax: 1 << 20 };
+        const namesBytes = Buffer.byteLength(JSON.stringify([...Object.keys(value), 'payload']));
+        const isWhole = namesBytes <= 64 && Object.values(value).every((one) => JSON.stringify(one).length < 20);
         if (isWhole) expect(await read(json)).toEqual({ ...(await readObject(request(json), all, turns)) });
       }),
       { numRuns: 50 },
     );
   });
 
-  const filler = `"filler":"${'x'.repeat(64)}"`;
+  const filler = `"payload":"${'x'.repeat(64)}"`;
   it.each([
     `{${filler},}`,
     `{${filler} "a":1}`,

@@ -1,0 +1,55 @@
+// Requests whose work would be far greater than their bytes are refused, with the setting that decides.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { exceededBound } from '../../../node/http/management/json-bounds.ts';
+import { HttpWorld } from '../../support/http-world.ts';
+
+let world: HttpWorld;
+beforeAll(async () => {
+  world = await HttpWorld.start(1, 22);
+  await world.ask('PUT', 'orders', { durable: true });
+});
+afterAll(() => world.close());
+
+const api = (method: string, path: string, body?: unknown, headers = {}) =>
+  world.ask(method, `../../${path}`, body, headers);
+const list = (count: number, item: string) => `[${Array(count).fill(item)}]`;
+const nested = (depth: number) => '['.repeat(depth) + ']'.repeat(depth);
+const batch = 'queues/%2F/orders/messages?batch=true';
+
+it.each([
+  ['a deep payload', batch, `{"messages":[{"payload":${nested(101)}}]}`, 400, 'http.body.depth.max'],
+  ['a deep field', 'queues/%2F/orders/get', `{"a":${nested(101)}}`, 400, 'http.body.depth.max'],
+  ['deep definitions', 'definitions', `{"queues":[{"name":${nested(101)}}]}`, 400, 'http.body.depth.max'],
+  ['many values', 'definitions', `{"queues":${list(30_000, '{}')}}`, 413, 'http.body.values.max'],
+  ['many sections', 'definitions', `{${Array(1000).fill('"a":0')}}`, 413, 'http.value.bytes.max'],
+  ['many fields', 'queues/%2F/orders/get', `{${Array(1000).fill('"a":0')}}`, 413, 'http.value.bytes.max'],
+  ['a long text', 'users/bulk-delete', `{"users":"${'a,'.repeat(1000)}"}`, 413, 'http.value.bytes.max'],
+  // The last item is no JSON, so this refusal shows that it was not parsed.
+  ['many messages', batch, `{"messages":[${'0,'.repeat(1000)}x]}`, 413, 'http.batch.messages.max'],
+])('a request with %s is refused', async (_, path, body, status, setting) => {
+  expect(await api('POST', path, body)).toMatchObject({ status, body: { reason: expect.stringContaining(setting) } });
+});
+
+it('brackets and commas within texts do not count, also across the pauses of a long text', () => {
+  const bounds = { depthMax: 1, valuesMax: 5 };
+  for (const start of ['', 'a', 'ab', 'abc'])
+    expect(exceededBound(Buffer.from(JSON.stringify([start + '"[,'.repeat(50_000), '\\'])), bounds)).toBeNull();
+  expect(exceededBound(Buffer.from('["\\\\",[]]'), { ...bounds, valuesMax: 9 })).toBe('depthMax');
+  expect(exceededBound(Buffer.from('[1,2,3]'), bounds)).toBe('valuesMax');
+});
+
+it('partitions are refused if their arguments together are larger than a request may be', async () => {
+  const wanted = { partitions: 1000, arguments: { a: 'x'.repeat(1016) } };
+  expect(await api('PUT', 'stream/super-streams/%2F/parts', wanted)).toMatchObject({
+    status: 413,
+    body: { reason: expect.stringContaining('all 1000 partitions') },
+  });
+});
+
+it('partitions that are declared in several turns keep their order', async () => {
+  const wanted = { partitions: 5, arguments: { a: 'x'.repeat(500) } };
+  expect((await api('PUT', 'stream/super-streams/%2F/parts', wanted)).status).toBe(201);
+  const { body } = await api('GET', 'exchanges/%2F/parts/bindings/source?sort=routing_key');
+  expect(body).toMatchObject([0, 1, 2, 3, 4].map((order) => ({ arguments: { 'x-stream-partition-order': order } })));
+});
