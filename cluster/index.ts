@@ -87,7 +87,7 @@ export {
   startListening,
   type TlsIdentity,
 } from './os.ts';
-export { createPattern, matches, type Pattern } from './patterns.ts';
+export { compilePattern, createPattern, matches, type Pattern } from './patterns.ts';
 export type {
   Address,
   CertifiedName,

@@ -24,9 +24,10 @@ const patternsKept = 4_096;
 const patterns = new Memo<string, Pattern | string>(patternsKept);
 
 /** Returns the pattern, or a text that says why it is invalid. */
-export const createPattern = (text: string): Pattern | string => patterns.get(text, patternOf);
+export const createPattern = (text: string): Pattern | string => patterns.get(text, compilePattern);
 
-function patternOf(text: string): Pattern | string {
+/** Like `createPattern`, and keeps nothing: for patterns that are used once. */
+export function compilePattern(text: string): Pattern | string {
   try {
     return compile(text);
   } catch (error) {

@@ -18,6 +18,7 @@ export const httpDoor: RequestDoor = {
       connectionsMax: settings['http.connections.max'],
       idleMilliseconds: settings['http.idle.seconds'] * 1000,
       requestMilliseconds: settings['http.request.seconds'] * 1000,
+      patternSizeMax: settings['http.pattern.size.max'],
       proxies: settings['proxies.http'],
       ui: {
         tokenBytesMax: tokenBytesMax(settings),

@@ -1,12 +1,13 @@
 // Everything under /metrics, for the HTTP port and for a port of its own.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { createPattern } from '../../cluster/index.ts';
+import { compilePattern } from '../../cluster/index.ts';
 import type { Measures } from '../statistics/measures.ts';
 import { joinMetrics, type ProcessMetricsText } from './joined-metrics.ts';
 import { drained } from './management/writing.ts';
 import { metricsType, renderMetrics } from './metrics.ts';
 import { families, renderObjects } from './object-metrics.ts';
+import { patternSizeProblem } from './pattern-size.ts';
 
 export const metricsPaths = ['/metrics', '/metrics/per-object', '/metrics/detailed'];
 
@@ -14,6 +15,16 @@ export interface MetricsRequest {
   /** One of `metricsPaths`. */
   readonly path: string;
   readonly query: URLSearchParams;
+}
+
+/** Returns why the patterns of a request are refused, or null. */
+export function metricsProblem({ query }: MetricsRequest, patternSizeMax: number): string | null {
+  const texts = query.getAll('queue');
+  return (
+    patternSizeProblem(texts, patternSizeMax) ??
+    texts.map(compilePattern).find((one) => typeof one === 'string') ??
+    null
+  );
 }
 
 /** Answers with the metrics of this process, and of the node's others. */
@@ -26,11 +37,6 @@ export async function answerMetrics(
   others: () => Promise<readonly ProcessMetricsText[]>,
   process: number | null,
 ): Promise<void> {
-  const problem = asked.query
-    .getAll('queue')
-    .map(createPattern)
-    .find((pattern) => typeof pattern === 'string');
-  if (problem !== undefined) return void response.writeHead(400, { 'content-type': 'text/plain' }).end(`${problem}\n`);
   const headers = { 'content-type': metricsType, 'cache-control': 'no-store' };
   const pieces = renderAll(asked, measures, isHealthy);
   if (asked.path === '/metrics' || process !== null) {

@@ -1,12 +1,13 @@
 // GET /metrics/per-object and /metrics/detailed: one series for each queue or exchange, as RabbitMQ has them. Written piece by piece, in turns of the
 // event loop, because there may be 100,000 queues.
 
-import { matches, type QueueStatus } from '../../cluster/index.ts';
+import { compilePattern, type QueueStatus } from '../../cluster/index.ts';
 import type { StreamLag } from '../broker/streams/reader-sums.ts';
 import { queueCounts } from '../broker/tallies.ts';
 import type { Depth } from '../statistics/counts.ts';
 import type { Measures } from '../statistics/measures.ts';
 import { Exposition, escaped } from './exposition.ts';
+import { Turns } from './management/turns.ts';
 import { writeIdentity } from './rabbitmq-metrics.ts';
 
 interface QueueRow {
@@ -126,6 +127,7 @@ export interface ObjectQuery {
 }
 
 const rowsPerPiece = 500;
+const turnMilliseconds = 2;
 
 export async function* renderObjects({ cluster, statistics }: Measures, query: ObjectQuery): AsyncGenerator<string> {
   if (cluster === null || statistics === null || statistics === undefined) return;
@@ -134,9 +136,7 @@ export async function* renderObjects({ cluster, statistics }: Measures, query: O
     writeIdentity(head, cluster, 'detailed', statistics);
     yield head.text();
   }
-  const isWanted = (vhost: string, queue: string | null) =>
-    (query.vhosts.length === 0 || query.vhosts.includes(vhost)) &&
-    (query.queues.length === 0 || (queue !== null && query.queues.some((one) => one === queue || matches(one, queue))));
+  const isWanted = filterOf(query);
   const wantedOf = <Row>(of: Readonly<Record<string, readonly Series<Row>[]>>): Series<Row>[] => {
     const found = Object.keys(of).flatMap((name) => (query.families.includes(name) ? of[name]! : []));
     return found.filter(([name], at) => found.findIndex(([other]) => other === name) === at);
@@ -145,14 +145,14 @@ export async function* renderObjects({ cluster, statistics }: Measures, query: O
   if (ofQueues.length > 0) {
     const rows: QueueRow[] = [];
     for await (const { queue, ...row } of statistics.ownQueues())
-      if (isWanted(queue.vhost, queue.name)) rows.push({ labels: queueLabels(queue), ...row });
+      if (await isWanted(queue.vhost, queue.name)) rows.push({ labels: queueLabels(queue), ...row });
     yield* written(ofQueues, rows, query.prefix);
   }
   const ofReaders = wantedOf(readerFamilies);
   if (ofReaders.length > 0) {
     const rows: (StreamLag & { readonly labels: string })[] = [];
     for await (const lag of statistics.streamLags())
-      if (isWanted(lag.queue.vhost, lag.queue.name)) rows.push({ ...lag, labels: queueLabels(lag.queue) });
+      if (await isWanted(lag.queue.vhost, lag.queue.name)) rows.push({ ...lag, labels: queueLabels(lag.queue) });
     yield* written(ofReaders, rows, query.prefix);
   }
   const { tallies, metadata } = statistics;
@@ -162,7 +162,8 @@ export async function* renderObjects({ cluster, statistics }: Measures, query: O
     const rows: CountRow[] = [];
     for (const { id, counts } of tallies.queues.values()) {
       const queue = metadata.queueByUid(id);
-      if (queue !== undefined && isWanted(queue.vhost, queue.name)) rows.push({ labels: queueLabels(queue), counts });
+      if (queue !== undefined && (await isWanted(queue.vhost, queue.name)))
+        rows.push({ labels: queueLabels(queue), counts });
     }
     yield* written(ofCounts, rows, query.prefix);
   }
@@ -170,9 +171,22 @@ export async function* renderObjects({ cluster, statistics }: Measures, query: O
   const rows: CountRow[] = [];
   if (ofExchanges.length > 0)
     for (const { id, counts } of tallies.exchanges())
-      if (isWanted(id.vhost, null))
+      if (await isWanted(id.vhost, null))
         rows.push({ labels: `{vhost="${escaped(id.vhost)}",exchange="${escaped(id.name)}"}`, counts });
   yield* written(ofExchanges, rows, query.prefix);
+}
+
+/** Returns the test for a queue, or for an exchange (null). It matches in turns, because one name may take milliseconds. */
+function filterOf({ vhosts, queues }: ObjectQuery): (vhost: string, queue: string | null) => Promise<boolean> {
+  // Metrics need no login, so their patterns stay out of the cache.
+  const patterns = queues.map(compilePattern).filter((pattern) => typeof pattern !== 'string');
+  const turns = new Turns(turnMilliseconds);
+  return async (vhost, queue) => {
+    if (vhosts.length > 0 && !vhosts.includes(vhost)) return false;
+    if (queues.length === 0 || queue === null) return queues.length === 0;
+    if (turns.isOver) await turns.next();
+    return queues.includes(queue) || patterns.some((pattern) => pattern.matches(queue));
+  };
 }
 
 const queueLabels = ({ vhost, name }: { readonly vhost: string; readonly name: string }): string =>

@@ -11,7 +11,8 @@ import type { Finding } from '../statistics/counts.ts';
 import { clientAddress } from './client-address.ts';
 import { answerOf } from './management/error-answers.ts';
 import { checkTag } from './management/roles.ts';
-import { answerMetrics } from './metrics-answers.ts';
+import type { PatternLimits } from './management/values.ts';
+import { answerMetrics, metricsProblem } from './metrics-answers.ts';
 import type { HttpSources } from './sources.ts';
 
 interface Asked {
@@ -20,6 +21,7 @@ interface Asked {
   readonly path: string;
   readonly query: string;
   readonly sources: HttpSources;
+  readonly limits: PatternLimits;
   readonly access: Access;
   /** The method, and the path as the table of routes has it. */
   readonly route: string;
@@ -126,6 +128,7 @@ export async function answerPlain(
   path: string,
   query: string,
   sources: HttpSources,
+  limits: PatternLimits,
 ): Promise<void> {
   const route = plainRoutes.find(({ pattern }) => pattern.test(path));
   if (route === undefined) return reply(response, 404, { error: 'not-found', paths: readPaths });
@@ -140,6 +143,7 @@ export async function answerPlain(
     path,
     query,
     sources,
+    limits,
     access: route.access,
     route: `${route.method} ${route.path}`,
   };
@@ -183,12 +187,14 @@ function otherCluster({ query, sources }: Asked): string | null {
   return wanted === null || wanted === known ? null : `this node belongs to cluster '${known}', not to '${wanted}'`;
 }
 
-async function measure({ request, response, path, query, sources }: Asked): Promise<void> {
+async function measure({ request, response, path, query, sources, limits }: Asked): Promise<void> {
   const measures = sources.measures();
   if (measures === null) return reply(response, 503, { error: 'starting' });
   const own = healthOf(sources.phase(), sources.status(), sources.formingWith());
   const { status } = healthOfNode(own, sources.others());
   const metrics = { path, query: new URLSearchParams(query) };
+  const problem = metricsProblem(metrics, limits.patternSizeMax);
+  if (problem !== null) return void response.writeHead(400, { 'content-type': 'text/plain' }).end(`${problem}\n`);
   const others = () => sources.metricsOfOthers(path, query);
   await answerMetrics(request, response, metrics, measures, status === 'ok', others, sources.process());
 }

@@ -19,6 +19,7 @@ import { healthOf } from '../process/status.ts';
 import { healthOfNode } from '../processes/node-health.ts';
 import type { LoginCounts } from '../statistics/counts.ts';
 import { noteForwarded } from './client-address.ts';
+import type { PatternLimits } from './management/values.ts';
 import { metricsPaths } from './metrics-answers.ts';
 import { answerPlain, reply, replyStarting } from './plain-routes.ts';
 import type { HttpSources } from './sources.ts';
@@ -27,7 +28,7 @@ import { isSqsRequest } from './sqs/protocol.ts';
 import { answerError, answerStarting } from './sqs/unserved.ts';
 import { Ui, type UiOptions } from './ui/ui.ts';
 
-export interface HttpOptions {
+export interface HttpOptions extends PatternLimits {
   /** The most connections for each address that the node listens on. */
   readonly connectionsMax: number;
   /** Longest time that a connection may be idle between requests. */
@@ -62,7 +63,7 @@ export class HttpServer implements OpenDoor {
       view: sources.view,
       failed: sources.failed,
     });
-    const all: Handler = (request, response) => answer(request, response, sources, ui);
+    const all: Handler = (request, response) => answer(request, response, sources, ui, options);
     this.#handlers = {
       http: all,
       'http/prometheus': (request, response) => {
@@ -148,6 +149,7 @@ function answer(
   response: ServerResponse,
   sources: HttpSources,
   ui: Ui,
+  limits: PatternLimits,
 ): Promise<void> | void {
   const [path, query] = splitUrl(request);
   if (isSqsRequest(request, query)) return answerSqs(request, response, sources);
@@ -161,7 +163,7 @@ function answer(
   const hasBody =
     request.headers['transfer-encoding'] !== undefined || Number(request.headers['content-length'] ?? 0) > 0;
   if (hasBody) response.setHeader('connection', 'close');
-  return answerPlain(request, response, path, query, sources);
+  return answerPlain(request, response, path, query, sources, limits);
 }
 
 function answerSqs(request: IncomingMessage, response: ServerResponse, sources: HttpSources): Promise<void> | void {

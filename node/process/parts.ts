@@ -289,6 +289,7 @@ class Parts implements NodeParts {
       valuesMax: settings['http.body.values.max'] || Math.ceil(settings['http.body.bytes.max'] / 4),
       depthMax: settings['http.body.depth.max'],
       passwords: { lengthMin: settings['password.length.min'], pattern: settings['password.pattern'] },
+      patternSizeMax: settings['http.pattern.size.max'],
       columnsMax: settings['http.columns.max'],
       turnMilliseconds: settings['http.turn.milliseconds'],
       askMilliseconds: settings['question.milliseconds'],

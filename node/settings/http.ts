@@ -60,6 +60,12 @@ export const httpSettings = {
     'values in the JSON of one request, where an object or a list counts as four; 0: one for every four bytes of http.body.bytes.max',
   ),
   'http.body.depth.max': integer(1000, 100, 2000, 'levels of objects and lists in the JSON of one request'),
+  'http.pattern.size.max': integer(
+    10_000,
+    5_000,
+    1_000_000,
+    'characters of a regular expression in a permission, a policy or a request for metrics, with its repetitions such as {100} written out',
+  ),
   'http.publish.bytes.max': bytes(
     64 * MiB,
     1 * MiB,

@@ -39,6 +39,7 @@ const options = {
   valueBytesMax: 1024,
   valuesMax: 100_000,
   depthMax: 100,
+  patternSizeMax: 1000,
   columnsMax: 10,
   snapshotMilliseconds: 100,
   passwords: { lengthMin: 1, pattern: '' },

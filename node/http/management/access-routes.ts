@@ -22,7 +22,7 @@ import { limitNamed, listed, readLimit } from './limits.ts';
 import { list } from './lists.ts';
 import { created, done, ok, type Route, route } from './routes.ts';
 import { collect } from './turns.ts';
-import { badRequest, type Description, patternText, shortText, textList } from './values.ts';
+import { badRequest, type Description, type PatternLimits, patternText, shortText, textList } from './values.ts';
 
 /** Includes the hash of the password, so only administrators may see it. */
 export function describeUser({ name, password, tags, limits }: UserRecord): Description {
@@ -70,11 +70,11 @@ export async function readUser(
   return { password: { hash: stored, algorithm: name, scram: null }, tags: read };
 }
 
-export function readPermission(given: { readonly [name: string]: unknown }, what: string) {
+export function readPermission(given: { readonly [name: string]: unknown }, what: string, limits: PatternLimits) {
   return {
-    configure: patternText(given.configure, `${what}.configure`),
-    write: patternText(given.write, `${what}.write`),
-    read: patternText(given.read, `${what}.read`),
+    configure: patternText(given.configure, `${what}.configure`, limits),
+    write: patternText(given.write, `${what}.write`, limits),
+    read: patternText(given.read, `${what}.read`, limits),
   };
 }
 
@@ -163,7 +163,7 @@ export function accessRoutes(context: Context): Route[] {
         const { name } = user(names.user);
         const vhost = context.vhost(names.vhost);
         const isNew = access().permission(name, vhost) === undefined;
-        const patterns = readPermission(await request.body(), 'permission');
+        const patterns = readPermission(await request.body(), 'permission', options);
         await context.change(request, { kind: 'setPermission', user: name, vhost, ...patterns });
         return isNew ? created : done;
       },
@@ -199,8 +199,8 @@ export function accessRoutes(context: Context): Route[] {
           user: name,
           vhost,
           exchange: shortText(exchange, 'exchange'),
-          write: patternText(write, 'write'),
-          read: patternText(read, 'read'),
+          write: patternText(write, 'write', options),
+          read: patternText(read, 'read', options),
         };
         const isNew = !access()
           .topicPermissionsOf(name, vhost)

@@ -28,9 +28,9 @@ import type { ApiRequest } from './requests.ts';
 import { hasTag } from './roles.ts';
 import { Shelf } from './shelf.ts';
 import { collect, Turns } from './turns.ts';
-import { badRequest } from './values.ts';
+import { badRequest, type PatternLimits } from './values.ts';
 
-export interface ManagementOptions extends BodyLimits, ListLimits, FindingLimits {
+export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits, FindingLimits {
   /** What new passwords must be like. */
   readonly passwords: PasswordRules;
   /** All viewers share an answer for this time. */

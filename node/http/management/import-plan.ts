@@ -94,9 +94,7 @@ export class ImportPlan {
     this.#context = context;
     this.#metadata = context.cluster.metadata;
     this.#vhost = vhost;
-    this.#tenants = new TenantPlan(this.#metadata, context.options.passwords, vhost, (problem) =>
-      this.unsupported.push(problem),
-    );
+    this.#tenants = new TenantPlan(this.#metadata, context.options, vhost, (problem) => this.unsupported.push(problem));
   }
 
   /** `sources` count as one file: each may refer to what is in another. `vhost` null: for all virtual hosts. */

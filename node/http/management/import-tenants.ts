@@ -9,8 +9,8 @@ import {
   userLimits,
   vhostLimits,
 } from '../../../cluster/index.ts';
-import type { PasswordRules } from '../../access/password-rules.ts';
 import { readPermission, readUser } from './access-routes.ts';
+import type { ManagementOptions } from './context.ts';
 import { type Given, importedFileParameter } from './definitions.ts';
 import { readLimits } from './limits.ts';
 import { unknownSettings } from './policy-definitions.ts';
@@ -26,6 +26,8 @@ export interface TenantChange {
   readonly command: TenantCommand;
 }
 
+type Options = Pick<ManagementOptions, 'passwords' | 'patternSizeMax'>;
+
 type Reader = (this: TenantPlan, item: Given, what: string) => TenantCommand[] | Promise<TenantCommand[]>;
 
 export class TenantPlan {
@@ -33,7 +35,7 @@ export class TenantPlan {
   /** Number of items in each section that has any. */
   readonly counts: Record<string, number> = {};
   readonly #metadata: MetadataView;
-  readonly #passwords: PasswordRules;
+  readonly #options: Options;
   /** The virtual host to import into. Null: all virtual hosts. */
   readonly #vhost: string | null;
   readonly #vhosts = new Set<string>();
@@ -41,14 +43,9 @@ export class TenantPlan {
   readonly #leaveOut: (problem: string) => void;
 
   /** Calls `leaveOut` for each part of an item that Warren does not support, when it imports the item without that part. */
-  constructor(
-    metadata: MetadataView,
-    passwords: PasswordRules,
-    vhost: string | null,
-    leaveOut: (problem: string) => void,
-  ) {
+  constructor(metadata: MetadataView, options: Options, vhost: string | null, leaveOut: (problem: string) => void) {
     this.#metadata = metadata;
-    this.#passwords = passwords;
+    this.#options = options;
     this.#vhost = vhost;
     this.#leaveOut = leaveOut;
   }
@@ -100,7 +97,7 @@ export class TenantPlan {
   async readUser(item: Given, what: string): Promise<TenantCommand[]> {
     const name = shortText(item.name, `${what}.name`);
     this.#users.add(name);
-    const { password, tags } = await readUser(item, what, this.#passwords);
+    const { password, tags } = await readUser(item, what, this.#options.passwords);
     // A user without a password and a hash in the file keeps its present password.
     const isNamed = item.password !== undefined || item.password_hash !== undefined;
     const user: TenantCommand = { kind: 'setUser', name, tags, ...(isNamed ? { password } : {}) };
@@ -109,13 +106,13 @@ export class TenantPlan {
   }
 
   readPermission(item: Given, what: string): TenantCommand[] {
-    return [{ kind: 'setPermission', ...this.#who(item, what), ...readPermission(item, what) }];
+    return [{ kind: 'setPermission', ...this.#who(item, what), ...readPermission(item, what, this.#options) }];
   }
 
   readTopicPermission(item: Given, what: string): TenantCommand[] {
     const exchange = shortText(item.exchange, `${what}.exchange`);
-    const write = patternText(item.write, `${what}.write`);
-    const read = patternText(item.read, `${what}.read`);
+    const write = patternText(item.write, `${what}.write`, this.#options);
+    const read = patternText(item.read, `${what}.read`, this.#options);
     return [{ kind: 'setTopicPermission', ...this.#who(item, what), exchange, write, read }];
   }
 
@@ -128,12 +125,12 @@ export class TenantPlan {
   #policy(item: Given, isOperator: boolean, what: string): ReturnType<typeof readPolicy> {
     const definition = isObject(item.definition) ? item.definition : {};
     const unknown = unknownSettings(definition);
-    if (unknown.length === 0) return readPolicy(item, isOperator, what);
+    if (unknown.length === 0) return readPolicy(item, isOperator, what, this.#options);
     const problem = `${what}.definition: Warren has no ${unknown.join(', ')}`;
     const known = Object.entries(definition).filter(([name]) => !unknown.includes(name));
     if (known.length === 0) throw new Unsupported(problem);
     this.#leaveOut(problem);
-    return readPolicy({ ...item, definition: Object.fromEntries(known) }, isOperator, what);
+    return readPolicy({ ...item, definition: Object.fromEntries(known) }, isOperator, what, this.#options);
   }
 
   /** Some parameters are separate objects in Warren. */

@@ -9,7 +9,15 @@ import { definitionProblem } from './policy-definitions.ts';
 import type { ApiRequest } from './requests.ts';
 import { visibleVhosts } from './roles.ts';
 import { created, done, ok, type Route, route } from './routes.ts';
-import { badRequest, type Description, isObject, patternText, shortText, wholeNumber } from './values.ts';
+import {
+  badRequest,
+  type Description,
+  isObject,
+  type PatternLimits,
+  patternText,
+  shortText,
+  wholeNumber,
+} from './values.ts';
 
 const targets: readonly PolicyTarget[] = ['all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'];
 
@@ -40,7 +48,12 @@ export const describeParameter = ({ vhost, component, name, value }: ParameterRe
   vhost === null ? { name, value } : { vhost, component, name, value };
 
 /** Reads a policy from a request's body, or from definitions. */
-export function readPolicy(given: { readonly [name: string]: unknown }, isOperator: boolean, what: string) {
+export function readPolicy(
+  given: { readonly [name: string]: unknown },
+  isOperator: boolean,
+  what: string,
+  limits: PatternLimits,
+) {
   const { pattern, definition, priority = 0, 'apply-to': applyTo = 'all' } = given;
   if (!isObject(definition)) throw badRequest(`${what}.definition must be an object`);
   const problem = definitionProblem(definition, isOperator);
@@ -48,7 +61,7 @@ export function readPolicy(given: { readonly [name: string]: unknown }, isOperat
   const target = targets.find((candidate) => candidate === applyTo);
   if (target === undefined) throw badRequest(`${what}.apply-to must be one of ${targets.join(', ')}`);
   return {
-    pattern: patternText(pattern, `${what}.pattern`),
+    pattern: patternText(pattern, `${what}.pattern`, limits),
     definition: definition as JsonObject,
     priority: wholeNumber(priority, `${what}.priority`),
     applyTo: target,
@@ -98,7 +111,7 @@ function routesOf(
         const vhost = context.vhost(names.vhost);
         const name = shortText(names.policy, 'policy');
         const isNew = metadata.policies.policy(vhost, name, isOperator) === undefined;
-        const wanted = readPolicy(await request.body(), isOperator, 'policy');
+        const wanted = readPolicy(await request.body(), isOperator, 'policy', options);
         await context.change(request, { kind: 'setPolicy', vhost, name, ...wanted });
         return isNew ? created : done;
       },

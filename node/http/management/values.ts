@@ -1,9 +1,10 @@
 // Converts between JSON and the broker's values: tables of arguments, and the properties of a message. Pure.
 
-import { type Arguments, type ArgumentValue, createPattern } from '../../../cluster/index.ts';
+import { type Arguments, type ArgumentValue, compilePattern, createPattern } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
 import { type MessageProperties, type PropertyKind, propertyKinds } from '../../message/fields.ts';
 import { isList, tableDepthMax } from '../../message/table.ts';
+import { patternSize, patternSizeProblem } from '../pattern-size.ts';
 
 const shortStringBytesMax = 255;
 
@@ -56,10 +57,19 @@ export function readBase64(value: unknown, what: string): Buffer {
   return bytes;
 }
 
+export interface PatternLimits {
+  /** Largest `patternSize` of a pattern. */
+  readonly patternSizeMax: number;
+}
+
+/** Larger patterns stay out of the cache until they are used: a refused import could fill it with gigabytes. */
+const cachedSizeMax = 200;
+
 /** Reads a valid pattern. */
-export function patternText(value: unknown, what: string): string {
+export function patternText(value: unknown, what: string, { patternSizeMax }: PatternLimits): string {
   if (typeof value !== 'string') throw badRequest(`${what} must be a regular expression`);
-  const pattern = createPattern(value);
+  const compile = patternSize(value) > cachedSizeMax ? compilePattern : createPattern;
+  const pattern = patternSizeProblem([value], patternSizeMax) ?? compile(value);
   if (typeof pattern === 'string') throw new Unsupported(`${what}: ${pattern}`);
   return value;
 }

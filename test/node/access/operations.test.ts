@@ -129,6 +129,7 @@ async function serve(): Promise<void> {
       valueBytesMax: 100,
       valuesMax: 1000,
       depthMax: 100,
+      patternSizeMax: 1000,
       columnsMax: 9,
       snapshotMilliseconds: 0,
       passwords: { lengthMin: 1, pattern: '' },

@@ -80,6 +80,8 @@ const metadata = {
   access: { user: (name: string) => (name === 'a' ? {} : undefined) },
 } as unknown as MetadataView;
 
+const options = { passwords: { lengthMin: 0, pattern: '' }, patternSizeMax: 10_000 };
+
 describe('definitions', () => {
   it.each(Object.keys(TenantPlan.readers))('of %s are accepted or refused, whatever they contain', async (kind) => {
     for (const seed of testSeeds(1_500)) {
@@ -87,7 +89,7 @@ describe('definitions', () => {
       if (typeof item !== 'object' || item === null || Array.isArray(item)) continue;
       // Passwords are left out, because each takes tens of milliseconds, by design.
       const { password: _, ...rest } = item as { readonly password?: unknown };
-      const plan = new TenantPlan(metadata, { lengthMin: 0, pattern: '' }, seed % 2 === 0 ? '/' : null, () => {});
+      const plan = new TenantPlan(metadata, options, seed % 2 === 0 ? '/' : null, () => {});
       try {
         await plan.read(kind, rest, 'item');
       } catch (error) {

@@ -2,6 +2,8 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { exceededBound } from '../../../node/http/management/json-bounds.ts';
+import { metricsProblem } from '../../../node/http/metrics-answers.ts';
+import { patternSize } from '../../../node/http/pattern-size.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 
 let world: HttpWorld;
@@ -52,4 +54,30 @@ it('partitions that are declared in several turns keep their order', async () =>
   expect((await api('PUT', 'stream/super-streams/%2F/parts', wanted)).status).toBe(201);
   const { body } = await api('GET', 'exchanges/%2F/parts/bindings/source?sort=routing_key');
   expect(body).toMatchObject([0, 1, 2, 3, 4].map((order) => ({ arguments: { 'x-stream-partition-order': order } })));
+});
+
+it.each([
+  ['^orders\\.[a-z]+$', 16],
+  ['[a-z0-9_{]{1,255}', 17 + 254],
+  ['(ab{10}){20}', 12 + 9 + 19 * 11],
+  ['(abc)(?i){101}', 14 + 300],
+  ['\\{1000}\\Qa{1000}\\E', 18],
+  ['\\pL', 3 + 25],
+  ['(?i)[b-\\x{1e942}]', 17 + 1000],
+])('the size of the pattern %s counts its repetitions', (pattern, size) => {
+  expect(patternSize(pattern)).toBe(size);
+});
+
+it.each([
+  ['PUT', 'policies/%2F/a', { pattern: 'a{999}', definition: { 'max-length': 1 } }],
+  ['POST', 'definitions/%2F', { policies: [{ name: 'a', pattern: 'a{999}', definition: { 'max-length': 1 } }] }],
+])('%s %s refuses a pattern that is too large', async (method, path, body) => {
+  expect((await api(method, path, body)).body.reason).toContain('http.pattern.size.max');
+});
+
+it('the patterns of a request for metrics count together', () => {
+  const problemOf = (query: string) =>
+    metricsProblem({ path: '/metrics/detailed', query: new URLSearchParams(query) }, 1000);
+  expect(problemOf('queue=a{600}')).toBeNull();
+  expect(problemOf('queue=a{600}&queue=b{600}')).toContain('http.pattern.size.max');
 });
