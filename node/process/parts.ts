@@ -345,7 +345,10 @@ class Parts implements NodeParts {
         const sealer = new KeySealer(settings['cluster.secret'], log, otherSecrets(settings));
         this.#sealer = sealer;
         const wall = () => ports.clock.wall();
-        const sqsOptions = { bodiesBytesMax: settings['http.publish.bytes.max'] };
+        const sqsOptions = {
+          bodiesBytesMax: settings['http.publish.bytes.max'],
+          valuesMax: settings['sqs.request.values.max'],
+        };
         this.#sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
         return [
           ...messageRoutes(context, publishers, publishLimits),

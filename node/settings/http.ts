@@ -36,6 +36,12 @@ export const httpSettings = {
       'further port for Amazon SQS alone, on the addresses of http.host; 0: none. http.port serves SQS too',
     ),
   ),
+  'sqs.request.values.max': integer(
+    10_000,
+    2_000,
+    100_000,
+    'values in the JSON of one request to Amazon SQS, where an object or a list counts as four',
+  ),
   'http.connections.max': integer(4096, 1, 100_000, 'HTTP connections to this node on each address'),
   'http.idle.seconds': common(
     integer(

@@ -170,7 +170,7 @@ export class HttpWorld {
     const management = new Management(row.cluster, broker, options, changes, {} as never, authentication, (context) => {
       const wall = () => this.cluster.clock.now();
       const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
-      const sqsOptions = { bodiesBytesMax: 64 * 1024 * 1024 };
+      const sqsOptions = { bodiesBytesMax: 64 * 1024 * 1024, valuesMax: 10_000 };
       sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
       return [...messageRoutes(context, publishers, publishLimits), ...accessKeyRoutes(context, sealer)];
     });

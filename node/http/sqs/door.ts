@@ -28,6 +28,7 @@ import { originOf } from './origin.ts';
 import {
   type Answer,
   type Call,
+  type CallLimits,
   type Input,
   type Output,
   type RawRequest,
@@ -46,6 +47,8 @@ const usualVhost = '/';
 export interface SqsOptions {
   /** Bytes of request bodies in memory, of all requests together. */
   readonly bodiesBytesMax: number;
+  /** Values in the JSON of one request. */
+  readonly valuesMax: number;
 }
 
 export const operations = { ...queueOperations, ...messageOperations, ...moveOperations };
@@ -54,6 +57,7 @@ export class SqsDoor {
   readonly #context: Context;
   readonly #senders: Senders;
   readonly #memory: BodyMemory;
+  readonly #limits: CallLimits;
   readonly #work: SqsContext;
 
   constructor(
@@ -67,6 +71,7 @@ export class SqsDoor {
     this.#context = context;
     this.#senders = new Senders(context, entrance, sealer, wall);
     this.#memory = new BodyMemory(options.bodiesBytesMax);
+    this.#limits = { ...context.options, valuesMax: options.valuesMax };
     this.#work = {
       cluster: context.cluster,
       clients,
@@ -105,7 +110,7 @@ export class SqsDoor {
       try {
         const raw = { ...head, body };
         await this.#senders.prove(claim, raw);
-        call = readCall(raw);
+        call = readCall(raw, this.#limits);
         answer = call.write(await this.#run(call, claim, request, response), requestId);
       } finally {
         this.#memory.free(body.length);

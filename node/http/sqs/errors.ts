@@ -49,11 +49,18 @@ const common: ReadonlySet<Shape> = new Set<Shape>([
   'InternalFailure',
 ]);
 
+/** Messages quote values of the request, which may have megabytes. The reason stands at the end. */
+const messageLengthMax = 2_000;
+
 export class SqsError extends Error {
   readonly shape: Shape;
 
   constructor(shape: Shape, message: string) {
-    super(message);
+    super(
+      message.length > messageLengthMax
+        ? `${message.slice(0, messageLengthMax / 2)}…${message.slice(-messageLengthMax / 2)}`
+        : message,
+    );
     this.shape = shape;
   }
 

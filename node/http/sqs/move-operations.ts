@@ -42,7 +42,7 @@ export const moveOperations: { readonly [name: string]: Operation } = {
       ...(state === 'running' ? { TaskHandle: handleOf(queue, task) } : {}),
       Status: states[state],
       SourceArn: arn,
-      ...(to === null ? {} : { DestinationArn: arn.replace(/[^:]*$/, to) }),
+      ...(to === null ? {} : { DestinationArn: arn.slice(0, arn.lastIndexOf(':') + 1) + to }),
       // The highest rate also stands for a request without a rate.
       ...(perSecond === perSecondMax ? {} : { MaxNumberOfMessagesPerSecond: perSecond }),
       ApproximateNumberOfMessagesMoved: moved,

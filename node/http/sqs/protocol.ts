@@ -2,8 +2,9 @@
 // protocol writes it; results and errors become answers. PURE.
 
 import type { IncomingMessage } from 'node:http';
+import { exceededBound, type JsonBounds } from '../management/json-bounds.ts';
 import { LongText } from '../management/long-text.ts';
-import { SqsError } from './errors.ts';
+import { invalid, SqsError } from './errors.ts';
 
 export type Input = { readonly [name: string]: unknown };
 export type Output = { readonly [name: string]: unknown };
@@ -47,9 +48,26 @@ export function isSqsRequest({ method, headers }: Pick<IncomingMessage, 'method'
   return (method === 'POST' && isSigned && isForm) || /(^|&)Action=[A-Z]\w+(&|$)/.test(query);
 }
 
-export function readCall(request: RawRequest): Call {
+export interface CallLimits extends JsonBounds {
+  /** Longest text that is no part of a message. */
+  readonly valueBytesMax: number;
+}
+
+export function readCall(request: RawRequest, limits: CallLimits): Call {
   const target = request.header('x-amz-target');
-  return target === undefined ? readQuery(request) : readJson(target, request.body);
+  const call = target === undefined ? readQuery(request) : readJson(target, request.body, limits);
+  checkTexts(call.input, limits.valueBytesMax);
+  return call;
+}
+
+/** Operations split, parse and quote texts. Only the parts of a message, which have a limit of their own, may be long. */
+function checkTexts(input: object, bytesMax: number): void {
+  for (const [name, value] of Object.entries(input)) {
+    if (name === 'MessageBody' || name === 'MessageAttributes') continue;
+    if (typeof value === 'object' && value !== null) checkTexts(value, bytesMax);
+    else if (Buffer.byteLength(`${name}${value}`) > bytesMax)
+      throw invalid(`The parameter ${name} has more than ${bytesMax} bytes (http.value.bytes.max).`);
+  }
 }
 
 /** Writes an error that occurred before the request was understood. */
@@ -60,8 +78,13 @@ export const writeAnyError = (request: RawRequest, error: SqsError, requestId: s
 
 const jsonType = 'application/x-amz-json-1.0';
 
-function readJson(target: string, body: Buffer): Call {
+function readJson(target: string, body: Buffer, bounds: JsonBounds): Call {
   if (!target.startsWith(targetPrefix)) throw new SqsError('UnknownOperationException', `${target} is not of SQS.`);
+  const exceeded = exceededBound(body, bounds);
+  if (exceeded !== null) {
+    const what = { depthMax: 'levels (http.body.depth.max)', valuesMax: 'values (sqs.request.values.max)' }[exceeded];
+    throw new SqsError('SerializationException', `The body has more than ${bounds[exceeded]} ${what}.`);
+  }
   let input: unknown;
   try {
     input = body.length === 0 ? {} : JSON.parse(body.toString('utf8'));

@@ -1,5 +1,7 @@
 // The attributes of a queue as Amazon SQS has them: names, ranges, defaults. PURE.
 
+import { tableDepthMax } from '../../message/table.ts';
+import { exceededBound } from '../management/json-bounds.ts';
 import { asNumber, asText } from '../management/values.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
@@ -30,7 +32,10 @@ const oneOf =
   (value: string): string | null =>
     values.includes(value) ? null : `it must be ${values.join(' or ')}`;
 const truth = { isTruth: true, problem: oneOf('true', 'false') };
+const policyBounds = { depthMax: tableDepthMax, valuesMax: Number.POSITIVE_INFINITY };
 const json = (value: string): string | null => {
+  if (exceededBound(Buffer.from(value), policyBounds) !== null)
+    return `it is nested deeper than ${tableDepthMax} levels`;
   try {
     return typeof JSON.parse(value) === 'object' ? null : 'it must be a JSON object';
   } catch {
@@ -64,6 +69,10 @@ const readOnly = [
   'ApproximateNumberOfMessagesNotVisible',
   'ApproximateNumberOfMessagesDelayed',
 ];
+
+/** Returns what is wrong with a stored attribute, or null. */
+export const attributeProblem = (name: string, text: string): string | null =>
+  Object.hasOwn(rules, name) ? rules[name]!.problem(text) : 'it is unknown';
 
 /** Reads attributes to set. An empty text stands for one that is removed. `before`: those that the queue has. */
 export function readAttributes(given: Input, isFifo: boolean, before: QueueAttributes = {}): QueueAttributes {

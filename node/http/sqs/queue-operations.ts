@@ -17,7 +17,8 @@ import {
   wantedAttributes,
   withAttributes,
 } from './queue-attributes.ts';
-import { notesArgument, type QueueName, type QueueNotes, type SqsQueue } from './queues.ts';
+import { notesArgument, type QueueName, type SqsQueue } from './queues.ts';
+import type { QueueNotes } from './stored-notes.ts';
 import { numberIn, objectIn, textIn, textOrNone, textsIn } from './values.ts';
 
 const namePattern = /^[A-Za-z0-9_-]{1,80}$/;
@@ -220,7 +221,7 @@ interface Policy {
 
 function policyOf({ notes }: SqsQueue): Policy {
   const text = notes.attributes.Policy;
-  const { Statement = [], ...policy } = text === undefined ? {} : (JSON.parse(text) as Partial<Policy>);
+  const { Statement = [], ...policy } = (JSON.parse(text ?? '{}') ?? {}) as Partial<Policy>;
   return { Version: '2008-10-17', ...policy, Statement: [Statement].flat().filter(isObject) };
 }
 

@@ -4,20 +4,11 @@
 
 import type { Arguments, Cluster, QueueRecord } from '../../../cluster/index.ts';
 import { keepsGroups } from '../../broker/topics/group-store.ts';
-import { encodeName } from '../management/values.ts';
+import { encodeName, isObject } from '../management/values.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
-import type { QueueAttributes } from './queue-attributes.ts';
+import { type QueueNotes, readNotes } from './stored-notes.ts';
 import { textIn, textOrNone } from './values.ts';
-
-/** What is stored for a queue. */
-export interface QueueNotes {
-  readonly attributes: QueueAttributes;
-  readonly tags: { readonly [key: string]: string };
-  /** Seconds since 1970; 0: the queue was not made through SQS. */
-  readonly createdAt: number;
-  readonly changedAt: number;
-}
 
 /** How an operation names its queue. */
 export type QueueField = 'QueueUrl' | 'QueueName' | 'SourceArn';
@@ -36,7 +27,6 @@ export interface SqsQueue {
 
 export const notesArgument = 'x-sqs';
 export const notesComponent = 'sqs';
-const noNotes: QueueNotes = { attributes: {}, tags: {}, createdAt: 0, changedAt: 0 };
 
 /** Digits of the account in URLs and ARNs. The account is the virtual host: zeros for '/', else its uid. */
 const accountDigits = 12;
@@ -44,8 +34,8 @@ const firstVhost = '/';
 
 export class Queues {
   readonly #cluster: Pick<Cluster, 'metadata'>;
-  /** The notes in the arguments of queues. */
-  readonly #declared = new WeakMap<Arguments, QueueNotes>();
+  /** Notes by the arguments or the parameter that they were read from. */
+  readonly #notes = new WeakMap<object, QueueNotes>();
 
   constructor(cluster: Pick<Cluster, 'metadata'>) {
     this.#cluster = cluster;
@@ -62,7 +52,7 @@ export class Queues {
 
   /** Reads a queue's URL, of which host and a trailing slash do not count, or its bare name. */
   nameInUrl(url: string, usualVhost: string): QueueName {
-    const path = url.replace(/^[a-z]+:\/\/[^/]*/i, '').replace(/\/+$/, '');
+    const path = url.replace(/^[a-z]+:\/\/[^/]*/i, '');
     const parts = path.split('/').filter(Boolean).map(decode);
     if (parts.length === 0 || parts.length > 2) throw noQueue();
     const vhost = parts.length === 2 ? this.vhostOf(parts[0]!) : usualVhost;
@@ -119,10 +109,11 @@ export class Queues {
   #notesOf({ vhost, name, uid, arguments: declared }: QueueRecord): QueueNotes {
     const changed = this.#cluster.metadata.parameters.parameter(vhost, notesComponent, name)?.value;
     // An earlier queue of this name may have left its notes.
-    if (typeof changed === 'object' && changed !== null && 'uid' in changed && changed.uid === uid)
-      return (changed as unknown as { readonly notes: QueueNotes }).notes;
-    let notes = this.#declared.get(declared);
-    if (notes === undefined) this.#declared.set(declared, (notes = notesIn(declared)));
+    const isChanged = isObject(changed) && changed.uid === uid;
+    const source = isChanged ? changed : declared;
+    let notes = this.#notes.get(source);
+    if (notes === undefined)
+      this.#notes.set(source, (notes = readNotes(isChanged ? changed.notes : notesIn(declared))));
     return notes;
   }
 }
@@ -130,13 +121,11 @@ export class Queues {
 export const isFifoQueue = ({ name, arguments: declared }: Pick<QueueRecord, 'name' | 'arguments'>): boolean =>
   name.endsWith('.fifo') && declared['x-message-groups'] === true;
 
-function notesIn(declared: Arguments): QueueNotes {
-  const text = declared[notesArgument];
-  if (typeof text !== 'string') return noNotes;
+function notesIn({ [notesArgument]: text }: Arguments): unknown {
   try {
-    return { ...noNotes, ...(JSON.parse(text) as QueueNotes) };
+    return typeof text === 'string' ? JSON.parse(text) : null;
   } catch {
-    return noNotes;
+    return null;
   }
 }
 

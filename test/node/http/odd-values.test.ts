@@ -50,6 +50,18 @@ it('SQS refuses only the entry of a batch whose body is an object', async () => 
   expect(answer).toMatchObject({ Failed: [{ Id: '0' }], Successful: [{ Id: '1' }] });
 });
 
+it.each([
+  [{ attributes: null, tags: null, createdAt: noText }],
+  [{ attributes: { RedrivePolicy: '{', Policy: '{', VisibilityTimeout: 'x', DelaySeconds: noText } }],
+  [{ attributes: { RedrivePolicy: '{"deadLetterTargetArn":"x","maxReceiveCount":1}' } }],
+])('SQS ignores the invalid notes %j that another door has stored', async (notes) => {
+  await world.ask('DELETE', 'noted');
+  await world.ask('PUT', 'noted', { durable: true, arguments: { 'x-sqs': JSON.stringify(notes) } });
+  const { Attributes } = await world.sqs('GetQueueAttributes', { QueueUrl: 'noted', AttributeNames: ['All'] });
+  expect(Attributes).toMatchObject({ VisibilityTimeout: '30', DelaySeconds: '0', CreatedTimestamp: '0' });
+  expect(await world.sqs('ListDeadLetterSourceQueues', { QueueUrl })).toEqual({});
+});
+
 it('a lone surrogate in a name is stored as U+FFFD, so that paths can name it', async () => {
   const bindings = [{ source: 'amq.topic', destination: 'a\ud800', routing_key: '\udc00' }];
   expect((await api('POST', 'definitions/%2F', { queues: [{ name: 'a\ud800' }], bindings })).status).toBe(200);
@@ -62,9 +74,9 @@ it('a binding that an earlier release has stored with a lone surrogate has a key
   expect(bindingKey({ vhost: '/', source: 'a', destination, routingKey: '\ud800', arguments: {} })).toBe('%EF%BF%BD');
 });
 
-it('SQS adds a permission to a policy with a statement that is null', async () => {
+it.each(['null', '{"Statement":[null]}'])('SQS adds a permission to the policy %s', async (Policy) => {
   const key = await world.addSqsUser('owner', [{ vhost: '/', configure: '.*', write: '.*', read: '.*' }]);
-  const Attributes = { Policy: '{"Statement":[null]}' };
+  const Attributes = { Policy };
   expect(await world.sqs('SetQueueAttributes', { QueueUrl, Attributes }, 1, key)).toEqual({});
   const permission = { QueueUrl, Label: 'a', AWSAccountIds: ['1'], Actions: ['SendMessage'] };
   expect(await world.sqs('AddPermission', permission, 1, key)).toEqual({});

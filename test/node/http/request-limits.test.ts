@@ -81,3 +81,24 @@ it('the patterns of a request for metrics count together', () => {
   expect(problemOf('queue=a{600}')).toBeNull();
   expect(problemOf('queue=a{600}&queue=b{600}')).toContain('http.pattern.size.max');
 });
+
+it.each([
+  ['many values', { TagKeys: Array(10_000).fill('a') }, 'sqs.request.values.max'],
+  ['deep values', { a: JSON.parse(nested(101)) }, 'http.body.depth.max'],
+  ['a long parameter', { QueueUrl: `${'/'.repeat(2000)}a` }, 'http.value.bytes.max'],
+  ['a deep policy', { Attributes: { Policy: `{"a":${nested(40)}}` } }, 'nested deeper than 32'],
+])('SQS refuses a request with %s', async (_, input, reason) => {
+  expect(JSON.stringify(await world.sqs('SetQueueAttributes', { QueueUrl: 'orders', ...input }))).toContain(reason);
+});
+
+it('SQS takes long messages, and quotes only the ends of a long value in an error', async () => {
+  const long = '<'.repeat(100_000);
+  const send = (DataType: string) =>
+    world.sqs('SendMessage', {
+      QueueUrl: 'orders',
+      MessageBody: long,
+      MessageAttributes: { a: { DataType, StringValue: long } },
+    });
+  expect(await send('String')).toHaveProperty('MessageId');
+  expect((await send('Number')).Message).toMatch(/^.{0,1000}…<+'\.$/);
+});

@@ -243,7 +243,10 @@ it.each([
 describe('the older protocol', () => {
   const call = (form: string, url = '/') => {
     const header = (name: string) => (name === 'content-type' ? 'application/x-www-form-urlencoded' : undefined);
-    return readCall({ method: 'POST', url, header, body: Buffer.from(form) });
+    return readCall(
+      { method: 'POST', url, header, body: Buffer.from(form) },
+      { depthMax: 100, valuesMax: 100, valueBytesMax: 1024 },
+    );
   };
 
   it('gives the same input as JSON', () => {
