@@ -332,6 +332,7 @@ class Parts implements NodeParts {
       publishBytesMax: settings['http.publish.bytes.max'],
       batchMessagesMax: settings['http.batch.messages.max'],
       messageBytesMax: settings['amqp.message.bytes.max'],
+      restoredPropertiesBytesMax: settings['http.restore.properties.bytes.max'],
       rawPropertiesBytesMax: settings['http.raw.properties.bytes.max'],
     };
     this.#management = new Management(

@@ -85,6 +85,12 @@ export const httpSettings = {
     1 * MiB,
     'longest header Warren-Properties of a raw receive; clients and proxies must accept headers of this size',
   ),
+  'http.restore.properties.bytes.max': bytes(
+    1 * MiB,
+    1 * MiB,
+    64 * MiB,
+    'routing keys and properties of the messages that warren migrate stores with one request',
+  ),
   'http.columns.max': integer(100, 1, 10_000, 'largest number of fields that one request may select with columns'),
   'http.turn.milliseconds': integer(
     2,

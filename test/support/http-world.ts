@@ -55,6 +55,7 @@ const limits: PublishLimits = {
   publishBytesMax: 4 * 1024 * 1024,
   batchMessagesMax: 100,
   messageBytesMax: 8 * 1024 * 1024,
+  restoredPropertiesBytesMax: 1024 * 1024,
   rawPropertiesBytesMax: 8 * 1024,
 };
 const sealer = new KeySealer('secret');

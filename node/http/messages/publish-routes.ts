@@ -24,6 +24,8 @@ export interface PublishLimits {
   readonly batchMessagesMax: number;
   /** Largest body of a message that `warren migrate` brings from another broker. */
   readonly messageBytesMax: number;
+  /** The most bytes that one batch of such messages has beside their bodies. */
+  readonly restoredPropertiesBytesMax: number;
   /** Longest header with the properties of a message that is received raw. */
   readonly rawPropertiesBytesMax: number;
 }

@@ -10,14 +10,12 @@ import { readMoved } from '../../message/moved.ts';
 import { BodyMemory } from '../management/body.ts';
 import type { Context } from '../management/context.ts';
 import { ok, type Route, route } from '../management/routes.ts';
-import { badRequest } from '../management/values.ts';
+import { badRequest, shortText } from '../management/values.ts';
+import type { PublishLimits } from './publish-routes.ts';
 
-/** Bytes that a request may have besides one message of the largest size. */
-const overheadBytes = 1024 * 1024;
-
-/** `messageBytesMax`: largest body of a message. */
-export function restoreRoutes(context: Context, clients: SharedClients, messageBytesMax: number): Route[] {
-  const bytesMax = messageBytesMax + overheadBytes;
+export function restoreRoutes(context: Context, clients: SharedClients, limits: PublishLimits): Route[] {
+  const { messageBytesMax, restoredPropertiesBytesMax } = limits;
+  const bytesMax = messageBytesMax + restoredPropertiesBytesMax;
   const memory = new BodyMemory(bytesMax);
   return [
     route(
@@ -25,13 +23,14 @@ export function restoreRoutes(context: Context, clients: SharedClients, messageB
       'queues/:vhost/:queue/restore',
       'stores messages of another broker as they were there, in order and all or none; `batch` names them, so that a repeated request stores nothing twice. For [`warren migrate`](rabbitmq.md)',
       async ({ principal, query, bytes }, { vhost, queue }) => {
-        const batch = query.get('batch') ?? '';
+        const batch = shortText(query.get('batch') ?? '', 'batch');
         if (batch === '') throw badRequest('batch is missing: a name for these messages');
         const { name, uid } = context.queue(vhost, queue);
         const { alarm } = context.cluster;
         if (alarm !== null) throw alarmed(alarm);
         const body = await bytes(memory, bytesMax);
         try {
+          checkProperties(body, restoredPropertiesBytesMax);
           const messages = readMoved(body, batch);
           if (messages === null) throw badRequest('the body is no batch of messages');
           const publishes = messages.map(({ key, properties, body: content, traits }) => ({
@@ -57,6 +56,21 @@ export function restoreRoutes(context: Context, clients: SharedClients, messageB
       },
     ),
   ];
+}
+
+/** Throws if the parts of a batch other than bodies exceed `bytesMax`. They cost far more work than bodies, and each message has some. */
+function checkProperties(batch: Buffer, bytesMax: number): void {
+  // A message has three parts, each with its length: key, properties and body.
+  for (let [at, part, bytes] = [0, 0, 0]; at + 4 <= batch.length; part++) {
+    const length = batch.readUInt32BE(at);
+    at += 4 + length;
+    bytes += part % 3 === 2 ? 4 : 4 + length;
+    if (at <= batch.length && bytes > bytesMax)
+      throw new BrokerError(
+        'content-too-large',
+        `the messages have more than ${bytesMax} bytes beside their bodies (http.restore.properties.bytes.max): send smaller batches`,
+      );
+  }
 }
 
 /** Changes the error for a full queue to one that says to try again later. */

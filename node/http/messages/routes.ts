@@ -10,5 +10,5 @@ import { restoreRoutes } from './restore-routes.ts';
 export const messageRoutes = (context: Context, clients: SharedClients, limits: PublishLimits): Route[] => [
   ...publishRoutes(context, clients, limits),
   ...receiveRoutes(context, clients, limits.rawPropertiesBytesMax),
-  ...restoreRoutes(context, clients, limits.messageBytesMax),
+  ...restoreRoutes(context, clients, limits),
 ];

@@ -122,7 +122,13 @@ async function serve(): Promise<void> {
     (entry) => audit.push(entry),
   );
   const clients = new SharedClients(broker, row.cluster, cluster.clock, { waitMilliseconds: 100 });
-  const limits = { publishBytesMax: 1000, batchMessagesMax: 10, messageBytesMax: 1000, rawPropertiesBytesMax: 1024 };
+  const limits = {
+    publishBytesMax: 1000,
+    batchMessagesMax: 10,
+    messageBytesMax: 1000,
+    restoredPropertiesBytesMax: 1024,
+    rawPropertiesBytesMax: 1024,
+  };
   const options = {
     ...{
       bodyBytesMax: 1000,

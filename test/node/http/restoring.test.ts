@@ -69,6 +69,14 @@ describe('messages of another broker', () => {
     expect(await next('copies')).toBeNull();
   });
 
+  it.each([
+    ['their number', Buffer.concat(Array(40_000).fill(messageOf('')))],
+    ['their headers', messageOf('', { headers: { a: 'x'.repeat(1_100_000) } })],
+  ])('are refused if the work for %s is too much for one request', async (_, batch) => {
+    const { status, body } = await world.ask('POST', 'orders/restore?batch=e', batch);
+    expect([status, body.reason]).toEqual([413, expect.stringContaining('http.restore.properties.bytes.max')]);
+  });
+
   it('may be larger than other requests', async () => {
     const body = Buffer.alloc(6 * 1024 * 1024, 'x');
     expect((await world.ask('POST', 'orders/restore?batch=d', messageOf(body))).status).toBe(200);
