@@ -215,10 +215,12 @@ export interface ReadRequest {
   readonly from: StreamStart;
   /** From 1 on. */
   readonly count: number;
-  /** Once the bodies have this size together, the next request gets the records after them. */
+  /** Once bodies and properties have this size together, the next request gets the records after them. */
   readonly bytesMax: number;
   /** Longest wait for the first record; 0: none. */
   readonly waitMilliseconds: number;
+  /** The most properties of one record from Kafka; its largest headers are left out. Absent: no limit. */
+  readonly propertiesBytesMax?: number;
 }
 export interface ReadRecord {
   readonly offset: number;

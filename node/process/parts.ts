@@ -290,6 +290,7 @@ class Parts implements NodeParts {
       depthMax: settings['http.body.depth.max'],
       passwords: { lengthMin: settings['password.length.min'], pattern: settings['password.pattern'] },
       patternSizeMax: settings['http.pattern.size.max'],
+      recordPropertiesBytesMax: settings['http.record.properties.bytes.max'],
       columnsMax: settings['http.columns.max'],
       turnMilliseconds: settings['http.turn.milliseconds'],
       askMilliseconds: settings['question.milliseconds'],

@@ -85,6 +85,12 @@ export const httpSettings = {
     1 * MiB,
     'longest header Warren-Properties of a raw receive; clients and proxies must accept headers of this size',
   ),
+  'http.record.properties.bytes.max': bytes(
+    2 * MiB,
+    64 * KiB,
+    64 * MiB,
+    'key and headers of one record from Kafka in an answer; beyond it the largest are left out, and x-kafka-problem names them',
+  ),
   'http.restore.properties.bytes.max': bytes(
     1 * MiB,
     1 * MiB,

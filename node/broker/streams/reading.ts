@@ -39,6 +39,15 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
   const answer = (next: number) => end({ ok: true, value: { records: found, next } });
   const afterFound = () => (found.length === 0 ? null : found.at(-1)!.offset + 1);
 
+  const startTimeout = (queue: QueueRecord) => {
+    timer?.cancel();
+    timer = clock.after(answerMilliseconds, () => {
+      const next = afterFound();
+      if (next === null) fail(unavailable(queue));
+      else answer(next);
+    });
+  };
+
   const read = (queue: QueueRecord, from: StreamStart) => {
     const bytesMax = Math.min(pieceBytesMax, request.bytesMax - bytes);
     const taken = (whole: StreamAnswer) => session.attempt(() => take(queue, from, whole));
@@ -49,7 +58,8 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     // The client first gets what comes before the lost records.
     if (whole.lostFrom !== undefined)
       return found.length > 0 ? answer(whole.lostFrom) : fail(recordsLost(queue, whole));
-    takeSlice(queue, from, singles(whole, from, { queue: queue.name, limits: options.batchLimits }));
+    const terms = { queue: queue.name, limits: options.batchLimits, propertiesBytesMax: request.propertiesBytesMax };
+    takeSlice(queue, from, singles(whole, from, terms));
   };
   const later = (work: () => void) =>
     clock.nextTurn(() => {
@@ -60,10 +70,14 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     for (const { offset, time, message } of piece.records) {
       found.push({ offset, time, message: shownMessage(message) });
       tallies.read(queue.uid, 1);
-      bytes += bodyBytesOf(message);
+      bytes += bodyBytesOf(message) + message.bodyStart - message.propertiesStart;
       if (found.length === request.count || bytes >= request.bytesMax) return answer(offset + 1);
     }
-    if (done !== true) return later(() => takeSlice(queue, from, slices));
+    if (done !== true) {
+      // The time of unpacking is no wait for other nodes.
+      startTimeout(queue);
+      return later(() => takeSlice(queue, from, slices));
+    }
     if (piece.next !== from) return later(() => read(queue, piece.next));
     if (found.length > 0 || request.waitMilliseconds === 0) return answer(piece.next);
     if (!isWaiting) {
@@ -82,11 +96,7 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     const queue = streamNamed(session, request.queue);
     if (queue instanceof BrokerError) return fail(queue);
     note(session, { event: 'readMessages', object: queue.name, result: 'ok', isFrequent: true });
-    timer = clock.after(answerMilliseconds, () => {
-      const next = afterFound();
-      if (next === null) fail(unavailable(queue));
-      else answer(next);
-    });
+    startTimeout(queue);
     read(queue, request.from);
   });
   return () => end(null);

@@ -37,6 +37,8 @@ export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits
   readonly snapshotMilliseconds: number;
   /** Limit for the body of a request, and for the messages in one answer. */
   readonly bodyBytesMax: number;
+  /** The most properties that an answer shows of one record from Kafka. */
+  readonly recordPropertiesBytesMax: number;
   /** The broker's limit for the arguments of a queue, exchange or binding. */
   readonly argumentsBytesMax: number;
   /** Longest work on an answer in one turn of the event loop. */

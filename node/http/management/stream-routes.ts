@@ -48,6 +48,7 @@ export async function readStream(
     from,
     count: extent.count,
     bytesMax: context.options.bodyBytesMax,
+    propertiesBytesMax: context.options.recordPropertiesBytesMax,
     waitMilliseconds: waitSeconds * 1000,
   };
   const { records, next } = await context.as(request, vhost, (client) => client.readRecords(wanted, hungUp.signal));
