@@ -5,7 +5,7 @@ import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
 import type { Place, Principal } from '../../broker/api.ts';
 import { delayHeader, groupHeader, repeatHeader } from '../../message/extras.ts';
 import { encodeProperties, type MessageProperties } from '../../message/fields.ts';
-import { asText } from '../management/values.ts';
+import { asText, isObject } from '../management/values.ts';
 import type { Caller, SqsContext } from './context.ts';
 import { invalid, missing, SqsError } from './errors.ts';
 import {
@@ -53,7 +53,7 @@ export function requireGroup({ notes }: SqsQueue, input: Input): void {
 
 /** Returns the size of an entry, for the limit of the whole batch. Later steps check whether the entry is valid. */
 export function bytesOf({ MessageBody = '', MessageAttributes }: Input): number {
-  const attributes = Object.entries(Object(MessageAttributes) as { readonly [name: string]: unknown });
+  const attributes = Object.entries(isObject(MessageAttributes) ? MessageAttributes : {});
   const texts = attributes.flatMap(([name, attribute]) => {
     const { DataType = '', StringValue = '' } = Object(attribute) as { readonly [field: string]: unknown };
     return [name, asText(DataType), asText(StringValue)];

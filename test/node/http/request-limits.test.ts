@@ -102,3 +102,8 @@ it('SQS takes long messages, and quotes only the ends of a long value in an erro
   expect(await send('String')).toHaveProperty('MessageId');
   expect((await send('Number')).Message).toMatch(/^.{0,1000}…<+'\.$/);
 });
+
+it('SQS does not take each character of a text for an attribute of a batch', async () => {
+  const Entries = [{ Id: 'a', MessageBody: 'a', MessageAttributes: 'x'.repeat(300_000) }];
+  expect(await world.sqs('SendMessageBatch', { QueueUrl: 'orders', Entries })).toMatchObject({ Failed: [{ Id: 'a' }] });
+});
