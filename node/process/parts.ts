@@ -291,6 +291,7 @@ class Parts implements NodeParts {
       passwords: { lengthMin: settings['password.length.min'], pattern: settings['password.pattern'] },
       patternSizeMax: settings['http.pattern.size.max'],
       recordPropertiesBytesMax: settings['http.record.properties.bytes.max'],
+      headerValuesMax: settings['http.headers.values.max'],
       columnsMax: settings['http.columns.max'],
       turnMilliseconds: settings['http.turn.milliseconds'],
       askMilliseconds: settings['question.milliseconds'],

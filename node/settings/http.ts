@@ -79,6 +79,12 @@ export const httpSettings = {
     'memory for messages that clients publish by HTTP, until they are stored; further ones are refused with 429',
   ),
   'http.batch.messages.max': integer(1000, 1, 100_000, 'messages that one HTTP request may publish'),
+  'http.headers.values.max': integer(
+    10_000,
+    100,
+    1_000_000,
+    'values in the headers of one message that is published as JSON, also those within lists and tables',
+  ),
   'http.raw.properties.bytes.max': bytes(
     8 * KiB,
     1 * KiB,

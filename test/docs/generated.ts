@@ -170,6 +170,23 @@ curl -u guest:guest -X PUT -H 'content-type: application/json' -d '{"durable": t
 Lists take \`columns\`, \`sort\`, \`sort_reverse\`, and with \`page\` also \`page_size\`, \`name\` and \`use_regex\`. An error is \`{"error": …, "reason": …}\`. If something does not exist, both have RabbitMQ's words, and \`detail\` names the thing.
 
 ${table(managed)}
+
+## Limits of a request
+
+Limits count work as well as bytes, so that one request does not hold up other clients. A refusal has status 400 or 413, and names its [setting](settings.md).
+
+| what | default | setting |
+|---|---|---|
+| a body | 16 MiB | \`http.body.bytes.max\` |
+| an object, a list or a text in it, except the text of a \`payload\`; an item of definitions; the names of its fields together | 128 KiB | \`http.value.bytes.max\` |
+| values in it, where an object or a list counts as four | a quarter of \`http.body.bytes.max\` | \`http.body.values.max\` |
+| levels of objects and lists | 1,000 | \`http.body.depth.max\` |
+| values in the headers of a message | 10,000 | \`http.headers.values.max\` |
+| characters of a regular expression, with repetitions such as \`{100}\` written out; for \`/metrics/detailed\` of all together | 10,000 | \`http.pattern.size.max\` |
+| the arguments of all partitions of a stream together | 16 MiB | \`http.body.bytes.max\` |
+| routing keys and properties of the messages in one \`restore\` | 1 MiB | \`http.restore.properties.bytes.max\` |
+
+A lone surrogate in a name or a routing key is stored as U+FFFD, like bytes that are no UTF-8.
 `;
 }
 

@@ -39,6 +39,7 @@ const options = {
   valueBytesMax: 1024,
   valuesMax: 100_000,
   depthMax: 100,
+  headerValuesMax: 100,
   recordPropertiesBytesMax: 64 * 1024,
   patternSizeMax: 1000,
   columnsMax: 10,

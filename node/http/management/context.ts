@@ -39,6 +39,8 @@ export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits
   readonly bodyBytesMax: number;
   /** The most properties that an answer shows of one record from Kafka. */
   readonly recordPropertiesBytesMax: number;
+  /** Values in the headers of one message that a request's body publishes. */
+  readonly headerValuesMax: number;
   /** The broker's limit for the arguments of a queue, exchange or binding. */
   readonly argumentsBytesMax: number;
   /** Longest work on an answer in one turn of the event loop. */

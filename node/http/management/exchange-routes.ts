@@ -11,7 +11,16 @@ import { exchangeKind } from './objects.ts';
 import type { ApiRequest } from './requests.ts';
 import { only, visibleVhosts } from './roles.ts';
 import { type Answer, created, done, ok, type Route, route } from './routes.ts';
-import { badRequest, isObject, readArguments, readBase64, readMessageProperties, shortText } from './values.ts';
+import { settleInTurns } from './turns.ts';
+import {
+  badRequest,
+  checkHeaders,
+  isObject,
+  readArguments,
+  readBase64,
+  readMessageProperties,
+  shortText,
+} from './values.ts';
 
 /** Maximum of messages in one request. */
 const messagesMax = 1_000;
@@ -102,31 +111,43 @@ function parseJson(text: string): unknown {
 async function publish(context: Context, request: ApiRequest, vhost: string, exchange: string): Promise<Answer> {
   const body = await request.body();
   const { messages } = body;
-  const { alarm } = context.cluster;
+  const {
+    cluster: { alarm },
+    options,
+    turns,
+  } = context;
   if (messages === undefined) {
-    const message = readMessage(body, exchange);
+    const message = readMessage(body, exchange, options.headerValuesMax);
     if (alarm !== null) throw alarmed(alarm);
     return ok({ routed: await context.as(request, vhost, (client) => client.publish(message)) });
   }
   if (!Array.isArray(messages) || messages.length > messagesMax || !messages.every(isObject))
     throw badRequest(`messages must be a list of at most ${messagesMax} objects`);
-  const all = messages.map((message, at) => readMessage(message, exchange, `messages[${at}].`));
+  const all = messages.map((message, at) =>
+    readMessage(message, exchange, options.headerValuesMax, `messages[${at}].`),
+  );
   if (alarm !== null) throw alarmed(alarm);
-  // Publishes that start together stay in order and share log entries.
+  // Publishes of one client stay in order, and those of one turn share log entries.
   const outcomes = await context.as(request, vhost, (client) =>
-    Promise.allSettled(all.map((message) => client.publish(message))),
+    settleInTurns(all, (message) => client.publish(message), turns),
   );
   return ok({ messages: outcomes.map(describeOutcome) });
 }
 
 /** Reads a message to publish. `what`: put before names in errors. */
-function readMessage(given: { readonly [name: string]: unknown }, exchange: string, what = ''): OutgoingMessage {
+function readMessage(
+  given: { readonly [name: string]: unknown },
+  exchange: string,
+  headerValuesMax: number,
+  what = '',
+): OutgoingMessage {
   const { routing_key: key, properties, payload, payload_encoding: encoding = 'string' } = given;
   const routingKey = shortText(key, `${what}routing_key`);
   if (typeof payload !== 'string') throw badRequest(`${what}payload must be text`);
   if (encoding !== 'string' && encoding !== 'base64')
     throw badRequest(`${what}payload_encoding must be string or base64`);
   const fields = readMessageProperties(properties);
+  checkHeaders(fields, headerValuesMax);
   const body = encoding === 'string' ? Buffer.from(payload) : readBase64(payload, `${what}payload`);
   return { exchange, routingKey, mandatory: true, properties: fields, body };
 }

@@ -48,6 +48,20 @@ export async function collect<T>(items: Iterable<T>, fits: (item: T) => boolean,
   return found;
 }
 
+/** Starts an operation for each item, in order and in turns, and waits for all of them. */
+export async function settleInTurns<T, R>(
+  items: readonly T[],
+  run: (item: T) => Promise<R>,
+  turns: Turns,
+): Promise<PromiseSettledResult<R>[]> {
+  const running: Promise<PromiseSettledResult<R>[]>[] = [];
+  for (const item of items) {
+    if (turns.isOver) await turns.next();
+    running.push(Promise.allSettled([run(item)]));
+  }
+  return (await Promise.all(running)).flat();
+}
+
 /** Length of the runs that are sorted at once: a fraction of a turn. */
 const runLength = 1024;
 

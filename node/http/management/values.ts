@@ -167,6 +167,24 @@ export function readMessageProperties(given: unknown, what = 'properties'): Mess
   return properties as MessageProperties;
 }
 
+/** Throws if the headers of a message have more than `valuesMax` values. Encoding takes several microseconds for each. */
+export function checkHeaders({ headers = {} }: MessageProperties, valuesMax: number): void {
+  if (countValues(Object.values(headers)) > valuesMax)
+    throw new BrokerError(
+      'content-too-large',
+      `the headers of a message have more than ${valuesMax} values (http.headers.values.max): put the data into its payload`,
+    );
+}
+
+function countValues(values: readonly ArgumentValue[]): number {
+  let count = values.length;
+  for (const value of values)
+    if (isList(value)) count += countValues(value);
+    else if (typeof value === 'object' && value !== null && 'table' in value)
+      count += countValues(Object.values(value.table));
+  return count;
+}
+
 function readProperty(value: unknown, kind: PropertyKind, what: string): string | number | Arguments {
   if (kind === 'text') return shortText(value, what);
   if (kind === 'table') return readArguments(value, what);

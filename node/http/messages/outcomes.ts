@@ -2,7 +2,7 @@
 
 import { answerOf } from '../management/error-answers.ts';
 import { type Answer, ok } from '../management/routes.ts';
-import type { Turns } from '../management/turns.ts';
+import { settleInTurns, type Turns } from '../management/turns.ts';
 import type { Description } from '../management/values.ts';
 
 /**
@@ -16,17 +16,12 @@ export async function answerAll<T>(
   turns: Turns | null = null,
 ): Promise<Answer> {
   const errors: unknown[] = [];
-  const running: Promise<() => Answer>[] = [];
-  // `answerOf` throws for a bug, so it runs only when all operations are awaited.
-  const failure = (error: unknown) => () => {
+  const failure = (error: unknown) => {
     errors.push(error);
     return answerOf(error);
   };
-  for (const item of items) {
-    if (turns?.isOver) await turns.next();
-    running.push(run(item).then((body) => () => ok(body), failure));
-  }
-  const outcomes = (await Promise.all(running)).map((answer) => answer());
+  const settled = await (turns === null ? Promise.allSettled(items.map(run)) : settleInTurns(items, run, turns));
+  const outcomes = settled.map((one) => (one.status === 'fulfilled' ? ok(one.value) : failure(one.reason)));
   const rows = outcomes.map(({ status, body }) => ({ status, ...(body as Description) }));
   const failed = outcomes.find(({ status }) => status !== 200);
   if (failed === undefined) return ok({ [name]: rows });

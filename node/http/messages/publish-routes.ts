@@ -11,7 +11,7 @@ import { BodyMemory, parseItems } from '../management/body.ts';
 import type { Context } from '../management/context.ts';
 import type { ApiRequest } from '../management/requests.ts';
 import { ok, type Route, route } from '../management/routes.ts';
-import { badRequest, type Description } from '../management/values.ts';
+import { badRequest, checkHeaders, type Description } from '../management/values.ts';
 import { type Incoming, propertiesIn, readIncoming } from './incoming.ts';
 import { idOf } from './message-id.ts';
 import { answerAll } from './outcomes.ts';
@@ -66,7 +66,9 @@ async function readBatch(context: Context, body: Buffer, { batchMessagesMax }: P
   const messages: Incoming[] = [];
   for (const [i, item] of items.entries()) {
     if (turns.isOver) await turns.next();
-    messages.push(readIncoming(item, `messages[${i}]`));
+    const message = readIncoming(item, `messages[${i}]`);
+    checkHeaders(message.properties, options.headerValuesMax);
+    messages.push(message);
   }
   return messages;
 }

@@ -135,6 +135,7 @@ async function serve(): Promise<void> {
       valueBytesMax: 100,
       valuesMax: 1000,
       depthMax: 100,
+      headerValuesMax: 100,
       recordPropertiesBytesMax: 1000,
       patternSizeMax: 1000,
       columnsMax: 9,

@@ -17,6 +17,7 @@ const api = (method: string, path: string, body?: unknown, headers = {}) =>
   world.ask(method, `../../${path}`, body, headers);
 const list = (count: number, item: string) => `[${Array(count).fill(item)}]`;
 const nested = (depth: number) => '['.repeat(depth) + ']'.repeat(depth);
+const manyHeaders = `{"payload":"","properties":{"headers":{"a":${list(50, '{"b":0}')}}}`;
 const batch = 'queues/%2F/orders/messages?batch=true';
 
 it.each([
@@ -27,6 +28,14 @@ it.each([
   ['many sections', 'definitions', `{${Array(1000).fill('"a":0')}}`, 413, 'http.value.bytes.max'],
   ['many fields', 'queues/%2F/orders/get', `{${Array(1000).fill('"a":0')}}`, 413, 'http.value.bytes.max'],
   ['a long text', 'users/bulk-delete', `{"users":"${'a,'.repeat(1000)}"}`, 413, 'http.value.bytes.max'],
+  ['many headers in a batch', batch, `{"messages":[${manyHeaders}}]}`, 413, 'http.headers.values.max'],
+  [
+    'many headers',
+    'exchanges/%2F/amq.topic/publish',
+    `${manyHeaders},"routing_key":""}`,
+    413,
+    'http.headers.values.max',
+  ],
   // The last item is no JSON, so this refusal shows that it was not parsed.
   ['many messages', batch, `{"messages":[${'0,'.repeat(1000)}x]}`, 413, 'http.batch.messages.max'],
 ])('a request with %s is refused', async (_, path, body, status, setting) => {
