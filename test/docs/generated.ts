@@ -186,6 +186,8 @@ Limits count work as well as bytes, so that one request does not hold up other c
 | the arguments of all partitions of a stream together | 16 MiB | \`http.body.bytes.max\` |
 | routing keys and properties of the messages in one \`restore\` | 1 MiB | \`http.restore.properties.bytes.max\` |
 
+An import checks all definitions before it changes anything, and meanwhile takes about 1 kB of memory for each item.
+
 A lone surrogate in a name or a routing key is stored as U+FFFD, like bytes that are no UTF-8.
 `;
 }

@@ -50,11 +50,23 @@ export function shortText(value: unknown, what: string): string {
 
 /** Reads bytes that a request gives as base64, with or without padding and line breaks. Node.js alone would skip what is no base64. */
 export function readBase64(value: unknown, what: string): Buffer {
-  const text = typeof value === 'string' ? value.replace(/[\r\n\t ]+/g, '').replace(/={1,2}$/, '') : null;
+  const text = typeof value === 'string' ? withoutSpace(value).replace(/={1,2}$/, '') : null;
   const bytes = Buffer.from(text ?? '', 'base64');
   if (text === null || text.length % 4 === 1 || bytes.length !== Math.floor((text.length * 3) / 4))
     throw badRequest(`${what} is no base64`);
   return bytes;
+}
+
+/** `replace` would take seconds for millions of spaces. */
+function withoutSpace(text: string): string {
+  if (!/[\r\n\t ]/.test(text)) return text;
+  const bytes = Buffer.from(text);
+  let length = 0;
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at]!;
+    if (byte !== 0x20 && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) bytes[length++] = byte;
+  }
+  return bytes.toString('utf8', 0, length);
 }
 
 export interface PatternLimits {
