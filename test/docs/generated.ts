@@ -141,7 +141,13 @@ function httpPage(): string {
       '|---|---|---|---|',
       ...rows.map(({ method, path, about, access }) => `| ${method} | \`${path}\` | ${about} | ${whoText(access)} |`),
     ].join('\n');
-  const limits = { publishBytesMax: 1, batchMessagesMax: 1, messageBytesMax: 1, restoredPropertiesBytesMax: 1024, rawPropertiesBytesMax: 1024 };
+  const limits = {
+    publishBytesMax: 1,
+    batchMessagesMax: 1,
+    messageBytesMax: 1,
+    restoredPropertiesBytesMax: 1024,
+    rawPropertiesBytesMax: 1024,
+  };
   const routes = [
     ...managementRoutes(none),
     ...messageRoutes(none, {} as SharedClients, limits),
