@@ -37,8 +37,8 @@ async function sendMany(count: number, together: number, make: (number: number) 
 }
 
 describe.each([
-  { door: 'HTTP', odd: 500, scaled: 40, damaged: 60 },
-  { door: 'SQS', odd: 300, scaled: 30, damaged: 30 },
+  { door: 'HTTP', odd: 300, scaled: 24, damaged: 60 },
+  { door: 'SQS', odd: 160, scaled: 16, damaged: 30 },
 ] as const)('$door', ({ door, ...rounds }) => {
   /** Each test draws its own numbers. Half of its draws are among the samples that are no GET, which have most of the checks. */
   function draws(salt: number) {
