@@ -39,6 +39,7 @@ import {
   tooLarge,
 } from './arguments.ts';
 import type { BrokerOptions, SessionContext } from './context.ts';
+import { notesArgument, parseJson, redriveRefusal } from './redrive-policy.ts';
 import { checkReplyName, isReplyName } from './replies.ts';
 import type { Resource } from './rights.ts';
 import { whenDeletable } from './streams/deleting.ts';
@@ -269,7 +270,13 @@ export function declareQueue(session: SessionContext, asked: QueueDeclaration, r
     return fail(reply, new BrokerError('access-refused', `queue name '${name}' contains reserved prefix 'amq.*'`));
   const invalid =
     invalidQueue(vhost, name, wanted, session.broker.options, cluster.metadata) ??
-    forwardingRefusal(session, 'queue', name, wanted.arguments['x-dead-letter-exchange']);
+    forwardingRefusal(session, 'queue', name, wanted.arguments['x-dead-letter-exchange']) ??
+    redriveRefusal(
+      cluster.metadata,
+      session.info.principal,
+      { vhost, name },
+      parseJson(wanted.arguments[notesArgument]),
+    );
   if (invalid !== null) return fail(reply, invalid);
   const exclusive = wanted.exclusive ? session.id : null;
   if (wanted.exclusive) session.ownsQueues = true;

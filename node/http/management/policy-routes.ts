@@ -1,6 +1,7 @@
 // Routes for policies, operator policies and parameters.
 
 import type { JsonObject, JsonValue, ParameterRecord, PolicyRecord, PolicyTarget } from '../../../cluster/index.ts';
+import { fieldOf, notesComponent, redriveRefusal } from '../../broker/redrive-policy.ts';
 import { BrokerError } from '../../errors.ts';
 import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
 import type { Context } from './context.ts';
@@ -173,13 +174,11 @@ function parameterRoutes(context: Context): Route[] {
         const problem = parameterProblem(component);
         if (problem !== null) throw badRequest(problem);
         const isNew = metadata.parameters.parameter(vhost, component, name) === undefined;
-        await context.change(request, {
-          kind: 'setParameter',
-          vhost,
-          component,
-          name,
-          value: await readValue(request),
-        });
+        const value = await readValue(request);
+        const notes = component === notesComponent ? fieldOf(value, 'notes') : null;
+        const refused = redriveRefusal(metadata, request.principal, { vhost, name }, notes);
+        if (refused !== null) throw refused;
+        await context.change(request, { kind: 'setParameter', vhost, component, name, value });
         return isNew ? created : done;
       },
     ),

@@ -11,6 +11,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { KeySealer } from '../../access/access-keys.ts';
 import type { Entrance } from '../../access/entrance.ts';
 import type { Principal } from '../../broker/api.ts';
+import { notesComponent, type QueueName } from '../../broker/redrive-policy.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
 import { BrokerError } from '../../errors.ts';
 import { clientAddress } from '../client-address.ts';
@@ -36,7 +37,7 @@ import {
   writeAnyError,
 } from './protocol.ts';
 import { queueOperations } from './queue-operations.ts';
-import { notesComponent, type QueueName, Queues } from './queues.ts';
+import { Queues } from './queues.ts';
 import { needs, QueueRights } from './rights.ts';
 import { type Claim, Senders } from './senders.ts';
 

@@ -1,12 +1,13 @@
 // The operations of SQS that move messages out of a dead-letter queue. The queue's shard does it (`broker/redrive.ts`). Stateless.
 
 import type { RedriveStatus } from '../../../cluster/index.ts';
+import type { QueueName } from '../../broker/redrive-policy.ts';
 import { statusOf } from '../management/objects.ts';
 import type { Operation, SqsContext } from './context.ts';
 import { invalid, SqsError } from './errors.ts';
 import type { Output } from './protocol.ts';
 import { isSourceOf } from './queue-operations.ts';
-import type { QueueName, SqsQueue } from './queues.ts';
+import type { SqsQueue } from './queues.ts';
 import { numberIn, textIn, textOrNone } from './values.ts';
 
 const perSecondMax = 500;

@@ -1,5 +1,6 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
+import { notesArgument, type QueueName } from '../../broker/redrive-policy.ts';
 import { statusOf } from '../management/objects.ts';
 import { asText, isObject } from '../management/values.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
@@ -17,7 +18,7 @@ import {
   wantedAttributes,
   withAttributes,
 } from './queue-attributes.ts';
-import { notesArgument, type QueueName, type SqsQueue } from './queues.ts';
+import type { SqsQueue } from './queues.ts';
 import type { QueueNotes } from './stored-notes.ts';
 import { numberIn, objectIn, textIn, textOrNone, textsIn } from './values.ts';
 

@@ -2,7 +2,16 @@
 //
 // The argument `x-sqs` of a queue has the attributes and tags that only SQS uses. Later changes are stored in a parameter of the component `sqs`.
 
-import type { Arguments, Cluster, QueueRecord } from '../../../cluster/index.ts';
+import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
+import {
+  firstVhost,
+  notesArgument,
+  notesComponent,
+  parseJson,
+  type QueueName,
+  queueInArn,
+  vhostOfAccount,
+} from '../../broker/redrive-policy.ts';
 import { keepsGroups } from '../../broker/topics/group-store.ts';
 import { encodeName, isObject } from '../management/values.ts';
 import { SqsError } from './errors.ts';
@@ -13,24 +22,14 @@ import { textIn, textOrNone } from './values.ts';
 /** How an operation names its queue. */
 export type QueueField = 'QueueUrl' | 'QueueName' | 'SourceArn';
 
-/** Names a queue, which may not exist. */
-export interface QueueName {
-  readonly vhost: string;
-  readonly name: string;
-}
-
 export interface SqsQueue {
   readonly record: QueueRecord;
   readonly isFifo: boolean;
   readonly notes: QueueNotes;
 }
 
-export const notesArgument = 'x-sqs';
-export const notesComponent = 'sqs';
-
-/** Digits of the account in URLs and ARNs. The account is the virtual host: zeros for '/', else its uid. */
+/** Digits of the account in URLs and ARNs. */
 const accountDigits = 12;
-const firstVhost = '/';
 
 export class Queues {
   readonly #cluster: Pick<Cluster, 'metadata'>;
@@ -60,9 +59,9 @@ export class Queues {
   }
 
   nameInArn(arn: string): QueueName {
-    const [, , service, , account = '', ...name] = arn.split(':');
-    if (service !== 'sqs' || name.length === 0) throw noQueue();
-    return { vhost: this.vhostOf(account), name: name.join(':') };
+    const named = queueInArn(this.#cluster.metadata, arn);
+    if (named === null) throw noQueue();
+    return named;
   }
 
   /** Throws if there is no such queue. */
@@ -97,13 +96,9 @@ export class Queues {
 
   /** Throws if the text is no account. */
   vhostOf(account: string): string {
-    if (!/^\d{1,12}$/.test(account)) throw noQueue();
-    const uid = Number(account);
-    if (uid === 0) return firstVhost;
-    for (const name of this.#cluster.metadata.vhosts())
-      if (this.#cluster.metadata.vhost(name)?.uid === uid) return name;
-    // Tools with an account of their own mean the only one that there is.
-    return firstVhost;
+    const vhost = vhostOfAccount(this.#cluster.metadata, account);
+    if (vhost === null) throw noQueue();
+    return vhost;
   }
 
   #notesOf({ vhost, name, uid, arguments: declared }: QueueRecord): QueueNotes {
@@ -113,21 +108,13 @@ export class Queues {
     const source = isChanged ? changed : declared;
     let notes = this.#notes.get(source);
     if (notes === undefined)
-      this.#notes.set(source, (notes = readNotes(isChanged ? changed.notes : notesIn(declared))));
+      this.#notes.set(source, (notes = readNotes(isChanged ? changed.notes : parseJson(declared[notesArgument]))));
     return notes;
   }
 }
 
 export const isFifoQueue = ({ name, arguments: declared }: Pick<QueueRecord, 'name' | 'arguments'>): boolean =>
   name.endsWith('.fifo') && declared['x-message-groups'] === true;
-
-function notesIn({ [notesArgument]: text }: Arguments): unknown {
-  try {
-    return typeof text === 'string' ? JSON.parse(text) : null;
-  } catch {
-    return null;
-  }
-}
 
 function decode(part: string): string {
   try {

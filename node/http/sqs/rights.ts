@@ -7,9 +7,10 @@ import { type Cluster, Memo } from '../../../cluster/index.ts';
 import { accessOf } from '../../access/operations.ts';
 import type { Principal } from '../../broker/api.ts';
 import { identityOf } from '../../broker/logins.ts';
+import type { QueueName } from '../../broker/redrive-policy.ts';
 import { Rights } from '../../broker/rights.ts';
 import { BrokerError } from '../../errors.ts';
-import type { QueueField, QueueName } from './queues.ts';
+import type { QueueField } from './queues.ts';
 
 /**
  * `any`: one of the three rights on the queue. `create`: configure, or any right if the queue exists. `publish`: as for every publisher to a queue, write

@@ -132,7 +132,7 @@ async function serve(): Promise<void> {
   const options = {
     ...{
       bodyBytesMax: 1000,
-      valueBytesMax: 100,
+      valueBytesMax: 500,
       valuesMax: 1000,
       depthMax: 100,
       headerValuesMax: 100,
@@ -141,7 +141,7 @@ async function serve(): Promise<void> {
       columnsMax: 9,
       snapshotMilliseconds: 0,
       passwords: { lengthMin: 1, pattern: '' },
-      argumentsBytesMax: 100,
+      argumentsBytesMax: 1000,
     },
     ...{ turnMilliseconds: 5, askMilliseconds: 100, queueMilliseconds: 100, queueMessages: 9 },
     ...{ product: 'Warren', version: '0' },
@@ -416,4 +416,22 @@ describe('the table', () => {
     );
     expect(entriesOf('cli')).toEqual(names.sort());
   });
+});
+
+it.each([
+  ['queues/elsewhere/redriven', (notes: object) => ({ durable: true, arguments: { 'x-sqs': JSON.stringify(notes) } })],
+  ['parameters/sqs/elsewhere/redriven', (notes: object) => ({ value: { uid: 1, notes } })],
+])('a redrive policy of Amazon SQS needs the right on its dead-letter queue, also by PUT %s', async (path, bodyOf) => {
+  const statusFor = async (account: number) => {
+    const RedrivePolicy = JSON.stringify({
+      deadLetterTargetArn: `arn:aws:sqs:r:${account}:letters`,
+      maxReceiveCount: 1,
+    });
+    const headers = { ...as('strange-policymaker'), 'content-type': 'application/json' };
+    const body = JSON.stringify(bodyOf({ attributes: { RedrivePolicy } }));
+    const response = await fetch(`http://127.0.0.1:${port}/api/${path}`, { method: 'PUT', headers, body });
+    return [response.ok, /write access to its dead-letter queue 'letters'/.test(await response.text())];
+  };
+  expect(await statusFor(0)).toEqual([false, true]);
+  expect(await statusFor(cluster.node(1).cluster.metadata.vhost('elsewhere')!.uid)).toEqual([true, false]);
 });
