@@ -2,6 +2,8 @@
 //
 // State owned: the figures since the last question. Turns are measured in processor time, so a busy machine does not lengthen them.
 
+import { existsSync, readFileSync } from 'node:fs';
+
 export interface Reading {
   readonly kind: 'probe reading';
   /** Processor time of the longest turn. */
@@ -10,10 +12,12 @@ export interface Reading {
   readonly grownBytes: number;
 }
 
-const usedMilliseconds = (): number => {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
-};
+/** Linux has the time of the event loop's own thread, in hundredths of a second. Elsewhere all threads count. */
+const threadFile = '/proc/thread-self/stat';
+/** Without the kernel's time: a virtual machine may take milliseconds for each megabyte that it touches first. */
+const usedMilliseconds = existsSync(threadFile)
+  ? () => 10 * Number(readFileSync(threadFile, 'utf8').split(') ')[1]!.split(' ')[11])
+  : () => process.cpuUsage().user / 1000;
 const recordBytes = (): number => 1024 * process.resourceUsage().maxRSS;
 
 let [used, held] = [usedMilliseconds(), 0];
