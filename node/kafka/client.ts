@@ -14,6 +14,14 @@ export type DoorName = 'kafka' | 'kafka/outside' | 'kafkas';
 export interface KafkaOptions extends BatchLimits {
   /** Largest request. */
   readonly requestBytesMax: number;
+  /** Entries of all lists of a request together. */
+  readonly requestItemsMax: number;
+  /** Partitions that one request may create. */
+  readonly requestPartitionsMax: number;
+  /** Requests before the login. */
+  readonly handshakeRequestsMax: number;
+  /** Protocols that one member of a group may offer. */
+  readonly groupProtocolsMax: number;
   /** Most records in one answer, except for a larger batch. */
   readonly fetchBytesMax: number;
   /** Partitions of topics whose client does not say how many. */
@@ -50,7 +58,7 @@ export interface KafkaClient {
   after(milliseconds: number, task: () => void): Timer;
   /** The client is told an address that only programs on that node's machine can reach. */
   reportUnreachable(node: number, address: string): void;
-  /** Calls `task` if the client goes before the returned function was called. */
+  /** Calls `task` if the client has gone, or goes before the returned function was called. */
   onGone(task: () => void): () => void;
 }
 

@@ -25,6 +25,7 @@ import { produce } from './messages/records.ts';
 import { AnswerOutput } from './output.ts';
 import { Turns } from './turns.ts';
 import { Malformed, MessageReader } from './wire/reader.ts';
+import { writeInSteps } from './wire/steps.ts';
 import { MessageWriter } from './wire/writer.ts';
 
 /** Largest request before the login, without a token. */
@@ -90,6 +91,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   readonly #unique: () => string;
   readonly #unreachable: Set<string>;
   readonly #clock: Clock;
+  #requestsBeforeLogin = 0;
   #isLoggingIn = false;
   #hasProduced = false;
   /** The first Produce waits for the limits of its user or virtual host. */
@@ -159,6 +161,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     return this.#host.after(milliseconds, task);
   }
   onGone(task: () => void): () => void {
+    // The request may have waited for its turn meanwhile.
+    if (this.life !== 'running') task();
     this.#goneTasks.add(task);
     return () => this.#goneTasks.delete(task);
   }
@@ -221,6 +225,11 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   }
 
   #take(frame: Buffer): void {
+    const { handshakeRequestsMax: max } = this.options;
+    if (this.#session === null && ++this.#requestsBeforeLogin > max)
+      return this.#end(
+        `more than ${max} requests before the login: log in first, or raise kafka.handshake.requests.max`,
+      );
     if (this.#isBare && this.#session === null) return this.#takeToken(frame, null);
     this.#endIfMalformed(() => {
       const head = this.#readHead(frame);
@@ -249,7 +258,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       else this.#end(`operation ${key} in version ${version}, which this node does not have`);
       return null;
     }
-    const body = new MessageReader(frame, reader.at, version);
+    const body = new MessageReader(frame, reader.at, version, this.options.requestItemsMax);
     this.clientId = body.sized(true)?.toString('utf8') ?? '';
     body.isFlexible = version >= api.flexibleSince;
     body.tags();
@@ -306,8 +315,12 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   }
 
   async #answer(head: Head, { api, handle }: Served, request: never): Promise<readonly Buffer[]> {
-    const value = await handle(this as KafkaClient, request, head.version);
-    return value === null ? [] : this.#encode(head, api, value);
+    const value = await this.turns.run(() => handle(this as KafkaClient, request, head.version));
+    if (value === null) return [];
+    const writer = beginAnswer(head, api);
+    const steps = writeInSteps(api.answer, writer, value);
+    if (steps.next().done !== true) await this.turns.finish(steps);
+    return writer.finish();
   }
 
   /** The handler has thrown, or its answer cannot be written. Only this request fails, if its answer has a place for an error. */
@@ -332,12 +345,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     else this.#proceed();
   }
 
-  #encode({ key, version, number }: Head, api: Api<never>, value: unknown): Buffer[] {
-    const isFlexible = version >= api.flexibleSince;
-    const writer = new MessageWriter(version, isFlexible);
-    writer.int32(number);
-    // The head of this answer never changes, so that every client can read it.
-    if (key !== apiVersions.key) writer.tags();
+  #encode(head: Head, api: Api<never>, value: unknown): Buffer[] {
+    const writer = beginAnswer(head, api);
     api.answer.write(writer, value as never);
     return writer.finish();
   }
@@ -523,6 +532,14 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     this.life = life;
     this.#host.lifeChanged(life, error);
   }
+}
+
+function beginAnswer({ key, version, number }: Head, api: Api<never>): MessageWriter {
+  const writer = new MessageWriter(version, version >= api.flexibleSince);
+  writer.int32(number);
+  // The head of this answer never changes, so that every client can read it.
+  if (key !== apiVersions.key) writer.tags();
+  return writer;
 }
 
 const protocol = 'Kafka';

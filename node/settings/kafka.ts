@@ -62,6 +62,12 @@ export const kafkaSettings = {
     600_000,
     'timeout for a Kafka client from its connection to its login; the check of its password does not count',
   ),
+  'kafka.handshake.requests.max': integer(
+    20,
+    5,
+    10_000,
+    'a Kafka client that sends more requests before its login is disconnected',
+  ),
   'kafka.send.timeout.milliseconds': integer(
     30_000,
     0,
@@ -69,6 +75,18 @@ export const kafkaSettings = {
     'a Kafka client that reads none of its waiting data for this time is disconnected; 0: never',
   ),
   'kafka.request.bytes.max': bytes(32 * MiB, 64 * KiB, 1 * GiB, 'largest request of a Kafka client'),
+  'kafka.request.items.max': integer(
+    50_000,
+    1_000,
+    10_000_000,
+    'topics, partitions and other entries in all lists of one request; a Kafka client that sends more is disconnected',
+  ),
+  'kafka.request.partitions.max': integer(
+    10_000,
+    1,
+    1_000_000,
+    'partitions that one request of a Kafka client may create; further topics of that request are refused',
+  ),
   'kafka.requests.bytes.max': bytes(
     128 * MiB,
     1 * MiB,
@@ -107,6 +125,12 @@ export const kafkaSettings = {
     'a consumer group without members waits this long for further ones before it divides the partitions',
   ),
   'kafka.group.members.max': integer(500, 1, 5_000, 'members of one consumer group'),
+  'kafka.group.protocols.max': integer(
+    100,
+    1,
+    10_000,
+    'assignment strategies that a member of a consumer group may offer; a client with more is disconnected',
+  ),
   'kafka.partitions': integer(1, 1, 1_000, 'partitions of a topic whose client does not say how many'),
   'kafka.auto.create': choice(
     'on',

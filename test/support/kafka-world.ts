@@ -64,6 +64,10 @@ export class KafkaWorld {
       const log = { debug() {}, info() {}, warn };
       const options = {
         requestBytesMax: 4 * 1024 * 1024,
+        requestItemsMax: 50_000,
+        requestPartitionsMax: 10_000,
+        handshakeRequestsMax: 20,
+        groupProtocolsMax: 100,
         requestsBytesMax: 16 * 1024 * 1024,
         fetchBytesMax: 1024 * 1024,
         ...testLimits,

@@ -51,7 +51,8 @@ export function readMembers(text: string): StoredMembers {
 /** The protocol that all members have, and that most of them prefer. Members without protocols take any. Null: there is none. */
 export function chooseProtocol(all: readonly (readonly Protocol[])[]): string | null {
   const known = all.filter((protocols) => protocols.length > 0);
-  const common = (known[0] ?? []).map(({ name }) => name).filter((name) => known.every((one) => has(one, name)));
+  const names = known.map((protocols) => new Set(protocols.map(({ name }) => name)));
+  const common = [...(names[0] ?? [])].filter((name) => names.every((one) => one.has(name)));
   const votes = new Map(common.map((name) => [name, 0]));
   for (const protocols of known) {
     const first = protocols.find(({ name }) => votes.has(name));
@@ -61,5 +62,3 @@ export function chooseProtocol(all: readonly (readonly Protocol[])[]): string | 
   for (const [name, count] of votes) if (chosen === null || count > votes.get(chosen)!) chosen = name;
   return chosen;
 }
-
-const has = (protocols: readonly Protocol[], name: string): boolean => protocols.some((one) => one.name === name);

@@ -1,5 +1,6 @@
 // Messages with which a client connects: versions, login, nodes and topics. PURE.
 
+import { distinct } from '../wire/repeats.ts';
 import {
   array,
   between,
@@ -53,7 +54,7 @@ export const metadata = api(
   [0, 9],
   9,
   struct({
-    topics: nullableArray(struct({ name: text })),
+    topics: distinct(nullableArray(struct({ name: text })), ({ name }) => name),
     mayCreate: since(4, boolean, true),
     asksClusterOperations: between(8, 10, boolean, false),
     asksTopicOperations: since(8, boolean, false),

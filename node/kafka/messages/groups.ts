@@ -1,5 +1,6 @@
 // Messages of consumer groups. PURE.
 
+import { distinct, distinctPartitions } from '../wire/repeats.ts';
 import {
   array,
   between,
@@ -121,7 +122,7 @@ const committed = array(
     ),
   }),
 );
-const askedTopics = nullableArray(struct({ name: text, partitions: array(int32) }));
+const askedTopics = distinctPartitions(nullableArray(struct({ name: text, partitions: array(int32) })));
 
 export const offsetFetch = api(
   9,
@@ -130,7 +131,11 @@ export const offsetFetch = api(
   struct({
     group: until(7, text, ''),
     topics: until(7, askedTopics, null),
-    groups: since(8, array(struct({ group: text, topics: askedTopics })), []),
+    groups: since(
+      8,
+      distinct(array(struct({ group: text, topics: askedTopics })), ({ group }) => group),
+      [],
+    ),
     isStable: since(7, boolean, false),
   }),
   struct({
@@ -145,7 +150,7 @@ export const describeGroups = api(
   15,
   [0, 5],
   5,
-  struct({ groups: array(text), asksOperations: since(3, boolean, false) }),
+  struct({ groups: distinct(array(text)), asksOperations: since(3, boolean, false) }),
   struct({
     pause: since(1, int32, noPause),
     groups: array(
@@ -187,7 +192,7 @@ export const deleteGroups = api(
   42,
   [0, 2],
   2,
-  struct({ groups: array(text) }),
+  struct({ groups: distinct(array(text)) }),
   struct({ pause: int32, groups: array(struct({ group: text, error: int16 })) }),
 );
 

@@ -1,5 +1,6 @@
 // Messages about records: produce, fetch, offsets, and what producers need. PURE.
 
+import { distinctPartitions } from '../wire/repeats.ts';
 import {
   array,
   between,
@@ -65,20 +66,22 @@ export const fetchRecords = api(
     isolation: int8,
     session: since(7, int32, 0),
     sessionEpoch: since(7, int32, -1),
-    topics: array(
-      struct({
-        name: text,
-        partitions: array(
-          struct({
-            partition: int32,
-            epoch: since(9, int32, -1),
-            offset: int64,
-            lastEpoch: since(12, int32, -1),
-            first: since(5, int64, -1),
-            bytesMax: int32,
-          }),
-        ),
-      }),
+    topics: distinctPartitions(
+      array(
+        struct({
+          name: text,
+          partitions: array(
+            struct({
+              partition: int32,
+              epoch: since(9, int32, -1),
+              offset: int64,
+              lastEpoch: since(12, int32, -1),
+              first: since(5, int64, -1),
+              bytesMax: int32,
+            }),
+          ),
+        }),
+      ),
     ),
     forgotten: since(7, array(struct({ name: text, partitions: array(int32) })), []),
     rack: since(11, text, ''),
@@ -114,11 +117,13 @@ export const listOffsets = api(
   struct({
     replica: int32,
     isolation: since(2, int8, 0),
-    topics: array(
-      struct({
-        name: text,
-        partitions: array(struct({ partition: int32, epoch: since(4, int32, -1), time: int64 })),
-      }),
+    topics: distinctPartitions(
+      array(
+        struct({
+          name: text,
+          partitions: array(struct({ partition: int32, epoch: since(4, int32, -1), time: int64 })),
+        }),
+      ),
     ),
   }),
   struct({
@@ -152,7 +157,9 @@ export const deleteRecords = api(
   [0, 2],
   2,
   struct({
-    topics: array(struct({ name: text, partitions: array(struct({ partition: int32, offset: int64 })) })),
+    topics: distinctPartitions(
+      array(struct({ name: text, partitions: array(struct({ partition: int32, offset: int64 })) })),
+    ),
     timeout: int32,
   }),
   struct({

@@ -1,5 +1,6 @@
 // Messages that make, change and describe topics. PURE.
 
+import { distinct } from '../wire/repeats.ts';
 import {
   array,
   boolean,
@@ -62,8 +63,12 @@ export const deleteTopics = api(
   [1, 6],
   4,
   struct({
-    topics: since(6, array(struct({ name: nullableText, id: uuid })), []),
-    names: until(5, array(text), []),
+    topics: since(
+      6,
+      distinct(array(struct({ name: nullableText, id: uuid })), ({ name, id }) => name ?? id),
+      [],
+    ),
+    names: until(5, distinct(array(text)), []),
     timeout: int32,
   }),
   struct({
@@ -102,7 +107,10 @@ export const describeConfigs = api(
   [1, 4],
   4,
   struct({
-    resources: array(struct({ kind: int8, name: text, keys: nullableArray(text) })),
+    resources: distinct(
+      array(struct({ kind: int8, name: text, keys: nullableArray(text) })),
+      ({ kind, name }) => `${kind} ${name}`,
+    ),
     asksSynonyms: boolean,
     asksDocumentation: since(3, boolean, false),
   }),
@@ -151,7 +159,7 @@ export const describeLogDirs = api(
   35,
   [1, 4],
   2,
-  struct({ topics: nullableArray(struct({ name: text, partitions: array(int32) })) }),
+  struct({ topics: distinct(nullableArray(struct({ name: text, partitions: array(int32) })), ({ name }) => name) }),
   struct({
     pause: int32,
     error: since(3, int16, 0),

@@ -12,15 +12,16 @@ import type {
   describeLogDirs,
   incrementalAlterConfigs,
 } from '../messages/topics.ts';
+import { mapTopics, repeatsIn } from './lists.ts';
 import { changesStreams, settingProblem, settingsShown, streamArguments, usualsOf } from './settings.ts';
 
 const Resource = { topic: 2, broker: 4 } as const;
 /** What an incremental change does with a value. */
 const Operation = { set: 0, remove: 1, append: 2, subtract: 3 } as const;
 
-export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = (client, { resources }) => ({
+export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = async (client, { resources }) => ({
   pause: noPause,
-  resources: resources.map(({ kind, name, keys }) => {
+  resources: await client.turns.map(resources, ({ kind, name, keys }) => {
     const head = { kind, name, message: null, settings: [] };
     // Nodes have Warren's own settings, which are in their files.
     if (kind === Resource.broker) return { ...head, error: ErrorCode.none };
@@ -39,17 +40,26 @@ interface Change {
   readonly value: string | null;
 }
 
+interface ChangedResource {
+  readonly kind: number;
+  readonly name: string;
+  readonly settings: readonly Change[];
+}
+
 /** Changes the settings of one topic, or of none. Returns the error and its text. */
 async function change(
   client: KafkaClient,
-  { kind, name }: { readonly kind: number; readonly name: string },
-  changes: readonly Change[],
+  { kind, name, settings: changes }: ChangedResource,
+  repeated: ReadonlySet<string>,
   replacesAll: boolean,
   isTrial: boolean,
 ) {
   const refuse = (error: ErrorCode, message: string) => ({ kind, name, error, message });
   if (kind !== Resource.topic)
     return refuse(ErrorCode.invalidRequest, 'settings of nodes are in their files and variables: see the manual');
+  if (repeated.has(name)) return refuse(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
+  const [twice] = repeatsIn(changes);
+  if (twice !== undefined) return refuse(ErrorCode.invalidRequest, `setting '${twice}' is named twice`);
   const topic: Topic | BrokerError = client.topics.find(name, 'configure');
   if (topic instanceof BrokerError) return refuse(codeOf(topic), topic.detail);
   const before = client.topics.settings(name);
@@ -75,34 +85,40 @@ function merged(old: string | undefined, operation: number, value: string): stri
   if (operation === Operation.set) return value;
   const has = (old ?? '').split(',').filter((item) => item !== '');
   const given = value.split(',');
-  const rest = has.filter((item) => !given.includes(item));
+  const named = new Set(given);
+  const rest = has.filter((item) => !named.has(item));
   return (operation === Operation.append ? [...rest, ...given] : rest).join(',');
 }
 
-export const answerAlterConfigs: HandlerOf<typeof alterConfigs> = async (client, { resources, isTrial }) => ({
-  pause: noPause,
-  resources: await Promise.all(
-    resources.map((resource) => {
-      const changes = resource.settings.map((setting) => ({ ...setting, operation: Operation.set }));
-      return change(client, resource, changes, true, isTrial);
-    }),
-  ),
-});
+async function changeAll(
+  client: KafkaClient,
+  resources: readonly ChangedResource[],
+  replacesAll: boolean,
+  isTrial: boolean,
+) {
+  const repeated = repeatsIn(resources.filter(({ kind }) => kind === Resource.topic));
+  const changed = client.turns.map(resources, (resource) => change(client, resource, repeated, replacesAll, isTrial));
+  return { pause: noPause, resources: await changed };
+}
 
-export const answerIncrementalAlterConfigs: HandlerOf<typeof incrementalAlterConfigs> = async (
+export const answerAlterConfigs: HandlerOf<typeof alterConfigs> = (client, { resources, isTrial }) => {
+  const changes = resources.map(({ kind, name, settings }) => ({
+    kind,
+    name,
+    settings: settings.map((setting) => ({ ...setting, operation: Operation.set })),
+  }));
+  return changeAll(client, changes, true, isTrial);
+};
+
+export const answerIncrementalAlterConfigs: HandlerOf<typeof incrementalAlterConfigs> = (
   client,
   { resources, isTrial },
-) => ({
-  pause: noPause,
-  resources: await Promise.all(
-    resources.map((resource) => change(client, resource, resource.settings, false, isTrial)),
-  ),
-});
+) => changeAll(client, resources, false, isTrial);
 
 /** Sizes of partitions, which tools show by node: this one has a replica of them, or passes on what another node says. */
 export const answerDescribeLogDirs: HandlerOf<typeof describeLogDirs> = async (client, { topics }) => {
   const { node } = client.topics;
-  const wanted = topics === null ? client.topics.all() : topics.map(({ name }) => client.topics.find(name, 'see'));
+  const wanted = topics === null ? client.topics.all() : await mapTopics(client, topics, 'see', (_, topic) => topic);
   const described = wanted.flatMap((topic) => {
     if (topic instanceof BrokerError) return [];
     const sizes = topic.partitions

@@ -8,6 +8,7 @@ import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import type { createPartitions, createTopics, deleteTopics } from '../messages/topics.ts';
 import { noUuid } from '../wire/types.ts';
+import { repeatsIn } from './lists.ts';
 import { settingProblem, settingsShown, streamArguments, type TopicSettings } from './settings.ts';
 
 const partitionsMax = 1_000;
@@ -34,6 +35,23 @@ function refusal(error: unknown): { readonly error: ErrorCode; readonly message:
 }
 
 const accepted = { error: ErrorCode.none, message: null } as const;
+
+/** Returns a function that counts the partitions which one request creates, and answers false for those beyond the limit. */
+export function limitPartitions({ options }: KafkaClient): (partitions: number) => boolean {
+  let left = options.requestPartitionsMax;
+  return (partitions) => {
+    if (partitions > left) return false;
+    left -= partitions;
+    return true;
+  };
+}
+
+const tooManyPartitions = ({ options }: KafkaClient) =>
+  new TopicError(
+    ErrorCode.policyViolation,
+    `one request may create ${options.requestPartitionsMax} partitions: send several, or raise kafka.request.partitions.max`,
+  );
+const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
 
 const plainStream: Arguments = { 'x-queue-type': 'stream' };
 
@@ -80,6 +98,8 @@ async function addPartitions(
 export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, isTrial }) => {
   const { options } = client;
   const nodes = client.topics.countNodes();
+  const repeated = repeatsIn(topics);
+  const mayAdd = limitPartitions(client);
   const create = async (wanted: (typeof topics)[number]) => {
     const { name, replicas, assignments, settings } = wanted;
     const partitions = wanted.partitions === -1 ? options.partitions : wanted.partitions;
@@ -88,8 +108,7 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
         ErrorCode.invalidTopic,
         `'${name}' is no topic's name: use up to ${nameLengthMax} letters, digits, dots, dashes and underscores`,
       );
-    if (topics.filter((other) => other.name === name).length > 1)
-      throw new TopicError(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
+    if (repeated.has(name)) throw namedTwice(name);
     const existing = client.topics.find(name, 'configure');
     if (!(existing instanceof BrokerError))
       throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' exists`);
@@ -109,10 +128,11 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
       if (problem !== null) throw new TopicError(ErrorCode.invalidConfig, problem);
       if (value !== null) given[key] = value;
     }
+    if (!mayAdd(partitions)) throw tooManyPartitions(client);
     if (!isTrial) await createTopic(client, name, partitions, given);
     return { partitions, settings: settingsShown(given, null) };
   };
-  const made = topics.map(async (wanted) => {
+  const made = client.turns.map(topics, async (wanted) => {
     const { name } = wanted;
     const head = { name, id: noUuid };
     try {
@@ -124,7 +144,7 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
       return { ...head, ...refusal(error), partitions: -1, replicas: -1, settings: null };
     }
   });
-  return { pause: noPause, topics: await Promise.all(made) };
+  return { pause: noPause, topics: await made };
 };
 
 export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, names }, version) => {
@@ -137,7 +157,7 @@ export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client,
     await client.ask<void>((_, reply) => client.topics.setSettings(name, null, reply));
   };
   const wanted = version < 6 ? names : topics.map(({ name }) => name);
-  const answers = wanted.map(async (name) => {
+  const answers = client.turns.map(wanted, async (name) => {
     const head = { name, id: noUuid };
     // This node announces no ids of topics.
     if (name === null) return { ...head, error: ErrorCode.unknownTopicId, message: 'topics have no ids here' };
@@ -150,11 +170,14 @@ export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client,
       return { ...head, ...refusal(error) };
     }
   });
-  return { pause: noPause, topics: await Promise.all(answers) };
+  return { pause: noPause, topics: await answers };
 };
 
 export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async (client, { topics, isTrial }) => {
+  const repeated = repeatsIn(topics);
+  const mayAdd = limitPartitions(client);
   const enlarge = async ({ name, count, assignments }: (typeof topics)[number]) => {
+    if (repeated.has(name)) throw namedTwice(name);
     const topic = client.topics.find(name, 'configure');
     if (topic instanceof BrokerError) throw topic;
     const { partitions, isPartitioned } = topic;
@@ -167,15 +190,16 @@ export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async 
       );
     if ((assignments ?? []).length > 0)
       throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the cluster places partitions itself: name no nodes');
+    if (!mayAdd(count - partitions.length)) throw tooManyPartitions(client);
     const declared = streamArguments(client.topics.settings(name), topic.declared, topic.isOfKafka);
     if (!isTrial) await addPartitions(client, name, partitions.length, count, declared);
   };
-  const answers = topics.map(async (wanted) => {
+  const answers = client.turns.map(topics, (wanted) => {
     const { name } = wanted;
     return enlarge(wanted).then(
       () => ({ name, ...accepted }),
       (error: unknown) => ({ name, ...refusal(error) }),
     );
   });
-  return { pause: noPause, topics: await Promise.all(answers) };
+  return { pause: noPause, topics: await answers };
 };

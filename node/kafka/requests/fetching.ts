@@ -21,6 +21,7 @@ import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import type { fetchRecords } from '../messages/records.ts';
 import type { ValueOf } from '../wire/types.ts';
+import { mapTopics } from './lists.ts';
 
 type Request = ValueOf<(typeof fetchRecords)['request']>;
 type Answer = ValueOf<(typeof fetchRecords)['answer']>;
@@ -65,8 +66,22 @@ class Fetching {
   }
 
   async run(): Promise<Answer['topics']> {
-    const topics = this.#request.topics.map(({ name, partitions }) => {
-      const topic = this.#client.topics.find(name, 'read');
+    const stopListening = this.#client.onGone(() => {
+      this.#isOver = true;
+      this.#giveUp();
+    });
+    try {
+      const topics = await this.#findPartitions();
+      for (const wanted of this.#wanted) if (!this.#isOver && this.#bytes < this.#bytesMax) await this.#read(wanted);
+      if (!this.#isEnough) await this.#wait();
+      return topics.map(({ name, topic, partitions }) => ({ name, partitions: this.#answersOf(topic, partitions) }));
+    } finally {
+      stopListening();
+    }
+  }
+
+  #findPartitions() {
+    return mapTopics(this.#client, this.#request.topics, 'read', ({ name, partitions }, topic) => {
       return {
         name,
         topic,
@@ -89,17 +104,6 @@ class Fetching {
         }),
       };
     });
-    const stopListening = this.#client.onGone(() => {
-      this.#isOver = true;
-      this.#giveUp();
-    });
-    try {
-      for (const wanted of this.#wanted) if (!this.#isOver && this.#bytes < this.#bytesMax) await this.#read(wanted);
-      if (!this.#isEnough) await this.#wait();
-    } finally {
-      stopListening();
-    }
-    return topics.map(({ name, topic, partitions }) => ({ name, partitions: this.#answersOf(topic, partitions) }));
   }
 
   #answersOf(topic: Topic | BrokerError, asked: readonly (Wanted | Pick<Wanted, 'answer'>)[]): PartitionAnswer[] {

@@ -2,7 +2,7 @@
 
 import type { GroupOutcome } from '../../broker/topics/groups-api.ts';
 import { BrokerError } from '../../errors.ts';
-import type { HandlerOf, KafkaClient } from '../client.ts';
+import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
 import type { Found } from '../groups/coordinator.ts';
 import { noPause, operationsUnknown } from '../messages/api.ts';
@@ -20,6 +20,7 @@ import type {
   syncGroup,
 } from '../messages/groups.ts';
 import { brokersFor } from './brokers.ts';
+import { mapTopics } from './lists.ts';
 
 const noteLengthMax = 4096;
 const ofTransactions = 1;
@@ -42,20 +43,30 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (clien
       return { ...nowhere, error: ErrorCode.transactionalIdAuthorizationFailed, message: noTransactions };
     const refused = client.topics.groupRefusal(name);
     if (refused !== null) return { ...nowhere, error: ErrorCode.groupAuthorizationFailed, message: refused.detail };
-    for (let waited = 0; waited < electionMilliseconds; waited += lookMilliseconds) {
-      const node = await client.coordinator.coordinatorOf(client.vhost, name);
-      if (node === 'no-room') return { ...nowhere, error: ErrorCode.policyViolation, message: noRoom };
-      const broker = brokersFor(client).find((one) => one.node === node);
-      if (broker !== undefined) return { key: name, ...broker, error: ErrorCode.none, message: null };
-      await new Promise<void>((resolve) => void client.after(lookMilliseconds, resolve));
-    }
+    const node = await client.coordinator.coordinatorOf(client.vhost, name);
+    if (node === 'no-room') return { ...nowhere, error: ErrorCode.policyViolation, message: noRoom };
+    const broker = brokersFor(client).find((one) => one.node === node);
+    if (broker !== undefined) return { key: name, ...broker, error: ErrorCode.none, message: null };
     return {
       ...nowhere,
       error: ErrorCode.coordinatorNotAvailable,
       message: 'no node coordinates the group at the moment',
     };
   };
-  const coordinators = await Promise.all((version < 4 ? [key] : keys).map(find));
+  const names = version < 4 ? [key] : keys;
+  let coordinators = await client.turns.map(names, find);
+  const isMissing = ({ error }: { readonly error: ErrorCode }) => error === ErrorCode.coordinatorNotAvailable;
+  // One group stands for all that wait, so that a long list is not searched again and again.
+  const missing = coordinators.find(isMissing);
+  if (missing !== undefined) {
+    for (
+      let waited = 0;
+      waited < electionMilliseconds && isMissing(await find(missing.key));
+      waited += lookMilliseconds
+    )
+      await new Promise<void>((resolve) => void client.after(lookMilliseconds, resolve));
+    coordinators = await client.turns.map(names, find);
+  }
   const [first] = coordinators;
   const { error = 0, message = null, node = -1, host = '', port = -1 } = first ?? {};
   return { pause: noPause, error, message, node, host, port, coordinators };
@@ -63,6 +74,11 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (clien
 
 export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, request, version) => {
   const { group: name, member, instance, session, rebalance, protocolType, protocols } = request;
+  const { groupProtocolsMax: max } = client.options;
+  if (protocols.length > max)
+    throw new EndConnection(
+      `a member with more than ${max} protocols: offer fewer, or raise kafka.group.protocols.max`,
+    );
   const answer = (joined: {
     readonly error: ErrorCode;
     readonly protocol?: string | null;
@@ -113,15 +129,19 @@ export const answerLeaveGroup: HandlerOf<typeof leaveGroup> = async (client, req
 
 export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = async (client, request) => {
   const { group: name, generation, topics } = request;
+  // Other requests must not change the group between the check of the member and its commit.
+  const named = await mapTopics(client, topics, 'read', (_, topic) =>
+    topic instanceof BrokerError ? codeOf(topic) : topic,
+  );
   const found = await groupFor(client, name);
   const problem = typeof found === 'number' ? found : found.group.commitProblem(request, generation);
   const offsets: [number, number, string][] = [];
-  const answers = topics.map((asked) => {
-    const topic = client.topics.find(asked.name, 'read');
+  const answers = topics.map((asked, at) => {
+    const topic = named[at]!;
     const partitions = asked.partitions.map(({ partition, offset, note }) => {
-      const place = topic instanceof BrokerError ? undefined : topic.partitions[partition];
+      const place = typeof topic === 'number' ? undefined : topic.partitions[partition];
       let error: ErrorCode = problem;
-      if (topic instanceof BrokerError) error = codeOf(topic);
+      if (typeof topic === 'number') error = topic;
       else if (place === undefined || offset < 0) error = ErrorCode.unknownTopicOrPartition;
       else if (!Number.isSafeInteger(offset)) error = ErrorCode.offsetOutOfRange;
       else if ((note ?? '').length > noteLengthMax) error = ErrorCode.offsetMetadataTooLarge;
@@ -165,8 +185,7 @@ export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, r
       return {
         group: name,
         error,
-        topics: topics.map((asked) => {
-          const topic = client.topics.find(asked.name, 'see');
+        topics: await mapTopics(client, topics, 'see', (asked, topic) => {
           const places = topic instanceof BrokerError ? [] : topic.partitions;
           return {
             name: asked.name,
@@ -184,7 +203,7 @@ export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, r
     return { group: name, error, topics: Array.from(all, ([topic, partitions]) => ({ name: topic, partitions })) };
   };
   const groups = version < 8 ? [{ group: request.group, topics: request.topics }] : request.groups;
-  const answers = await Promise.all(groups.map(({ group, topics }) => fetchOf(group, topics)));
+  const answers = await client.turns.map(groups, ({ group, topics }) => fetchOf(group, topics));
   return {
     pause: noPause,
     topics: answers[0]?.topics ?? [],
@@ -194,7 +213,7 @@ export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, r
 };
 
 export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (client, { groups }) => {
-  const described = groups.map(async (name) => {
+  const described = client.turns.map(groups, async (name) => {
     const found = await groupFor(client, name);
     const head = { group: name, operations: operationsUnknown };
     if (typeof found === 'number')
@@ -204,23 +223,24 @@ export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (cli
     const members = found.group.members();
     return { ...head, error: ErrorCode.none, phase: isMissing ? 'Dead' : phase, protocolType, protocol, members };
   });
-  return { pause: noPause, groups: await Promise.all(described) };
+  return { pause: noPause, groups: await described };
 };
 
 export const answerListGroups: HandlerOf<typeof listGroups> = async (client, { phases }) => {
   const groups: { group: string; protocolType: string; phase: string }[] = [];
+  const wanted = new Set(phases);
   for (const name of client.coordinator.names(client.vhost)) {
     if (!client.topics.seesGroup(name)) continue;
     const found = await groupFor(client, name);
     if (typeof found === 'number') continue;
     const { phase, protocolType } = found.group;
-    if (phases.length === 0 || phases.includes(phase)) groups.push({ group: name, protocolType, phase });
+    if (phases.length === 0 || wanted.has(phase)) groups.push({ group: name, protocolType, phase });
   }
   return { pause: noPause, error: ErrorCode.none, groups };
 };
 
 export const answerDeleteGroups: HandlerOf<typeof deleteGroups> = async (client, { groups }) => {
-  const removed = groups.map(async (name) => {
+  const removed = client.turns.map(groups, async (name) => {
     const found = await groupFor(client, name, true);
     if (typeof found === 'number') return { group: name, error: found };
     if (found.group.phase !== 'Empty') return { group: name, error: ErrorCode.nonEmptyGroup };
@@ -229,19 +249,18 @@ export const answerDeleteGroups: HandlerOf<typeof deleteGroups> = async (client,
     if (error === ErrorCode.none) client.topics.groupDeleted(name);
     return { group: name, error };
   });
-  return { pause: noPause, groups: await Promise.all(removed) };
+  return { pause: noPause, groups: await removed };
 };
 
 export const answerOffsetDelete: HandlerOf<typeof offsetDelete> = async (client, { group: name, topics }) => {
-  const found = await groupFor(client, name, true);
-  const places = topics.map((asked) => {
-    const topic = client.topics.find(asked.name, 'read');
+  const places = await mapTopics(client, topics, 'read', (asked, topic) => {
     return asked.partitions.map((partition) => {
       const place = topic instanceof BrokerError ? undefined : topic.partitions[partition];
       return { partition, uid: place?.uid };
     });
   });
-  const streams = places.flat().flatMap(({ uid }) => (uid === undefined ? [] : [uid]));
+  const found = await groupFor(client, name, true);
+  const streams = [...new Set(places.flat().flatMap(({ uid }) => (uid === undefined ? [] : [uid])))];
   let error: ErrorCode = typeof found === 'number' ? found : ErrorCode.none;
   if (typeof found !== 'number')
     error =

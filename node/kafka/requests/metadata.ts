@@ -7,27 +7,29 @@ import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause, operationsUnknown } from '../messages/api.ts';
 import { type describeCluster, type metadata, ofBrokers } from '../messages/connecting.ts';
 import { type Broker, brokersFor, leaderAmong } from './brokers.ts';
-import { createTopic, isTopicName } from './creating.ts';
+import { createTopic, isTopicName, limitPartitions } from './creating.ts';
 
 export const answerMetadata: HandlerOf<typeof metadata> = async (client, request, version) => {
   const { topics, options } = client;
   // An empty list means all topics in version 0, and none in later ones.
   const isForAll = request.topics === null || (version === 0 && request.topics.length === 0);
-  const names = isForAll ? [] : request.topics!.map(({ name }) => name);
   const mayCreate = request.mayCreate && options.createsTopics;
-  const found = isForAll
-    ? topics.all()
-    : await Promise.all(
-        names.map(async (name) => {
-          const topic = topics.find(name, 'see');
-          if (!mayCreate || !(topic instanceof BrokerError) || topic.code !== 'not-found') return topic;
-          if (!isTopicName(name)) return 'invalid';
-          await createTopic(client, name, options.partitions, {}).catch((error: unknown) => {
-            if (!(error instanceof BrokerError)) throw error;
-          });
-          return topics.find(name, 'see');
-        }),
-      );
+  const mayAdd = limitPartitions(client);
+  const find = async (name: string): Promise<Topic | ErrorCode> => {
+    let topic = topics.find(name, 'see');
+    if (mayCreate && topic instanceof BrokerError && topic.code === 'not-found') {
+      if (!isTopicName(name)) return ErrorCode.invalidTopic;
+      // The client asks again, and that request creates the topic.
+      if (!mayAdd(Math.min(options.partitions, options.requestPartitionsMax))) return ErrorCode.leaderNotAvailable;
+      await createTopic(client, name, options.partitions, {}).catch((error: unknown) => {
+        if (!(error instanceof BrokerError)) throw error;
+      });
+      topic = topics.find(name, 'see');
+    }
+    return topic instanceof BrokerError ? codeOf(topic) : topic;
+  };
+  const names = isForAll ? [] : request.topics!.map(({ name }) => name);
+  const found = isForAll ? topics.all() : await client.turns.map(names, find);
   const brokers = brokersFor(client);
   return {
     pause: noPause,
@@ -35,9 +37,7 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
     clusterId: topics.clusterId,
     controller: brokers[0]!.node,
     topics: found.map((topic, at) =>
-      topic instanceof BrokerError || topic === 'invalid'
-        ? missing(names[at]!, topic === 'invalid' ? ErrorCode.invalidTopic : codeOf(topic))
-        : describe(topic, brokers, topics.node),
+      typeof topic === 'number' ? missing(names[at]!, topic) : describe(topic, brokers, topics.node),
     ),
     operations: operationsUnknown,
   };

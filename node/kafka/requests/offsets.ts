@@ -16,6 +16,7 @@ import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import type { deleteRecords, listOffsets } from '../messages/records.ts';
+import { mapTopics } from './lists.ts';
 
 /** Times that stand for a place. */
 const Place = { next: -1, first: -2, latestRecord: -3 } as const;
@@ -39,8 +40,7 @@ export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, {
     }
     return asked;
   };
-  const answers = topics.map(async ({ name, partitions }) => {
-    const topic = client.topics.find(name, 'see');
+  const answers = mapTopics(client, topics, 'see', async ({ name, partitions }, topic) => {
     const found = partitions.map(async ({ partition, time }) => {
       const answer = (error: ErrorCode, { offset, time: at }: Found) => ({
         partition,
@@ -58,7 +58,7 @@ export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, {
     });
     return { name, partitions: await Promise.all(found) };
   });
-  return { pause: noPause, topics: await Promise.all(answers) };
+  return { pause: noPause, topics: await answers };
 };
 
 export const answerDeleteRecords: HandlerOf<typeof deleteRecords> = async (client, { topics }) => {
@@ -72,8 +72,7 @@ export const answerDeleteRecords: HandlerOf<typeof deleteRecords> = async (clien
     if (!isDone) return { first: -1, error: ErrorCode.requestTimedOut };
     return { first: Math.max(end, state.first), error: ErrorCode.none };
   };
-  const answers = topics.map(async ({ name, partitions }) => {
-    const topic = client.topics.find(name, 'configure');
+  const answers = mapTopics(client, topics, 'configure', async ({ name, partitions }, topic) => {
     const removed = partitions.map(async ({ partition, offset }) => {
       if (topic instanceof BrokerError) return { partition, first: -1, error: codeOf(topic) };
       const place = topic.partitions[partition];
@@ -82,7 +81,7 @@ export const answerDeleteRecords: HandlerOf<typeof deleteRecords> = async (clien
     });
     return { name, partitions: await Promise.all(removed) };
   });
-  return { pause: noPause, topics: await Promise.all(answers) };
+  return { pause: noPause, topics: await answers };
 };
 
 const stateOf = (client: KafkaClient, place: TopicPartition): Promise<PartitionState | null> =>
@@ -99,9 +98,10 @@ async function find(client: KafkaClient, place: TopicPartition, time: number): P
     const answer = await read(client, place, state.next - 1);
     if (isLost(answer)) return { offset: answer.lostFrom, time: -1 };
     let latest = none;
-    for (const record of answer ?? [])
+    await client.turns.map(answer ?? [], (record) => {
       for (const found of timesOf(client, record, time))
         if (found.offset >= state.first && found.time >= latest.time) latest = found;
+    });
     return latest;
   }
   return findTime(client, place, time, state.first);
@@ -114,6 +114,10 @@ async function find(client: KafkaClient, place: TopicPartition, time: number): P
 async function findTime(client: KafkaClient, place: TopicPartition, time: number, kept: number): Promise<Found> {
   let first: Found | null = null;
   let searched = 0;
+  const firstIn = (record: TopicRecord): Found | null => {
+    for (const found of timesOf(client, record, time)) if (found.time >= time && found.offset >= kept) return found;
+    return null;
+  };
   for (let from: number | { readonly time: number } = { time }; ; ) {
     const records = await read(client, place, from);
     // A client that begins there hears of the loss.
@@ -121,7 +125,8 @@ async function findTime(client: KafkaClient, place: TopicPartition, time: number
     if (records === null || records.length === 0) return none;
     first ??= { offset: Math.max(kept, records[0]!.offset), time: records[0]!.time };
     for (const record of records) {
-      for (const found of timesOf(client, record, time)) if (found.time >= time && found.offset >= kept) return found;
+      const found = await client.turns.run(() => firstIn(record));
+      if (found !== null) return found;
       searched += record.message.bodyEnd - record.message.propertiesStart;
     }
     if (searched > searchedBytesMax) return first;

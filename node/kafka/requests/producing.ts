@@ -8,6 +8,7 @@ import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import { type initProducerId, type produce, produceSince } from '../messages/records.ts';
 import type { Refusal } from '../refusals.ts';
+import { mapTopics } from './lists.ts';
 
 /** As for messages of all protocols: larger ones do not fit into the log. */
 const batchBytesMax = 16 * 1024 * 1024 - 1024;
@@ -75,25 +76,22 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
         : acks < -1 || acks > 1
           ? { error: ErrorCode.invalidRequiredAcks, message: `acks must be all, 0 or 1, and not ${acks}` }
           : null;
-  const answers = await Promise.all(
-    topics.map(async ({ name, partitions }) => {
-      const topic = client.topics.find(name, 'write');
-      const stored = partitions.map(async ({ partition, records }) => {
-        const outcome = refusal ?? (await store(client, topic, partition, records));
-        const isStored = 'offset' in outcome;
-        return {
-          partition,
-          error: isStored ? ErrorCode.none : outcome.error,
-          offset: isStored ? outcome.offset : -1,
-          appendTime: -1,
-          first: -1,
-          recordErrors: [],
-          message: isStored ? null : outcome.message,
-        };
-      });
-      return { name, partitions: await Promise.all(stored) };
-    }),
-  );
+  const answers = await mapTopics(client, topics, 'write', async ({ name, partitions }, topic) => {
+    const stored = client.turns.map(partitions, async ({ partition, records }) => {
+      const outcome = refusal ?? (await store(client, topic, partition, records));
+      const isStored = 'offset' in outcome;
+      return {
+        partition,
+        error: isStored ? ErrorCode.none : outcome.error,
+        offset: isStored ? outcome.offset : -1,
+        appendTime: -1,
+        first: -1,
+        recordErrors: [],
+        message: isStored ? null : outcome.message,
+      };
+    });
+    return { name, partitions: await stored };
+  });
   // The session pauses as long: that slows clients that ignore the field.
   if (acks !== 0) return { topics: answers, pause: client.topics.waitMilliseconds };
   // The client hears nothing else, so the end of its connection must tell it.
@@ -117,10 +115,8 @@ function store(
   if (records.length > batchBytesMax)
     return { error: ErrorCode.messageTooLarge, message: `a batch may have ${batchBytesMax} bytes at most` };
   const needsKeys = client.topics.settings(topic.name)['cleanup.policy']?.includes('compact') === true;
-  return client.turns.run<Refusal | { readonly offset: number }>(() => {
-    const problem = batchProblem(records, client.options, needsKeys);
-    return problem === null ? append(client, partition, records) : problems[problem];
-  });
+  const problem = batchProblem(records, client.options, needsKeys);
+  return problem === null ? append(client, partition, records) : problems[problem];
 }
 
 const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffer) =>

@@ -6,18 +6,18 @@ import { VarintReader } from '../../records/varints.ts';
 /** The client's bytes are not the request that they claim to be. */
 export class Malformed extends Error {}
 
-/** Elements of all lists of a request together: each costs many times its bytes as an object. */
-const elementsMax = 200_000;
-
 export class MessageReader {
   readonly version: number;
   /** Set once the head of the request has named its version. */
   isFlexible = false;
   readonly #bytes: Buffer;
   #at: number;
-  #elements = 0;
+  readonly #itemsMax: number;
+  #items = 0;
 
-  constructor(bytes: Buffer, at: number, version: number) {
+  /** `itemsMax`: elements of all lists and tagged fields together. Each costs many times its bytes as an object. */
+  constructor(bytes: Buffer, at: number, version: number, itemsMax = 200_000) {
+    this.#itemsMax = itemsMax;
     this.#bytes = bytes;
     this.#at = at;
     this.version = version;
@@ -42,19 +42,29 @@ export class MessageReader {
 
   /** A view of the next bytes; null for the length of null. `hasShortLength`: 16 bits instead of 32, as texts have. */
   sized(hasShortLength: boolean): Buffer | null {
-    const length = this.isFlexible ? this.#varint() - 1 : hasShortLength ? this.int16() : this.int32();
+    const length = this.#length(hasShortLength);
+    return length === -1 ? null : this.fixed(length);
+  }
+
+  text(): string | null {
+    const length = this.#length(true);
     if (length === -1) return null;
+    const at = this.#step(length);
+    return this.#bytes.toString('utf8', at, at + length);
+  }
+
+  /** A view of the next bytes. */
+  fixed(length: number): Buffer {
     const at = this.#step(length);
     return this.#bytes.subarray(at, at + length);
   }
 
   /** The number of elements that follow; −1 for null. */
   count(): number {
-    const count = this.isFlexible ? this.#varint() - 1 : this.int32();
+    const count = this.#length(false);
     // Each element takes a byte at least.
     if (count < -1 || count > this.#bytes.length - this.#at) throw new Malformed('a list is longer than the request');
-    this.#elements += Math.max(0, count);
-    if (this.#elements > elementsMax) throw new Malformed(`more than ${elementsMax} elements`);
+    this.#countItems(Math.max(0, count));
     return count;
   }
 
@@ -62,9 +72,22 @@ export class MessageReader {
   tags(): void {
     if (!this.isFlexible) return;
     for (let left = this.#varint(); left > 0; left--) {
+      this.#countItems(1);
       this.#varint();
       this.#step(this.#varint());
     }
+  }
+
+  #length(isShort: boolean): number {
+    return this.isFlexible ? this.#varint() - 1 : isShort ? this.int16() : this.int32();
+  }
+
+  #countItems(count: number): void {
+    this.#items += count;
+    if (this.#items > this.#itemsMax)
+      throw new Malformed(
+        `its lists have more than ${this.#itemsMax} entries: send fewer, or raise kafka.request.items.max`,
+      );
   }
 
   #varint(): number {

@@ -13,7 +13,14 @@ import type { MessageWriter } from './writer.ts';
 export interface Type<T> {
   read(reader: MessageReader): T;
   write(writer: MessageWriter, value: T): void;
+  /** What the type consists of, for code that walks through a message. Absent: a single value. */
+  readonly shape?: Shape | undefined;
 }
+export type Shape =
+  | { readonly kind: 'struct'; readonly fields: readonly (readonly [name: string, type: Type<unknown>])[] }
+  | { readonly kind: 'array'; readonly element: Type<unknown> }
+  | { readonly kind: 'present'; readonly type: Type<unknown> }
+  | { readonly kind: 'between'; readonly from: number; readonly to: number; readonly type: Type<unknown> };
 /** The values of a type. */
 export type ValueOf<D> = D extends Type<infer T> ? T : never;
 
@@ -38,12 +45,7 @@ export const boolean: Type<boolean> = {
 };
 /** 16 bytes; all 0: none. */
 export const uuid: Type<Buffer> = {
-  read: (reader) => {
-    const bytes = Buffer.alloc(16);
-    bytes.writeBigInt64BE(reader.int64(), 0);
-    bytes.writeBigInt64BE(reader.int64(), 8);
-    return bytes;
-  },
+  read: (reader) => reader.fixed(16),
   write: (writer, value) => writer.bytes(value),
 };
 export const noUuid = Buffer.alloc(16);
@@ -64,13 +66,17 @@ export const textBytesMax = 2 ** 15 - 1;
 /** A longer text is refused in requests, so that every name can be told to every client. In answers it is cut: an error may quote a name. */
 export const nullableText: Type<string | null> = {
   read: (reader) => {
-    const value = shortBytes.read(reader)?.toString('utf8') ?? null;
+    const value = reader.text();
     // Bytes that are no UTF-8 have become three each.
-    if (value !== null && Buffer.byteLength(value) > textBytesMax)
+    if (value !== null && 3 * value.length > textBytesMax && Buffer.byteLength(value) > textBytesMax)
       throw new Malformed(`a text has more than ${textBytesMax} bytes`);
     return value;
   },
-  write: (writer, value) => shortBytes.write(writer, value === null ? null : cutText(value, textBytesMax)),
+  write: (writer, value) => {
+    const bytes = value === null ? 0 : Buffer.byteLength(value);
+    if (value !== null && bytes <= textBytesMax) writer.text(value, bytes);
+    else shortBytes.write(writer, value === null ? null : cutText(value, textBytesMax));
+  },
 };
 
 /** Refuses null in requests. */
@@ -81,6 +87,7 @@ const present = <T>(type: Type<T | null>): Type<T> => ({
     return value;
   },
   write: (writer, value) => type.write(writer, value),
+  shape: { kind: 'present', type },
 });
 export const bytes: Type<Buffer> = present(nullableBytes);
 export const text: Type<string> = present(nullableText);
@@ -106,6 +113,7 @@ export const nullableArray = <T>(type: Type<T>): Type<readonly T[] | null> => ({
     writer.length(values === null ? -1 : values.length);
     for (const value of values ?? []) type.write(writer, value);
   },
+  shape: { kind: 'array', element: type },
 });
 export const array = <T>(type: Type<T>): Type<readonly T[]> => present(nullableArray(type));
 
@@ -115,6 +123,7 @@ export const between = <T>(from: number, to: number, type: Type<T>, substitute: 
   write: (writer, value) => {
     if (writer.version >= from && writer.version <= to) type.write(writer, value);
   },
+  shape: { kind: 'between', from, to, type },
 });
 export const since = <T>(from: number, type: Type<T>, substitute: T): Type<T> =>
   between(from, Number.POSITIVE_INFINITY, type, substitute);
@@ -137,5 +146,6 @@ export function struct<const F extends { readonly [name: string]: unknown }>(fie
       for (const [name, type] of entries) type.write(writer, value[name] as never);
       writer.tags();
     },
+    shape: { kind: 'struct', fields: entries },
   };
 }

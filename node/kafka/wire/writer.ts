@@ -49,6 +49,13 @@ export class MessageWriter {
     this.#buffer.set(value, at);
   }
 
+  /** `bytes`: of the text in UTF-8. */
+  text(value: string, bytes: number): void {
+    this.length(bytes, true);
+    const at = this.#room(bytes);
+    this.#buffer.write(value, at, bytes);
+  }
+
   /** Adds a piece without copying it: it must never change. */
   piece(value: Buffer): void {
     this.#close();

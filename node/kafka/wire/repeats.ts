@@ -1,0 +1,45 @@
+// Lists of requests that are read without their repeats. A few bytes name a topic or a group, and each repeat would cost its whole answer again. PURE.
+
+import type { Type } from './types.ts';
+
+const filtered = <List extends readonly unknown[] | null>(
+  list: Type<List>,
+  filter: (entries: readonly NonNullable<List>[number][]) => unknown,
+): Type<List> => ({
+  ...list,
+  read: (reader) => {
+    const entries = list.read(reader);
+    return entries === null ? entries : (filter(entries) as List);
+  },
+});
+
+/** Returns false if the set had the key already. */
+const addNew = <Key>(seen: Set<Key>, key: Key): boolean => seen.size < seen.add(key).size;
+
+/** Keeps the first entry of each key. */
+export const distinct = <List extends readonly unknown[] | null>(
+  list: Type<List>,
+  keyOf: (entry: NonNullable<List>[number]) => unknown = (entry) => entry,
+): Type<List> =>
+  filtered(list, (entries) => {
+    const seen = new Set<unknown>();
+    return entries.filter((entry) => addNew(seen, keyOf(entry)));
+  });
+
+interface AskedTopic {
+  readonly name: string;
+  readonly partitions: readonly (number | { readonly partition: number })[];
+}
+
+/** Keeps the first entry of each partition. A topic may come again with other partitions: Java orders a Fetch by partitions. */
+export const distinctPartitions = <List extends readonly AskedTopic[] | null>(list: Type<List>): Type<List> =>
+  filtered(list, (topics: readonly AskedTopic[]) => {
+    const seenOf = new Map<string, Set<number>>();
+    return topics.flatMap(({ name, partitions: asked }) => {
+      const isRepeat = seenOf.has(name);
+      const seen = seenOf.get(name) ?? new Set<number>();
+      seenOf.set(name, seen);
+      const partitions = asked.filter((one) => addNew(seen, typeof one === 'number' ? one : one.partition));
+      return isRepeat && partitions.length === 0 ? [] : { name, partitions };
+    });
+  });
