@@ -137,8 +137,8 @@ export class StoredRecords {
   readonly #hasGaps: boolean;
 
   /** `head`: the batch's bytes from `start` on; `body`: those after the head. */
-  constructor(head: Buffer, start: number, body: Buffer, bytesMax: number) {
-    const bytes = unpack(codecOf(head, start), body, bytesMax);
+  constructor(head: Buffer, start: number, body: Buffer, bytesMax: number, unpackBy = unpack) {
+    const bytes = unpackBy(codecOf(head, start), body, bytesMax);
     this.isDamaged = typeof bytes === 'string';
     this.scan = new RecordScan(typeof bytes === 'string' ? body : bytes);
     this.#left = recordsIn(head, start);

@@ -14,8 +14,9 @@ import { type BatchLimits, StoredRecords } from '../../records/batch.ts';
 import { messageOf, problemHeader } from '../../records/mapping.ts';
 import { type RecordScan, readHeaders } from '../../records/record-scan.ts';
 import type { Int64 } from '../../records/varints.ts';
+import { unpackShared } from './unpacked-batches.ts';
 
-/** A slice ends when its records have this many bytes, or this many records and headers. */
+/** A slice has this many bytes at most, unless it is one record. It also ends at this many records and headers. */
 const sliceBytesMax = 1024 * 1024;
 const sliceItemsMax = 10_000;
 
@@ -33,32 +34,48 @@ export type Slices = Generator<StreamPiece, StreamPiece>;
 /** `from`: where the reader has asked to begin. */
 export function* singles(piece: StreamPiece, from: StreamStart, terms: SinglesTerms): Slices {
   if (!piece.records.some(({ message }) => isRecordBatch(message))) return piece;
-  let records: StreamRecord[] = [];
-  let next = typeof from === 'number' ? from : 0;
-  let [bytes, items] = [0, 0];
+  let slice: Slice = { records: [], next: typeof from === 'number' ? from : 0, bytes: 0, items: 0 };
   for (const record of piece.records) {
-    const { offset, time, message } = record;
-    if (!isRecordBatch(message)) {
-      if (offset >= next) records.push(record);
+    if (!isRecordBatch(record.message)) {
+      if (record.offset >= slice.next) slice.records.push(record);
       continue;
     }
-    const body = bodyOf(message);
-    const stored = new StoredRecords(message.payload, message.propertiesStart, body, terms.limits.unpackedBytesMax);
-    for (const { scan } = stored; stored.next(); ) {
-      if (offset + stored.place < next) continue;
-      if (bytes >= sliceBytesMax || items >= sliceItemsMax) {
-        yield { records, next: offset + stored.place };
-        [records, bytes, items] = [[], 0, 0];
-      }
-      records.push({ offset: offset + stored.place, time, message: single(scan, stored.time, terms) });
-      next = offset + stored.place + 1;
-      bytes += scan.bytes;
-      items += 1 + Math.max(0, scan.headerCount);
+    const body = bodyOf(record.message);
+    while (!fill(slice, record, body, terms)) {
+      yield { records: slice.records, next: slice.next };
+      slice = { records: [], next: slice.next, bytes: 0, items: 0 };
     }
-    if (stored.isDamaged)
-      records.push({ offset: Math.max(offset, next), time, message: unreadable(terms.queue, body) });
   }
-  return { records, next: piece.next };
+  return { records: slice.records, next: piece.next };
+}
+
+interface Slice {
+  readonly records: StreamRecord[];
+  /** Records before this offset are not wanted, or are in a slice already. */
+  next: number;
+  bytes: number;
+  items: number;
+}
+
+/** Adds records of a batch. False: the slice is full before the batch's end. The unpacked batch is not kept, because a reader may wait for long. */
+function fill(slice: Slice, { offset, time, message }: StreamRecord, body: Buffer, terms: SinglesTerms): boolean {
+  const { payload, propertiesStart } = message;
+  const stored = new StoredRecords(payload, propertiesStart, body, terms.limits.unpackedBytesMax, unpackShared);
+  for (const { scan } = stored; stored.next(); ) {
+    const own = offset + stored.place;
+    if (own < slice.next) continue;
+    if (slice.items >= sliceItemsMax || (slice.items > 0 && slice.bytes + scan.bytes > sliceBytesMax)) {
+      slice.next = own;
+      return false;
+    }
+    slice.records.push({ offset: own, time, message: single(scan, stored.time, terms) });
+    slice.next = own + 1;
+    slice.bytes += scan.bytes;
+    slice.items += 1 + Math.max(0, scan.headerCount);
+  }
+  if (stored.isDamaged)
+    slice.records.push({ offset: Math.max(offset, slice.next), time, message: unreadable(terms.queue, body) });
+  return true;
 }
 
 /** Only earlier releases have stored records with too many headers, or damaged ones. */
