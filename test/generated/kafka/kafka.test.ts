@@ -1,0 +1,135 @@
+// Generated requests for every operation and version of Kafka's door: with boundary values, damaged, and with long lists.
+
+import { gzipSync } from 'node:zlib';
+import { expect, it } from 'vitest';
+import { openConnection } from '../../../chaos/client.ts';
+import type { Api } from '../../../node/kafka/messages/api.ts';
+import { defaultSettings } from '../../../node/settings/index.ts';
+import { rawBatch, rawRecord } from '../../support/batches.ts';
+import { type KafkaSpeaker, requestOf } from '../../support/kafka-world.ts';
+import { testSeed } from '../../support/seed.ts';
+import { afterwards } from '../afterwards.ts';
+import { useBench } from '../bench.ts';
+import { Dice, show } from '../dice.ts';
+import { type Call, type Caller, call, connect, type Outcome } from './caller.ts';
+import { apis, generate, listsOf, type Scale, scaledPrefix, type Terms, versionsOf } from './requests.ts';
+import { deleteAll, setScene } from './scene.ts';
+
+const oddRounds = 4;
+/** Each round takes one list, so that other seeds take the others. */
+const scaledRounds = 6;
+const widePartitions = 100;
+const bench = useBench({ 'kafka.request.partitions.max': `${widePartitions}` });
+
+/** These wait for records or for other members, as long as the request says. */
+const waiting = /^(Fetch|JoinGroup|SyncGroup|Produce)$/;
+/** These need a group without members. */
+const forEmptyGroups = /Delete/;
+const patienceMilliseconds = 10;
+
+function createCall(name: string, api: Api, terms: Terms): Call & { readonly describe: () => string } {
+  const { dice, version, oddness } = terms;
+  const value = generate(api.request, name, terms);
+  const whole = requestOf(api, version, value, 1);
+  const text = () => `${name} ${version} ${show(value)}`;
+  if (!dice.chance(oddness)) {
+    const mayWait = oddness > 0 && waiting.test(name);
+    return { api, version, bytes: whole, describe: text, ...(mayWait && { patienceMilliseconds }) };
+  }
+  const bytes = Buffer.from(dice.damage(whole, 4));
+  bytes.writeInt32BE(dice.chance(0.9) ? bytes.length - 4 : Number(dice.boundary(32)));
+  return { api, version, bytes, patienceMilliseconds, isDamaged: true, describe: () => `${text()} as ${show(bytes)}` };
+}
+
+const send = (port: number, caller: Caller, request: ReturnType<typeof createCall>): Promise<Outcome> =>
+  bench().judge(
+    () => `${caller}: ${request.describe()}`,
+    request.bytes.length,
+    async () => call(await connect(port, caller), request),
+  );
+
+it('no request with boundary values or damage harms a node', async () => {
+  const dice = new Dice(testSeed);
+  const accepted = new Map(apis.map(([name]) => [name, 0]));
+  let [oddSent, oddAccepted] = [0, 0];
+  for (const [name, api] of apis) {
+    const known = await setScene(bench(), `topic-${dice.below(3)}`, 2, !forEmptyGroups.test(name));
+    for (const version of versionsOf(api)) {
+      const outcome = await send(known.port, 'guest', createCall(name, api, { dice, known, version, oddness: 0 }));
+      if (outcome === 'accepted') accepted.set(name, accepted.get(name)! + 1);
+    }
+    for (const version of versionsOf(api))
+      for (let round = 0; round < oddRounds; round++, oddSent++) {
+        const caller = dice.chance(0.8) ? 'anonymous' : dice.pick(['rightless', 'rightless', 'unfinished'] as const);
+        const request = createCall(name, api, { dice, known, version, oddness: dice.pick([0.1, 0.2, 0.4]) });
+        if ((await send(known.port, caller, request)) === 'accepted') oddAccepted++;
+      }
+  }
+  // ACLs are always refused, and so is a token without its handshake. A moving coordinator may refuse some more.
+  const neverAccepted = [...accepted].filter(([, count]) => count === 0).map(([name]) => name);
+  expect(neverAccepted.length, `${neverAccepted}`).toBeLessThanOrEqual(5);
+  expect(oddAccepted).toBeGreaterThan(oddSent / 10);
+});
+
+it('no request with a list of the greatest length harms a node', async () => {
+  const dice = new Dice(testSeed);
+  const itemsMax = defaultSettings()['kafka.request.items.max'];
+  const lists = apis.flatMap(([name, api]) =>
+    versionsOf(api).flatMap((version) =>
+      listsOf(api.request, name, version).map((list) => ({ ...list, name, api, version })),
+    ),
+  );
+  const paths = [...new Set(lists.map(({ path }) => path))];
+  let answered = 0;
+  for (let round = 0; round < scaledRounds; round++) {
+    const path = paths.splice(dice.below(paths.length), 1)[0]!;
+    const { name, api, version, items } = dice.pick(lists.filter((list) => list.path === path));
+    const known = await setScene(bench(), `${scaledPrefix}wide`, widePartitions, !forEmptyGroups.test(name));
+    const names = dice.pick(['distinct', 'distinct', 'repeated', 'repeated', 'long'] as const);
+    const scale: Scale = { path, names, count: names === 'long' ? 100 : Math.floor((itemsMax - 10) / items) };
+    const request = createCall(name, api, { dice, known, version, oddness: 0, scale });
+    // Some clients leave in the middle of their request.
+    if (dice.chance(0.3)) await send(known.port, 'guest', { ...request, patienceMilliseconds });
+    if ((await send(known.port, dice.chance(0.8) ? 'guest' : 'rightless', request)) !== 'ended') answered++;
+  }
+  expect(answered).toBeGreaterThan(scaledRounds / 2);
+  await deleteAll(bench(), scaledPrefix);
+});
+
+it('readers by AMQP that wait within a large batch do not each hold it', async () => {
+  const value = 'v'.repeat(100_000);
+  const records = Buffer.concat(Array.from({ length: 300 }, (_, place) => rawRecord({ place, value })));
+  const batch = rawBatch(gzipSync(records, { level: 1 }), 300, { codec: 'gzip' });
+  await setScene(bench(), `${scaledPrefix}packed`, 1, false, batch);
+  const connection = await openConnection(bench().node.url, 0);
+  const channel = await connection.createChannel();
+  await channel.prefetch(1);
+  const terms = { arguments: { 'x-stream-offset': 'first' } };
+  const read = () => new Promise((resolve) => void channel.consume(`${scaledPrefix}packed-0`, resolve, terms));
+  await bench().judge(
+    () => '20 readers of a batch of 30 MB',
+    0,
+    () => Promise.all(Array.from({ length: 20 }, read)),
+  );
+  await connection.close();
+  await deleteAll(bench(), scaledPrefix);
+});
+
+it('no request harms a node without a majority', async () => {
+  const dice = new Dice(testSeed);
+  const known = await setScene(bench(), 'topic-0', 2, true);
+  const requests = apis.flatMap(([name, api]) =>
+    versionsOf(api).map((version) => createCall(name, api, { dice, known, version, oddness: dice.pick([0, 0.1]) })),
+  );
+  // A node without a majority lets no further client in.
+  const speakers: KafkaSpeaker[] = [];
+  for (const _ of requests) speakers.push(await connect(bench().kafkaPort, 'guest'));
+  const describe = () => `all at once: ${requests.map((request) => request.describe())}`;
+  // The clients stay until the node has given up their changes.
+  const stay = (request: Call, at: number) => call(speakers[at]!, { ...request, patienceMilliseconds: 2_500 });
+  await bench().withoutMajority(async () => {
+    expect(await bench().judge(describe, 0, () => Promise.all(requests.map(stay)))).toContain('refused');
+  });
+});
+
+it('all that the requests have stored can be read through every door, also after a restart', () => afterwards(bench()));

@@ -1,0 +1,190 @@
+// Generates Kafka's requests from the descriptions of their messages. A field gets an ordinary value by its name, or a boundary value by its type.
+
+import { gzipSync } from 'node:zlib';
+import { operations } from '../../../node/kafka/apis.ts';
+import type { Api } from '../../../node/kafka/messages/api.ts';
+import { apiVersions, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
+import { settingsShown } from '../../../node/kafka/requests/settings.ts';
+import * as wire from '../../../node/kafka/wire/types.ts';
+import { rawBatch, rawRecord, sized, unusualBatches, varint, wrongBatches } from '../../support/batches.ts';
+import type { Dice } from '../dice.ts';
+
+export const apis = [
+  ...Object.entries(operations).map(([name, { api }]) => [name, api]),
+  ...Object.entries({ ApiVersions: apiVersions, SaslHandshake: saslHandshake, SaslAuthenticate: saslAuthenticate }),
+] as readonly (readonly [name: string, api: Api])[];
+
+export const versionsOf = ({ versions: [first, last] }: Api): number[] =>
+  Array.from({ length: last - first + 1 }, (_, place) => first + place);
+
+/** What exists in the cluster. */
+export interface Known {
+  readonly topics: readonly string[];
+  readonly group: string;
+  readonly member: string;
+  readonly generation: number;
+}
+
+/** A list that gets `count` entries. Each `long` name has the most bytes that a text may have. */
+export interface Scale {
+  readonly path: string;
+  readonly count: number;
+  readonly names: 'distinct' | 'repeated' | 'long';
+}
+
+export interface Terms {
+  readonly dice: Dice;
+  readonly known: Known;
+  readonly version: number;
+  /** The share of fields with a boundary value. */
+  readonly oddness: number;
+  readonly scale?: Scale;
+}
+
+export const scaledPrefix = 'many-';
+const settingNames = settingsShown({}, null).map(({ name }) => name);
+const headerNames = ['content-type', 'expiration', 'priority', 'timestamp', 'x-death', 'x-delay', 'x-kafka-key', 'CC'];
+
+/** By the end of a field's path; the first match counts. Other fields are 0, false, empty or null. */
+const ordinary: readonly (readonly [path: RegExp, value: (terms: Terms) => unknown])[] = [
+  [/^CreateTopics.topics.name$/, ({ dice }) => `new-${dice.below(4)}`],
+  [/^CreateTopics.topics.(partitions|replicas)$/, () => -1],
+  [/^Create.*\.assignments$/, () => []],
+  [/^JoinGroup.member$/, ({ dice, known, oddness }) => (dice.chance(oddness) ? '' : known.member)],
+  [
+    /\.settings.name$|\.keys$/,
+    ({ dice, oddness }) => (dice.chance(5 * oddness) ? dice.pick(settingNames) : 'retention.ms'),
+  ],
+  [
+    /\.settings.value$/,
+    ({ dice, oddness }) =>
+      dice.chance(3 * oddness) ? dice.pick(['compact', 'true', `${dice.boundary(64)}`]) : '86400000',
+  ],
+  [/\.resources.kind$/, () => 2],
+  [/\.(protocols.name|protocol)$/, () => 'range'],
+  [/\.protocolType$/, () => 'consumer'],
+  [/\.names?$/, ({ dice, known }) => dice.pick(known.topics)],
+  [/\.(groups?|key)$/, ({ known }) => known.group],
+  [/\.member$/, ({ known }) => known.member],
+  [/\.generation$/, ({ known }) => known.generation],
+  [/^JoinGroup.session$/, () => 60_000],
+  [/\.(acks|time)$/, () => -1],
+  [/\.bytesMax$/, () => 1_000_000],
+  [/\.count$/, () => 3],
+  [/\.mayCreate$/, () => true],
+  [/\.records$/, createBatch],
+  [/\.mechanism$/, ({ dice }) => dice.pick(['PLAIN', 'SCRAM-SHA-256'])],
+];
+
+/** `path`: the operation's name, then those of the fields. `place`: that of the entry of the scaled list that the value is in. */
+export function generate(type: wire.Type<unknown>, path: string, terms: Terms, place = -1, mayBeNull = true): unknown {
+  const { dice, version, oddness, scale } = terms;
+  const { shape } = type;
+  if (shape?.kind === 'present') return generate(shape.type, path, terms, place, false);
+  if (shape?.kind === 'between')
+    return generate(
+      shape.type,
+      path,
+      version >= shape.from && version <= shape.to ? terms : { ...terms, oddness: 0 },
+      place,
+    );
+  if (shape?.kind === 'struct')
+    return Object.fromEntries(
+      shape.fields.map(([name, field]) => [name, generate(field, `${path}.${name}`, terms, place)]),
+    );
+  const isOdd = dice.chance(oddness);
+  if (shape?.kind === 'array') {
+    const entry = (at = place) => generate(shape.element, path, terms, at);
+    if (path === scale?.path)
+      return scale.names === 'repeated'
+        ? new Array(scale.count).fill(entry())
+        : Array.from({ length: scale.count }, (_, at) => entry(at));
+    if (isOdd) return mayBeNull && dice.chance(0.3) ? null : dice.some(4, entry);
+    return Array.isArray(ordinaryValue(path, terms)) && !scale?.path.startsWith(path) ? [] : [entry()];
+  }
+  if (isOdd) return boundaryValue(type, dice, mayBeNull);
+  // The first field of an entry names it.
+  if (place >= 0 && /^(\.(name|group|member|partition))?$/.test(path.slice(scale!.path.length))) {
+    if (type !== wire.nullableText) return place;
+    return `${scaledPrefix}${place}`.padEnd(scale!.names === 'long' ? wire.textBytesMax : 0, 'n');
+  }
+  return ordinaryValue(path, terms) ?? emptyValue(type, mayBeNull);
+}
+
+const rules = new Map<string, (typeof ordinary)[number] | undefined>();
+function ordinaryValue(path: string, terms: Terms): unknown {
+  if (!rules.has(path))
+    rules.set(
+      path,
+      ordinary.find(([pattern]) => pattern.test(path)),
+    );
+  return rules.get(path)?.[1](terms);
+}
+
+const nothing = Buffer.alloc(0);
+function emptyValue(type: wire.Type<unknown>, mayBeNull: boolean): unknown {
+  if (type === wire.nullableText) return mayBeNull ? null : '';
+  if (type === wire.uuid) return wire.noUuid;
+  return type === wire.nullableBytes ? nothing : type === wire.id64 ? 0n : 0;
+}
+
+const widths = new Map<unknown, number>([
+  [wire.int8, 8],
+  [wire.int16, 16],
+  [wire.int32, 32],
+  [wire.int64, 64],
+  [wire.id64, 64],
+]);
+
+function boundaryValue(type: wire.Type<unknown>, dice: Dice, mayBeNull: boolean): unknown {
+  const bits = widths.get(type);
+  if (bits !== undefined) return bits === 64 ? dice.boundary(bits) : Number(dice.boundary(bits));
+  if (type === wire.boolean) return dice.chance(0.5);
+  if (type === wire.uuid) return dice.bytes(16);
+  if (mayBeNull && dice.chance(0.2)) return null;
+  if (type === wire.nullableText) return dice.oddText(wire.textBytesMax);
+  if (type === wire.nullableBytes) return dice.bytes(dice.pick([0, 1, 10, 61, 70_000]));
+  throw new Error('a new type of field: give it boundary values here');
+}
+
+const plainBatch = rawBatch(rawRecord({ key: 'key', value: 'value' }), 1);
+
+/** Odd batches have a right checksum, so that their records are looked at. */
+function createBatch({ dice, oddness }: Terms): Buffer {
+  if (oddness === 0) return plainBatch;
+  if (dice.chance(0.15)) return dice.pick(Object.values({ ...unusualBatches, ...wrongBatches }));
+  const text = () => (dice.chance(0.2) ? null : dice.chance(0.3) ? `${dice.boundary(64)}` : dice.oddText(70_000));
+  const records = Array.from({ length: 1 + dice.below(3) }, (_, place) => {
+    const all = dice.some(4, () => [
+      sized(dice.chance(0.5) ? dice.pick(headerNames) : dice.oddText(1000)),
+      sized(text()),
+    ]);
+    const headers = Buffer.concat([varint(all.length), ...all.flat()]);
+    return rawRecord({
+      place,
+      later: dice.chance(oddness) ? dice.boundary(64) : 0,
+      key: text(),
+      value: text(),
+      headers,
+    });
+  });
+  const body = dice.chance(oddness) ? dice.damage(Buffer.concat(records), 0) : Buffer.concat(records);
+  const head = {
+    time: dice.chance(0.3) ? dice.boundary(64) : 1_000,
+    ...(dice.chance(0.2) && { producer: dice.boundary(64) }),
+  };
+  return dice.chance(0.3)
+    ? rawBatch(gzipSync(body), records.length, { ...head, codec: 'gzip' })
+    : rawBatch(body, records.length, head);
+}
+
+/** The lists of a version, each with the number of items that one of its entries has. */
+export function listsOf(type: wire.Type<unknown>, path: string, version: number): { path: string; items: number }[] {
+  const { shape } = type;
+  if (shape === undefined || (shape.kind === 'between' && (version < shape.from || version > shape.to))) return [];
+  if (shape.kind === 'struct')
+    return shape.fields.flatMap(([name, field]) => listsOf(field, `${path}.${name}`, version));
+  if (shape.kind !== 'array') return listsOf(shape.type, path, version);
+  const inner = listsOf(shape.element, path, version);
+  return [{ path, items: 1 + inner.length }, ...inner];
+}

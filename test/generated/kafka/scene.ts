@@ -1,0 +1,77 @@
+// Makes what generated requests of Kafka name: topics with records, and a consumer group with one member and an offset.
+
+import { expect, vi } from 'vitest';
+import { findCoordinator, metadata } from '../../../node/kafka/messages/connecting.ts';
+import { joinGroup, offsetCommit, syncGroup } from '../../../node/kafka/messages/groups.ts';
+import { produce } from '../../../node/kafka/messages/records.ts';
+import { createTopics, deleteTopics } from '../../../node/kafka/messages/topics.ts';
+import { rawBatch, threeRecords } from '../../support/batches.ts';
+import { KafkaSpeaker } from '../../support/kafka-world.ts';
+import type { Bench } from '../bench.ts';
+import type { Known } from './requests.ts';
+
+export interface Scene extends Known {
+  /** The port of the group's coordinator. */
+  readonly port: number;
+}
+
+let groups = 0;
+
+/** `hasMember` false: the group is empty. */
+export const setScene = (
+  bench: Bench,
+  name: string,
+  partitions: number,
+  hasMember: boolean,
+  batch = rawBatch(threeRecords(), 3),
+): Promise<Scene> =>
+  insist(bench.kafkaPort, async (speaker) => {
+    const topics = [{ name, partitions, replicas: -1, assignments: [], settings: [] }];
+    await speaker.ask(createTopics, 2, { topics, timeout: 0, isTrial: false });
+    const records = [{ name, partitions: [{ partition: 0, records: batch }] }];
+    const stored = await speaker.ask(produce, 3, { transactionalId: null, acks: -1, timeout: 0, topics: records });
+    expect(stored!.topics[0]!.partitions[0]).toMatchObject({ error: 0 });
+    const group = `group-${++groups}`;
+    const { port, error } = (await speaker.ask(findCoordinator, 0, { key: group, kind: 0, keys: [] }))!;
+    expect(error).toBe(0);
+    const joined = await speak(port, (coordinator) => fillGroup(coordinator, group, name, hasMember));
+    return { topics: [name], group, port, ...joined };
+  });
+
+async function fillGroup(speaker: KafkaSpeaker, group: string, topic: string, hasMember: boolean) {
+  const outsider = { group, member: '', instance: null, generation: -1 };
+  const topics = [{ name: topic, partitions: [{ partition: 0, offset: 1, epoch: -1, note: 'n'.repeat(4096) }] }];
+  const committed = await speaker.ask(offsetCommit, 2, { ...outsider, retention: -1, topics });
+  expect(committed!.topics[0]!.partitions[0]).toMatchObject({ error: 0 });
+  if (!hasMember) return { member: '', generation: -1 };
+  const wishes = { protocolType: 'consumer', protocols: [{ name: 'range', metadata: Buffer.alloc(10_000) }] };
+  const { member, generation } = (await speaker.ask(joinGroup, 1, {
+    ...outsider,
+    ...wishes,
+    session: 60_000,
+    rebalance: 0,
+  }))!;
+  const own = { ...outsider, member, generation, protocolType: null, protocol: null };
+  expect(await speaker.ask(syncGroup, 0, { ...own, assignments: [] })).toMatchObject({ error: 0 });
+  return { member, generation };
+}
+
+/** Deletes the topics whose names begin so. */
+export const deleteAll = (bench: Bench, prefix: string): Promise<void> =>
+  insist(bench.kafkaPort, async (speaker) => {
+    const all = { topics: null, mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+    const names = (await speaker.ask(metadata, 1, all))!.topics
+      .map(({ name }) => name)
+      .filter((name) => name.startsWith(prefix));
+    const { topics } = (await speaker.ask(deleteTopics, 1, { names, topics: [], timeout: 0 }))!;
+    expect(topics.filter(({ error }) => error !== 0)).toEqual([]);
+  });
+
+/** Retries, because an election may be in progress. */
+const insist = <T>(port: number, task: (speaker: KafkaSpeaker) => Promise<T>): Promise<T> =>
+  vi.waitFor(() => speak(port, task), { timeout: 60_000 });
+
+function speak<T>(port: number, task: (speaker: KafkaSpeaker) => Promise<T>): Promise<T> {
+  const speaker = new KafkaSpeaker(port);
+  return task(speaker).finally(() => speaker.end());
+}
