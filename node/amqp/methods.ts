@@ -286,6 +286,7 @@ for (const [name, [classId, method, ...fields]] of Object.entries(specifications
 
 export const methodNames = Object.keys(specifications) as MethodName[];
 export const idOf = (name: MethodName): MethodId => specifications[name][0] * 0x1_0000 + specifications[name][1];
+export const fieldsOf = (name: MethodName): readonly Field[] => byId.get(idOf(name))!.fields;
 export const nameOf = (id: MethodId): MethodName | undefined => byId.get(id)?.name;
 
 /** Reads the method in bytes[start, end). `unknown`: no such class or method. `malformed`: invalid arguments. */
