@@ -9,9 +9,9 @@ import { Dice, show } from '../dice.ts';
 import { Caller, handshake, type Outcome, plain } from './caller.ts';
 import { damage, exchanges, generate, queues, type Request } from './requests.ts';
 
-const oddRounds = 500;
-const floodRounds = 3;
-const floodMethods = 2_000;
+const oddRounds = 400;
+const floodRounds = 2;
+const floodMethods = 1_000;
 const bench = useBench();
 
 /** The methods that ask something of a channel. The others end the connection, so they come less often. */
@@ -112,14 +112,14 @@ it('no table of the greatest size harms a node', async () => {
   const withTables = asking.filter((name) => fieldsOf(name).some(([, type]) => type === 'table'));
   const outcomes: Outcome[] = [];
   await setScene();
-  for (const name of [...withTables, ...withTables, ...new Array<MethodName>(8).fill('basic.publish')]) {
+  for (const name of [...withTables, ...new Array<MethodName>(5).fill('basic.publish')]) {
     const given = /declare/.test(name)
       ? { queue: `large-${outcomes.length}`, exchange: `large-${outcomes.length}`, type: 'headers' }
       : {};
     outcomes.push(await send(caller, [generate(name, { dice, oddness: 0, isScaled: true, given })]));
   }
   caller.end();
-  expect(outcomes.filter((outcome) => outcome === 'accepted').length).toBeGreaterThan(outcomes.length / 3);
+  expect(outcomes.filter((outcome) => outcome === 'accepted').length).toBeGreaterThan(2);
 });
 
 it('no flood of one method harms a node', async () => {

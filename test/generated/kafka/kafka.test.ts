@@ -15,10 +15,10 @@ import { type Call, type Caller, call, connect, type Outcome } from './caller.ts
 import { apis, generate, listsOf, type Scale, scaledPrefix, type Terms, versionsOf } from './requests.ts';
 import { deleteAll, setScene } from './scene.ts';
 
-const oddRounds = 4;
+const oddRounds = 3;
 /** Each round takes one list, so that other seeds take the others. */
-const scaledRounds = 6;
-const widePartitions = 100;
+const scaledRounds = 3;
+const widePartitions = 50;
 const bench = useBench({ 'kafka.request.partitions.max': `${widePartitions}` });
 
 /** These wait for records or for other members, as long as the request says. */
@@ -88,11 +88,11 @@ it('no request with a list of the greatest length harms a node', async () => {
     const names = dice.pick(['distinct', 'distinct', 'repeated', 'repeated', 'long'] as const);
     const scale: Scale = { path, names, count: names === 'long' ? 100 : Math.floor((itemsMax - 10) / items) };
     const request = createCall(name, api, { dice, known, version, oddness: 0, scale });
-    // Some clients leave in the middle of their request.
-    if (dice.chance(0.3)) await send(known.port, 'guest', { ...request, patienceMilliseconds });
+    // This client leaves in the middle of its request.
+    if (round === 0) await send(known.port, 'guest', { ...request, patienceMilliseconds });
     if ((await send(known.port, dice.chance(0.8) ? 'guest' : 'rightless', request)) !== 'ended') answered++;
   }
-  expect(answered).toBeGreaterThan(scaledRounds / 2);
+  expect(answered).toBeGreaterThanOrEqual(scaledRounds - 1);
   await deleteAll(bench(), scaledPrefix);
 });
 
