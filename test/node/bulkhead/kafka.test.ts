@@ -32,7 +32,8 @@ const caught = () => bulkhead.messages.caught.splice(0);
 function sampleOf(api: Api, version: number): unknown {
   const one = () => 1;
   const reader = { version, int8: one, int16: one, int32: one, count: one, int64: () => 1n, tags() {} };
-  return api.request.read({ ...reader, sized: () => Buffer.from('x') } as unknown as MessageReader);
+  const contents = { sized: () => Buffer.from('x'), text: () => 'x', fixed: (length: number) => Buffer.alloc(length) };
+  return api.request.read({ ...reader, ...contents } as unknown as MessageReader);
 }
 
 const withTopic = (name: string) => ({
@@ -99,12 +100,12 @@ test('a first request that is cut short ends its connection, also if the login o
 test.each(['join', 'tick'] as const)('a group that has thrown in %s is loaded again', async (method) => {
   const client = world.connect();
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
-  const terms = { session: 10_000, rebalance: 10_000, instance: null, protocolType: 'consumer', protocols };
+  const terms = { session: 10_000, rebalance: 10_000, instance: null, protocolType: method, protocols };
   const join = async (member: string) => (await client.ask(joinGroup, 5, { group: method, member, ...terms }))!;
   const { member } = await join('');
   const failing = vi.spyOn(Group.prototype, method).mockImplementation(function (this: Group) {
-    // The group of the other case has members.
-    if (this.phase !== 'Empty') return;
+    // Groups of other tests in this process tick too.
+    if (this.protocolType !== method) return;
     failing.mockRestore();
     planted();
   });
