@@ -2,6 +2,7 @@
 // reaches each queue once.
 
 import {
+  type Arguments,
   isInForce,
   type MetadataView,
   type NewMessage,
@@ -97,7 +98,9 @@ export function routeTo(
   properties: Buffer,
   moreKeys: readonly string[],
 ): Route {
-  const headers = () => readHeaders(properties);
+  // Routing asks again for each key and each exchange on the way.
+  let read: Arguments | undefined;
+  const headers = () => (read ??= readHeaders(properties));
   return metadata.route(vhost, exchange, routingKey, headers, moreKeys) ?? nowhere;
 }
 
