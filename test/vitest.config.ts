@@ -1,6 +1,6 @@
 // Which tests run when. `npm test` runs the projects whose names begin with "quick", and the style test: about five minutes on two cores, including
 // real nodes and a `kill -9`. `npm run test:all` adds the "full" ones: all rounds of tests with seeds, clients in ten languages, chaos, containers, the
-// installed package, and "seeds" and "times". CI runs all these; "long" and "random" are for longer searches.
+// installed package. CI runs these two kinds; "long" and "random" are for longer searches.
 // A new test file is quick unless it, or its folder, is listed below "full".
 
 import { fileURLToPath } from 'node:url';
@@ -11,11 +11,11 @@ import { filesWith, seededFiles } from './support/test-files.ts';
 const client = fileURLToPath(new URL('../node/client/src/index.ts', import.meta.url));
 const raft = fileURLToPath(new URL('../cluster/raft-ts/src/index.ts', import.meta.url));
 
-/** The whole cluster with a few dozen seeds: many minutes of one core. They judge no time, so CI runs them on what other tests leave of the processors. */
-const seeds = ['test/sim/sim.test.ts', 'test/soak/failed-seeds.test.ts'];
-
 /** Single slow files, with what they repeat. Each has quick neighbours that test the same rules with fewer cases. */
 const thorough = [
+  // The whole cluster with a few dozen seeds: minutes of one core.
+  'test/sim/sim.test.ts',
+  'test/soak/failed-seeds.test.ts',
   // Known bugs that are put into the code, and the seeds that find them.
   'test/sim/museum.test.ts',
   // Structures of millions of messages, compared with a naive twin.
@@ -86,13 +86,12 @@ export default defineConfig({
       project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough }),
       project('quick processes', quickProcesses, alone),
       project('full', [...thorough, ...shortened], { testTimeout: 90_000, env: { TEST_ROUNDS: 'all' } }),
-      project('seeds', seeds, { testTimeout: 600_000 }),
       // Clients of all languages, chaos, nodes that die: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,processes,generated}/**/*.test.ts'], {
         ...processes,
         exclude: [...quickProcesses, ...judgingTimes],
       }),
-      project('times', judgingTimes, alone),
+      project('full times', judgingTimes, alone),
       // A real browser.
       project('full ui', ['test/ui/**/*.test.ts'], alone),
       // Packs, and installs from the npm registry.
