@@ -35,7 +35,11 @@ export class ProducerPlaces {
     const lowest = sequences?.get(producer);
     // An earlier batch may have been refused. Clients repeat in order, so the lowest one that comes twice is the producer's first.
     const isFirst = sequence === 0 || sequences === null || lowest === sequence;
-    if (isFirst && this.#findPlace(stream, now)) return true;
+    if (isFirst && this.#findPlace(stream, now)) {
+      sequences?.delete(producer);
+      if (sequences?.size === 0) stream.refusedProducers = null;
+      return true;
+    }
     const next = Math.min(lowest ?? sequence, sequence) >>> 0;
     stream.refusedProducers = { at: now, sequences: withPlace(sequences, producer, next, this.#bounds.placesMax) };
     return false;

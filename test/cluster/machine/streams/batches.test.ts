@@ -236,6 +236,25 @@ describe.each([false, true])('many idempotent producers, restored after each bat
     expect(send(0, 1)).toBe(`${placed} 7`);
   });
 
+  it('let a producer in again that was refused, admitted and forgotten while others were refused all the time', () => {
+    const { script, send } = crowded();
+    const wait = (minutes: number, busy: readonly number[]) => {
+      for (let half = 1; half <= 2 * minutes; half++) {
+        script.stamp += minute / 2;
+        for (const id of busy) script.send({ producer: BigInt(id), epoch: script.stamp >> 10, sequence: 0 });
+        send(99, 1_000_000 - (script.stamp >> 10));
+      }
+    };
+    expect(send(5)).toBe(full);
+    wait(16, [1, 2, 3, 4]);
+    expect(send(5)).not.toBe(full);
+    wait(16, [1, 2, 3, 4]);
+    expect(send(6)).not.toBe(full);
+    wait(16, [1, 2, 3, 4]);
+    expect(send(5, 1)).toBe(full);
+    expect(send(5, 1)).toMatch(`${placed} `);
+  });
+
   it('let a forgotten producer continue in order after a refusal, whenever its batches come', () => {
     const { script, send } = crowded();
     script.stamp += 15 * minute;
