@@ -1,7 +1,7 @@
 // The checker of histories, for transactions, deduplication and redrives: each history that breaks a promise has a counterpart that barely keeps it.
 
 import { describe, expect, test } from 'vitest';
-import type { Answer } from './history.ts';
+import { type Answer, checkHistory, History, type Operation } from './history.ts';
 import { Recording } from './support/history-recording.ts';
 
 describe('a transaction', () => {
@@ -104,5 +104,30 @@ describe('a redriven message', () => {
     recording.consume('d', { queue: 'dead' }).take('a');
     recording.take('a', { queue: 'dead', consumer: 'd' });
     expect(recording.kinds()).toEqual(['back']);
+  });
+});
+
+describe('a queue of workers', () => {
+  test.each([
+    [2, []],
+    [3, ['overcounted']],
+  ])('with two consumers of prefetch 1 and %i failed deliveries has the violations %j', (failed, kinds) => {
+    const history = new History(() => 0);
+    const ask = (operation: Operation) => history.answer(history.invoke('c', operation), 'ok');
+    history.open('c', 1);
+    ask({ kind: 'declare', queue: 'q', lasting: true, drops: false, deadLetterTo: null, workers: 'competing' });
+    for (const consumer of ['first', 'next'])
+      ask({ kind: 'consume', queue: 'q', consumer, noAck: false, releases: true, prefetch: 1 });
+    for (let number = 0; number < 4; number++) {
+      const named = { id: `m${number}`, channel: 'c' };
+      const targets = [{ queue: 'q', binding: null }];
+      history.outcome(history.publish({ ...named, targets, mandatory: false, confirms: true }), 'confirmed');
+      const count = number < failed ? 1 : 0;
+      history.settle(
+        history.deliver({ ...named, queue: 'q', consumer: 'next', redelivered: true, count, intact: true }),
+        'ack',
+      );
+    }
+    expect(checkHistory(history.events).violations.map(({ kind }) => kind)).toEqual(kinds);
   });
 });

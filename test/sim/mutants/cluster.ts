@@ -411,16 +411,6 @@ const reserves: readonly Row[] = [
     workloads: ['interrupting'],
   },
   {
-    name: 'reserve-counts-as-failed',
-    pitfall: 'overcounted',
-    mistake: 'the reserve of a consumer that ends counts as failed deliveries',
-    file: 'node/broker/consumer.ts',
-    find: '[grantedTo + 1, deliveredTo + 1]',
-    replace: '[grantedTo + 1]',
-    seedsMax: 400,
-    workloads: ['interrupting'],
-  },
-  {
     name: 'successor-comes-before-return',
     pitfall: 'order',
     mistake: 'a single active consumer is cancelled before its messages return',

@@ -113,6 +113,8 @@ export const seeds: Readonly<Record<string, number>> = {
   'reserve-survives-purge': 16,
   'reserve-hides-from-get': 47,
   'reserve-passes-urgent-message': 5,
+  'successor-comes-before-return': 17,
+  'young-producer-is-forgotten': 1,
   'repeated-batch-is-stored-again': 3,
   'group-number-is-given-again': 5,
   'sealed-group-takes-a-queue': 1,
