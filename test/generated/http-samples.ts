@@ -28,7 +28,7 @@ export interface Sample {
 /** What only the running cluster knows. */
 export interface Live {
   readonly node: string;
-  /** Publishes a message to the queue `work`, leases it, and returns its handle. */
+  /** Publishes a message to the queue `jobs`, leases it, and returns its handle. */
   lease(): Promise<string>;
 }
 
@@ -50,7 +50,7 @@ const uiRoutes = [
   { method: 'GET', path: '/ui/:hash/:file', about: '' },
 ];
 
-const death = { queue: 'work', reason: 'rejected', exchange: '', time: 1, 'routing-keys': ['work'] };
+const death = { queue: 'jobs', reason: 'rejected', exchange: '', time: 1, 'routing-keys': ['jobs'] };
 const properties = {
   ...{ content_type: 'text/plain', priority: 1, expiration: '600000', timestamp: 1, user_id: guest.user },
   headers: { a: [1], CC: ['other'], 'x-delay': 0, 'x-group-id': 'g', 'x-death': [death], 'x-sqs-sent': 1 },
@@ -75,19 +75,19 @@ export const definitions = {
   global_parameters: ['known', 'spare'].map((name) => ({ name, value: 1 })),
   exchanges: ['hub', 'spare'].map((name) => ({ name, vhost: '/', type: 'topic', arguments: {} })),
   queues: [
-    { name: 'work', vhost: '/', arguments: { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'other' } },
+    { name: 'jobs', vhost: '/', arguments: { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'other' } },
     ...['other', 'spare'].map((name) => ({ name, vhost: '/' })),
     { name: 'log', vhost: '/', arguments: { 'x-queue-type': 'stream' } },
   ],
   bindings: [
-    ...['work', 'other', 'log', 'spare'].map((destination) => ({ destination, vhost: '/', ...binding })),
+    ...['jobs', 'other', 'log', 'spare'].map((destination) => ({ destination, vhost: '/', ...binding })),
     { destination: 'spare', vhost: '/', ...binding, destination_type: 'exchange' },
   ],
 };
 
 /** Values of the names in paths. Other names get `known`. */
 const pathValues: Fields = {
-  ...{ vhost: '/', queue: 'work', exchange: 'hub', source: 'hub', user: 'someone', component: 'notes', key: 'key' },
+  ...{ vhost: '/', queue: 'jobs', exchange: 'hub', source: 'hub', user: 'someone', component: 'notes', key: 'key' },
   ...{ limit: 'max-connections', check: 'port-listener', about: '1', within: '1', unit: 'days', pattern: '^w' },
 };
 
@@ -98,10 +98,10 @@ const fieldValues: Fields = {
   ...{ durable: true, auto_delete: false, internal: false, type: 'topic', arguments: { a: 1 }, routing_key: 'key' },
   ...{ properties, payload: 'text', payload_encoding: 'string', headers: new Embedded({ a: 1 }), exchange: 'hub' },
   ...{ count: 2, ackmode: 'reject_requeue_false', encoding: 'auto', truncate: 100, wait_seconds: 0, lease_seconds: 60 },
-  ...{ delay_seconds: 1, requeue: true, failed: true, to: 'other', from_queue: 'work', reason: 'rejected' },
+  ...{ delay_seconds: 1, requeue: true, failed: true, to: 'other', from_queue: 'jobs', reason: 'rejected' },
   ...{ per_second: 1, partitions: 1, tags: 'a,b', password_hash: hash, users: ['spare'], name: 'known', value: 100 },
   ...{ hashing_algorithm: 'rabbit_password_hashing_sha256', description: 'text', default_queue_type: 'quorum' },
-  ...{ only: 'queue', lengths_age: 60, user: guest.user, event: 'setUser', vhost: '/', object: 'work', limit: 5 },
+  ...{ only: 'queue', lengths_age: 60, user: guest.user, event: 'setUser', vhost: '/', object: 'jobs', limit: 5 },
   ...{ since: '2020-01-01T00:00Z', until: '2999-01-01T00:00Z', family: 'queue_metrics', queue: ['^w.*k'] },
   ...{ path: ['/api/queues?page=1'], page: 'http://127.0.0.1/' },
 };
@@ -131,7 +131,7 @@ const newQueue =
   () => ({ names: { queue: `made-${++made}` }, body: { arguments: given } });
 const withHandles: Variant = async ({ lease }) => ({ body: { handles: [await lease()] } });
 const toExchange: Variant = () => ({ names: { name: 'spare' } });
-const toQueue: Variant = () => ({ names: { name: 'work' } });
+const toQueue: Variant = () => ({ names: { name: 'jobs' } });
 const ofSpare: Variant = () => ({ names: { user: 'spare', vhost: 'spare' } });
 
 /** Routes that need more than the usual values, or have several forms. The parts of each variant are added to the usual ones. */
@@ -159,7 +159,7 @@ const variants: readonly (readonly [RegExp, ...Variant[]])[] = [
     () => ({
       headers: { 'warren-properties': new Embedded(properties), 'idempotency-key': `${++made}`, 'x-delay': 0 },
     }),
-    ...['work', 'log'].map((queue) => () => ({
+    ...['jobs', 'log'].map((queue) => () => ({
       names: { queue },
       query: { batch: true },
       body: { messages: [{ payload: { a: 1 }, properties, idempotency_key: `${++made}` }] },

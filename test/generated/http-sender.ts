@@ -142,8 +142,8 @@ export class HttpSender {
   }
 
   async #lease(): Promise<string> {
-    await this.#bench.ask('POST', '/api/queues/%2F/work/messages', 'leased');
-    const { text } = await this.#bench.ask('POST', '/api/queues/%2F/work/receive', {});
+    await this.#bench.ask('POST', '/api/queues/%2F/jobs/messages', 'leased');
+    const { text } = await this.#bench.ask('POST', '/api/queues/%2F/jobs/receive', {});
     return JSON.parse(text).messages?.[0]?.handle ?? 'none';
   }
 
