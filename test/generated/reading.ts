@@ -18,7 +18,7 @@ interface Queue {
 }
 
 const lists = ['definitions', 'exchanges', 'bindings', 'consumer-groups', 'dead-letters', 'overview', 'findings'];
-/** Of a queue, a door reads this many messages at most. */
+/** The most messages that a door reads from one queue. */
 const messagesMax = 100;
 
 /** Returns the offset after the last record of each stream. */

@@ -37,7 +37,7 @@ export function recallReserves(host: QueueHost, queue: Queue, delay: number): vo
     if (consumer.reserved > 0) consumer.owner.sink?.reserveRecalled(consumer.number);
 }
 
-/** Ends a pause that is over. It never is while the queue has declared priorities, or refuses messages by the bytes that wait. Call this before serving. */
+/** Ends a pause that is over. A queue with declared priorities, or that refuses messages by its bytes, stays paused. Call this before serving. */
 export function reviewPause({ bounds, now }: QueueHost, queue: Queue): void {
   if (!bounds.hidesReserves) return;
   const { priorityMax, bytesMax, overflow } = queue.terms;

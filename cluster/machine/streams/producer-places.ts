@@ -15,7 +15,7 @@ const repeatMilliseconds = 15 * 60 * 1000;
 /** Batches that were in flight behind a refused one arrive within this time. */
 const overtakeMilliseconds = 60 * 1000;
 
-/** No producer is forgotten for the number of others, and one batch causes little work however many there are. */
+/** Streams forget only silent producers, and few with each batch. */
 export const forgettingByTime: Forgetting = { countMax: Number.POSITIVE_INFINITY, forgottenMax: 4 };
 
 export class ProducerPlaces {

@@ -35,7 +35,7 @@ export interface Forgetting {
 export class Producers {
   /** Rows by id. */
   readonly #known = new Map<string, string>();
-  /** Ids and rows that were the first ones, the first one last. Each new iteration of a Map skips all its deleted entries. Not part of the state. */
+  /** Caches the oldest producers, the very oldest last, because each new iteration of a Map skips all its deleted entries. Not part of the state. */
   readonly #oldest: [id: string, row: string][] = [];
   /** No producer's time is earlier. Not part of the state. */
   #timeMin = 0;

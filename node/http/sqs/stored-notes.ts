@@ -44,5 +44,5 @@ function isAttribute([name, text]: readonly [string, string]): boolean {
   }
 }
 
-/** What `Queues.nameInArn` accepts. */
+/** The ARNs that `queueInArn` accepts. */
 const arnPattern = /^[^:]*:[^:]*:sqs:[^:]*:\d{1,12}:/;
