@@ -121,7 +121,10 @@ function resolve(
       continue;
     }
     bindings.length = 0;
-    for (const routingKey of routingKeys) exchange.matcher.match(routingKey, headers, bindings);
+    // The other types find the same bindings for every key.
+    const isKeyed = exchange.type === 'direct' || exchange.type === 'topic';
+    for (let at = 0; at < (isKeyed ? routingKeys.length : 1); at++)
+      exchange.matcher.match(routingKeys[at]!, headers, bindings);
     if (exchange.type === 'x-modulus-hash') keepOne(bindings, routingKeys);
     if (exchange.type === 'x-consistent-hash') keepByWeight(bindings, hashedText(exchange, routingKeys, headers));
     let isTaken = false;

@@ -290,6 +290,25 @@ describe('bindings', () => {
     expect(bench.bindings()).toEqual(['amq.direct-l->q', 'amq.direct-k->q']);
   });
 
+  it('of a headers exchange are tried once, however many keys a message has', () => {
+    const bench = new Bench();
+    bench.run(declareQueue('q'), bind('amq.headers', 'q', '', { a: 1 }));
+    let looks = 0;
+    const headers = {
+      get a() {
+        looks++;
+        return 1;
+      },
+    };
+    const looksWith = (moreKeys: string[]) => {
+      looks = 0;
+      bench.machine.route('/', 'amq.headers', '', () => headers, moreKeys);
+      return looks;
+    };
+    expect(looksWith([])).toBeGreaterThan(0);
+    expect(looksWith(['b', 'c', 'd'])).toBe(looksWith([]));
+  });
+
   it('are distinct even if their joined names are equal', () => {
     const bench = new Bench();
     bench.run(
