@@ -1,6 +1,6 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
-import { notesArgument, type QueueName } from '../../broker/redrive-policy.ts';
+import { notesArgument, type QueueName, unknownAccountRefusal } from '../../broker/redrive-policy.ts';
 import { statusOf } from '../management/objects.ts';
 import { asText, isObject } from '../management/values.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
@@ -268,6 +268,8 @@ function withPolicies(
   const named = context.queues.nameInArn(policy.deadLetterTargetArn);
   context.rights.check(principal, 'read', source);
   context.rights.check(principal, 'write', named);
+  const refused = unknownAccountRefusal(context.cluster.metadata, principal, policy.deadLetterTargetArn);
+  if (refused !== null) throw refused;
   const record = context.cluster.metadata.queue(named.vhost, named.name);
   if (record === undefined) throw refuse('Dead letter target does not exist');
   const target = context.queues.describe(record);

@@ -1,5 +1,6 @@
 // Reads what is stored for an SQS queue. Other doors can write anything there, so only what SQS itself would have stored counts. PURE.
 
+import { readArn } from '../../broker/redrive-policy.ts';
 import { asText, isObject } from '../management/values.ts';
 import { SqsError } from './errors.ts';
 import {
@@ -37,12 +38,9 @@ function isAttribute([name, text]: readonly [string, string]): boolean {
   if (attributeProblem(name, text) !== null) return false;
   try {
     if (name === 'RedriveAllowPolicy') readRedriveAllowPolicy(text);
-    return name !== 'RedrivePolicy' || arnPattern.test(readRedrivePolicy(text).deadLetterTargetArn);
+    return name !== 'RedrivePolicy' || readArn(readRedrivePolicy(text).deadLetterTargetArn) !== null;
   } catch (error) {
     if (error instanceof SqsError) return false;
     throw error;
   }
 }
-
-/** The ARNs that `queueInArn` accepts. */
-const arnPattern = /^[^:]*:[^:]*:sqs:[^:]*:\d{1,12}:/;

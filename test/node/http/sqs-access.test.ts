@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { isInForce } from '../../../cluster/index.ts';
+import { redriveRefusal } from '../../../node/broker/redrive-policy.ts';
 import { operations } from '../../../node/http/sqs/door.ts';
 import { isLocalProgram } from '../../../node/http/sqs/local-programs.ts';
 import { originOf } from '../../../node/http/sqs/origin.ts';
@@ -62,6 +63,24 @@ describe('a user', () => {
         expect([operation, by, await errorOf(operation, input, by)]).toEqual([operation, by, 'AccessDeniedException']);
       expect([operation, await errorOf(operation, input, 'owner')]).toEqual([operation, 'none']);
     }
+  });
+
+  it('names no account for dead letters that a later virtual host could get', async () => {
+    const policyOf = (account: string) => ({
+      RedrivePolicy: JSON.stringify({ deadLetterTargetArn: `arn:aws:sqs:r:${account}:own`, maxReceiveCount: 1 }),
+    });
+    const { QueueUrl } = await world.sqs('CreateQueue', { QueueName: 'own-early' });
+    const set = (account: string) =>
+      errorOf('SetQueueAttributes', { QueueUrl, Attributes: policyOf(account) }, 'sender');
+    expect(await set('000000000007')).toBe('AccessDeniedException');
+    expect(await set('123456789012')).toBe('none');
+
+    const { metadata } = world.cluster.node(1).cluster;
+    const principal = { user: 'sender', uid: metadata.access.user('sender')!.uid, tags: [] };
+    const byAnotherDoor = (account: string) =>
+      redriveRefusal(metadata, principal, { vhost: '/', name: 'own-early' }, { attributes: policyOf(account) });
+    expect(byAnotherDoor('000000000007')?.message).toContain('no virtual host has the account 000000000007');
+    expect(byAnotherDoor('000000000000')).toBeNull();
   });
 
   it('sends the dead letters of a queue only where he may write, and only if he may read it', async () => {
