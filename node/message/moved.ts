@@ -46,6 +46,20 @@ export function readMoved(bytes: Buffer, batch: string): readonly MovedMessage[]
   return messages;
 }
 
+/** Whether a batch has more bytes than these beside its bodies. Reads no properties, and stops at the first malformed message. */
+export function hasMoreBesideBodies(bytes: Buffer, bytesMax: number): boolean {
+  const reader = new ByteReader(bytes);
+  for (let bodyBytes = 0; reader.at < reader.end; ) {
+    reader.take(reader.u32());
+    reader.take(reader.u32());
+    const length = reader.u32();
+    if (reader.take(length) < 0) return false;
+    bodyBytes += length;
+    if (reader.at - bodyBytes > bytesMax) return true;
+  }
+  return false;
+}
+
 /** Returns the next piece without copying it, because a body may be large. */
 function nextOf(reader: ByteReader): Buffer {
   const length = reader.u32();

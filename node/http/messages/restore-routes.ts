@@ -6,7 +6,7 @@
 import type { SharedClients } from '../../broker/shared-clients.ts';
 import { alarmed } from '../../broker/unavailable.ts';
 import { BrokerError } from '../../errors.ts';
-import { readMoved } from '../../message/moved.ts';
+import { hasMoreBesideBodies, readMoved } from '../../message/moved.ts';
 import { BodyMemory } from '../management/body.ts';
 import type { Context } from '../management/context.ts';
 import { ok, type Route, route } from '../management/routes.ts';
@@ -60,17 +60,11 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
 
 /** Throws if the parts of a batch other than bodies exceed `bytesMax`. They cost far more work than bodies, and each message has some. */
 function checkProperties(batch: Buffer, bytesMax: number): void {
-  // A message has three parts, each with its length: key, properties and body.
-  for (let [at, part, bytes] = [0, 0, 0]; at + 4 <= batch.length; part++) {
-    const length = batch.readUInt32BE(at);
-    at += 4 + length;
-    bytes += part % 3 === 2 ? 4 : 4 + length;
-    if (at <= batch.length && bytes > bytesMax)
-      throw new BrokerError(
-        'content-too-large',
-        `the messages have more than ${bytesMax} bytes beside their bodies (http.restore.properties.bytes.max): send smaller batches`,
-      );
-  }
+  if (hasMoreBesideBodies(batch, bytesMax))
+    throw new BrokerError(
+      'content-too-large',
+      `the messages have more than ${bytesMax} bytes beside their bodies (http.restore.properties.bytes.max): send smaller batches`,
+    );
 }
 
 /** Changes the error for a full queue to one that says to try again later. */
