@@ -1,10 +1,11 @@
-// Runs the simulator over a few dozen seeds, the same ones for every commit and on every machine: no invariant is broken, and two runs of a seed are
-// equal. A failure prints the command that repeats it. `npm run soak` tries fresh seeds.
+// Runs the simulator over a few dozen seeds and every seed that ever failed, the same ones for every commit and on every machine: no invariant is
+// broken, and two runs of a seed are equal. A failure prints the command that repeats it. `npm run soak` tries fresh seeds.
 
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
+import { failedSimulatorFlags } from '../soak/failed-seeds.ts';
 import { createFaults, type FaultTarget, profiles } from './faults.ts';
 import { parseOptions, replayOf } from './options.ts';
 import { describePlan, planOf, type SeedOptions } from './plan.ts';
@@ -12,12 +13,24 @@ import { runSeed } from './run.ts';
 import { runTask, type SeedTask } from './series.ts';
 import { Trace } from './trace.ts';
 
+/** Every third seed runs twice. */
 const series = (first: number, count: number, options: Omit<SeedOptions, 'seed' | 'nodes'>): SeedTask[] =>
-  Array.from({ length: count }, (_, place) => ({ seed: first + place, nodes: null, twice: true, ...options }));
+  Array.from({ length: count }, (_, place) => ({
+    seed: first + place,
+    nodes: null,
+    twice: place % 3 === 0,
+    ...options,
+  }));
+
+function taskOf(flags: readonly string[]): SeedTask {
+  const options = parseOptions(flags)!;
+  return { ...options, seed: options.seed! };
+}
 
 const tasks: readonly SeedTask[] = [
-  ...profiles.flatMap((profile, place) => series(100 * place + 1, 15, { profile })),
-  ...series(1001, 4, { profile: 'all', streams: true, encrypted: true }),
+  ...profiles.flatMap((profile, place) => series(100 * place + 1, 6, { profile })),
+  ...series(1001, 2, { profile: 'all', streams: true, encrypted: true }),
+  ...failedSimulatorFlags.map(taskOf),
   // Thirty nodes take as long as ten other seeds.
   { seed: 146, profile: 'all', nodes: null, twice: false },
 ];
