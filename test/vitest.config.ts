@@ -5,11 +5,9 @@
 
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { compiledFiles, compiledImports } from './compiled-imports.ts';
 import { root } from './support/root.ts';
 import { filesWith, seededFiles } from './support/test-files.ts';
-
-const client = fileURLToPath(new URL('../node/client/src/index.ts', import.meta.url));
-const raft = fileURLToPath(new URL('../cluster/raft-ts/src/index.ts', import.meta.url));
 
 /** Single slow files, with what they repeat. Each has quick neighbours that test the same rules with fewer cases. */
 const thorough = [
@@ -21,9 +19,12 @@ const thorough = [
   // Structures of millions of messages, compared with a naive twin.
   'test/cluster/machine/shard-structures.test.ts',
   'test/cluster/large-snapshot.test.ts',
+  'test/cluster/machine/shard-snapshot.test.ts',
   // Each operation of the disk fails in its turn; more nodes, more faults at a time.
   'test/cluster/log/faults.test.ts',
   'test/cluster/log/damage.test.ts',
+  'test/cluster/log/{compaction,reusable-files,store}.test.ts',
+  'test/cluster/{membership,processes,relay,streams}.test.ts',
   'test/cluster/five-nodes.test.ts',
   'test/cluster/hardships.test.ts',
   'test/cluster/follower-faults.test.ts',
@@ -60,8 +61,8 @@ const processes = { testTimeout: 180_000, hookTimeout: 60_000, expect: { poll: {
 const alone = { ...processes, fileParallelism: false };
 
 const project = (name: string, include: string[], options: object = {}) => ({
-  resolve: { alias: { 'raft-ts': raft, '#raft-ts': raft, 'warren-client': client } },
-  test: { name, root, include, environment: 'node', ...options },
+  plugins: [compiledImports],
+  test: { name, root, include, environment: 'node', server: { deps: { external: [compiledFiles] } }, ...options },
 });
 
 export default defineConfig({
@@ -86,16 +87,14 @@ export default defineConfig({
       project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough }),
       project('quick processes', quickProcesses, alone),
       project('full', [...thorough, ...shortened], { testTimeout: 90_000, env: { TEST_ROUNDS: 'all' } }),
-      // Clients of all languages, chaos, nodes that die: most of the time they wait, so files run beside each other.
-      project('full clusters', ['test/{interop,chaos,processes,generated}/**/*.test.ts'], {
+      // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
+      project('full clusters', ['test/{interop,chaos,processes,generated,package}/**/*.test.ts'], {
         ...processes,
         exclude: [...quickProcesses, ...judgingTimes],
       }),
       project('full times', judgingTimes, alone),
       // A real browser.
       project('full ui', ['test/ui/**/*.test.ts'], alone),
-      // Packs, and installs from the npm registry.
-      project('full package', ['test/package/**/*.test.ts'], { ...alone, testTimeout: 300_000, hookTimeout: 300_000 }),
       // The files with random input once more, for other seeds: `SEED=N npm run test:random`.
       project('random', [...seededFiles], { ...processes, testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
       project('long', ['test/long/**/*.test.ts'], { ...alone, testTimeout: 1_800_000 }),

@@ -4,8 +4,8 @@
 // running: `Links` deletes its proxies.
 
 import { type ChildProcess, fork } from 'node:child_process';
-import { accessSync, constants, existsSync } from 'node:fs';
-import { delimiter, dirname, isAbsolute, join } from 'node:path';
+import { accessSync, constants } from 'node:fs';
+import { delimiter, isAbsolute, join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { Toxiproxy } from 'toxiproxy-node-client';
@@ -55,7 +55,7 @@ async function openServer(address: string): Promise<ToxiproxyHandle> {
 
 /** Starts a process with a Toxiproxy. `program` null: the embedded server. */
 async function openProcess(program: string | null): Promise<ToxiproxyHandle> {
-  const child = fork(mainPath(), program === null ? [] : [program], {
+  const child = fork(fileURLToPath(new URL('main.js', import.meta.url)), program === null ? [] : [program], {
     // Do not pass on this process's own flags, such as a debugger's port or a test's loader.
     execArgv: [],
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -118,14 +118,6 @@ function findProgram(path: string): string | null {
     }
   }
   return null;
-}
-
-/** Returns the compiled program beside this file, even if this file runs from its source. */
-function mainPath(): string {
-  const beside = fileURLToPath(new URL('main.js', import.meta.url));
-  if (existsSync(beside)) return beside;
-  const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
-  return join(root, 'dist', 'chaos', 'toxiproxy', 'main.js');
 }
 
 async function within<T>(milliseconds: number, otherwise: string, promise: Promise<T>): Promise<T> {

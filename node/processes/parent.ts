@@ -24,8 +24,8 @@ import type { ToParent, ToProcess } from './messages.ts';
 import type { KnownProcess, ProcessState } from './node-health.ts';
 import { configOfProcess, folderOfProcess, processesFolder } from './process-config.ts';
 
-/** The program of a process: compiled or not, as this file is. */
-const program = fileURLToPath(import.meta.url).replace(/parent\.([jt]s)$/, 'main.$1');
+/** The program of a process. */
+const program = fileURLToPath(new URL('main.js', import.meta.url));
 
 /** A process that lived longer did not die young. */
 const youngMilliseconds = 10_000;

@@ -4,7 +4,6 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { MemoryCluster } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher, readMessage } from '../support/messages.ts';
-import { rounds } from '../support/rounds.ts';
 
 const shards = 3;
 
@@ -287,8 +286,7 @@ describe('nodes that join and leave', () => {
     await expectNothingLost();
   });
 
-  const seeds = [11, 12].slice(0, rounds(1, 2));
-  test.each(seeds)('leaders and joining nodes die at every stage of a move (seed %i)', async (seed) => {
+  test.each([11, 12])('leaders and joining nodes die at every stage of a move (seed %i)', async (seed) => {
     await started(3, seed);
     await declare();
     publish();

@@ -5,7 +5,6 @@ import { type ConfirmTarget, ResultCode, SettleOperation } from '../../cluster/i
 import { replicasOf } from '../../cluster/machine/groups.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { newMessage } from '../support/new-message.ts';
-import { rounds } from '../support/rounds.ts';
 
 class Publisher implements ConfirmTarget {
   confirmedCount = 0;
@@ -196,7 +195,7 @@ describe('five nodes, each shard on three of them', () => {
     Array.from({ length: shards }, (_, i) => cluster.leaderOf(i + 1)?.node ?? 0);
 
   test('start with every leader at its place, before any election timeout', async () => {
-    for (let seed = 80; seed < rounds(81, 83); seed++) {
+    for (let seed = 80; seed < 83; seed++) {
       const cluster = await started(seed);
       await cluster.until(() => !leaders(cluster).includes(0), 500);
       expect(leaders(cluster), `seed ${seed}`).toEqual([1, 2, 3, 4, 5, 1, 2, 3, 4, 5]);

@@ -2,13 +2,14 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { connect } from 'amqplib';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { ToxicProxy } from '../../chaos/toxiproxy/proxy.ts';
 import type { Toxic, ToxicType } from '../../chaos/toxiproxy/toxics.ts';
+import { root } from '../support/root.ts';
 
-const program = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url));
+const program = join(root, 'dist/node/main.js');
 
 /** Starts the command. `there`, `here`: URLs of the management APIs. */
 export function startMigrate(there: string, here: string, flags: readonly string[]) {

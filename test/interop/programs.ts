@@ -14,10 +14,10 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { afterEach, expect } from 'vitest';
 import type { LocalCluster, LocalClusterOptions } from '../../chaos/local-cluster.ts';
 import { useCluster } from '../processes/support.ts';
+import { root } from '../support/root.ts';
 import { isForeign, uniqueName, until } from './brokers.ts';
 
 const runMillisecondsMax = 90_000;
@@ -28,7 +28,7 @@ const managementPortDistance = 10_000;
 export const cacheFolder = process.env.WARREN_TEST_CACHE ?? join(homedir(), '.cache', 'warren-interop');
 
 /** Returns the file or folder of that name beside the tests with other clients. */
-export const source = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+export const source = (name: string): string => join(root, 'test/interop', name);
 
 /** The lines that every language's program of the whole sequence prints. */
 export const roundLines: readonly string[] = [

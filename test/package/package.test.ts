@@ -11,7 +11,7 @@ import process from 'node:process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { connect } from 'amqplib';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { runRollingKill } from '../../chaos/rolling-kill.ts';
 import { cacheFolder, isMissing } from '../interop/programs.ts';
@@ -20,6 +20,8 @@ import { expectClean } from '../processes/support.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const bytesMax = 4 * 2 ** 20;
+// An install asks the registry, and one from a git URL also compiles.
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 interface Version {
   readonly name: string;

@@ -1,7 +1,8 @@
 // The museum itself: its edits still fit the code, it finds a known bug and reports it, and it reports no others. Needs a build.
 
 import { describe, expect, test } from 'vitest';
-import { applyEdit, compiledPath, editsOf, type Mutant } from './museum/mutant.ts';
+import { compiledPath } from '../support/compiled-path.ts';
+import { applyEdit, editsOf, type Mutant } from './museum/mutant.ts';
 import { misfitOf, originalFailure, runMuseum, silentChecksOf } from './museum.ts';
 import { mutants, noMutants } from './mutants/all.ts';
 import { manyNodes } from './plan.ts';

@@ -7,8 +7,9 @@
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { compiledPath } from '../support/compiled-path.ts';
 import { root } from '../support/root.ts';
-import { applyEdit, compiledPath, editsOf, type Mutant, type NoMutant, type Simulation } from './museum/mutant.ts';
+import { applyEdit, editsOf, type Mutant, type NoMutant, type Simulation } from './museum/mutant.ts';
 import type { Search, SeedResult } from './museum/search.ts';
 import { mutants as all, noMutants } from './mutants/all.ts';
 import { replayOf } from './options.ts';

@@ -27,8 +27,7 @@ export interface Assets {
   readonly files: ReadonlyMap<string, Asset>;
 }
 
-const isCompiled = import.meta.url.includes('/dist/');
-const root = fileURLToPath(new URL(isCompiled ? '../../../../' : '../../../', import.meta.url));
+const root = fileURLToPath(new URL('../../../../', import.meta.url));
 const compiledFolder = join(root, 'dist/node/http/ui/pages');
 const staticFolder = join(root, 'node/http/ui/static');
 

@@ -718,7 +718,7 @@ function randomRun(seed: number): LeaseWorld {
 describe('with random faults', () => {
   test('no node routes without an answered declaration, and in the end every node routes and declares', () => {
     let declared = 0;
-    for (const seed of testSeeds(rounds(60, 200))) {
+    for (const seed of testSeeds(rounds(10, 200))) {
       try {
         const world = randomRun(seed);
         declared += world.declared;

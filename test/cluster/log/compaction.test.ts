@@ -9,7 +9,6 @@ import { piecesOf } from '../../../cluster/machine/snapshot-pieces.ts';
 import type { Disk } from '../../../cluster/ports.ts';
 import { createMemoryDisk, type MemoryDisk } from '../../support/memory-disk.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
-import { rounds } from '../../support/rounds.ts';
 import { testSeeds } from '../../support/seed.ts';
 import { receive, streamOf } from './install.ts';
 import { batchEntry, bodyOf, LiveMessages, readBody, verifyLive, verifySettled } from './live.ts';
@@ -291,8 +290,7 @@ describe('a message that an applied entry settled', () => {
 
   it('is still there, or the entry is known as committed, wherever the power fails', async () => {
     let steps = 0;
-    const stride = rounds(4, 1);
-    for (let at = 0; at <= steps; at += stride) {
+    for (let at = 0; at <= steps; at++) {
       const disk = createMemoryDisk();
       const bench = await settled(disk, 200);
       let count = 0;
@@ -301,7 +299,7 @@ describe('a message that an applied entry settled', () => {
       };
       const done = await Promise.race([bench.collect(2).then(() => true), turns(60).then(() => false)]);
       disk.watch = null;
-      if (!done) steps = at + stride;
+      if (!done) steps = at + 1;
       disk.crash(createMemoryRandom(at));
       const { log, groups } = await reopen(disk.mount(), bench.options);
       await verifySettled(log, bench.live, groups);
@@ -598,12 +596,12 @@ async function randomLife(seed: number): Promise<number> {
 describe('logs with random operations', () => {
   it('lose no live message', async () => {
     let rewritten = 0;
-    for (const seed of testSeeds(rounds(6, 12)))
+    for (const seed of testSeeds(12))
       try {
         rewritten += (await randomLife(seed)) > 0 ? 1 : 0;
       } catch (error) {
         throw new Error(`seed ${seed}`, { cause: error });
       }
-    expect(rewritten).toBeGreaterThan(rounds(0, 2));
+    expect(rewritten).toBeGreaterThan(2);
   });
 });

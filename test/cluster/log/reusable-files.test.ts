@@ -7,7 +7,6 @@ import type { Log, LogOptions } from '../../../cluster/log/types.ts';
 import { piecesOf } from '../../../cluster/machine/snapshot-pieces.ts';
 import { createMemoryDisk, type MemoryDisk } from '../../support/memory-disk.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
-import { rounds } from '../../support/rounds.ts';
 import { append, begin, configuration, entries, living, read, reopen, turns, write } from './support.ts';
 
 const limits = { fileBytesMax: 16 * 1024, cacheBytesMax: 0, reusedFilesMax: 2 };
@@ -114,7 +113,7 @@ it('a reused file holds records of one file only, however often its room was use
 
 it('has every confirmed entry and no damage after a power failure at any moment of reuse', async () => {
   let ended = 0;
-  for (let k = 1; k <= 480; k += rounds(11, 3)) {
+  for (let k = 1; k <= 480; k += 3) {
     const { disk, log } = await started();
     const random = createMemoryRandom(k);
     await appendAndForget(log, 1, 60);

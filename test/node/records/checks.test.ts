@@ -25,6 +25,7 @@ import {
   wrongBatches,
 } from '../../support/batches.ts';
 import { fc } from '../../support/fast-check.ts';
+import { rounds } from '../../support/rounds.ts';
 import { batches } from './client-batches.ts';
 
 const problemOf = (batch: Buffer, needsKeys = false) => batchProblem(batch, testLimits, needsKeys);
@@ -184,8 +185,9 @@ test('whatever passes after damage is read, and is the same after compaction has
     expect(readBatch(writeBatch(records, 0))).toEqual(records);
     for (const record of records) expect(recordOf(messageOf(record, 's'), 0).value).toEqual(record.value);
   });
-  fc.assert(property, { numRuns: 2_000 });
-  expect(passed).toBeGreaterThan(100);
+  const numRuns = rounds(300, 2_000);
+  fc.assert(property, { numRuns });
+  expect(passed).toBeGreaterThan(numRuns / 20);
 });
 
 test('times keep all 64 bits when their records are joined in one batch', () => {

@@ -56,13 +56,6 @@ export interface NoMutant {
   readonly why: string;
 }
 
-/** Returns the compiled file of a source file. */
-export function compiledPath(file: string): string {
-  const raft = 'cluster/raft-ts/src/';
-  const compiled = file.replace(/\.ts$/, '.js');
-  return compiled.startsWith(raft) ? `cluster/raft-ts/dist/${compiled.slice(raft.length)}` : `dist/${compiled}`;
-}
-
 /** All edits of a mutant, in order. */
 export function editsOf({ file, find, replace, also = [] }: Mutant): readonly Edit[] {
   return [{ file, find, replace }, ...also];
