@@ -82,6 +82,18 @@ export class MigrateTarget {
     for (const label of missing) this.deleted.add(label);
   }
 
+  /** Whether the queue may have messages here that were moved. */
+  isFilled(queue: QueueRow): boolean {
+    return this.#filled.has(labelOf(queue));
+  }
+
+  /** Returns this cluster's queue of the same name. */
+  async describe(queue: QueueRow): Promise<QueueRow> {
+    const { status, value } = await this.#ask(queue, pathOf('queues', queue.vhost, queue.name), {});
+    if (status === notFound) throw new Error('the queue was deleted here a moment ago');
+    return value as QueueRow;
+  }
+
   /** Keeps a queue with `expires` from deleting itself, from now until the signal aborts. */
   async keepAlive(queue: QueueRow): Promise<void> {
     const label = labelOf(queue);

@@ -30,6 +30,8 @@ const blockedMax = 32;
 export interface MoveOptions {
   readonly address: SourceAddress;
   readonly target: MigrateTarget;
+  /** Rejects if the queue's messages are not safe in this cluster. */
+  readonly checkLimits: (queue: QueueRow) => Promise<void>;
   readonly ignoresDeliveryLimits: boolean;
   readonly note: (text: string) => void;
   /** No further message is requested. */
@@ -112,10 +114,11 @@ export class QueueMoves {
   }
 
   async #moveQueue(source: AmqpSource, queue: QueueRow, isStopped: () => boolean, onFull: OnFull): Promise<void> {
-    const { target, ignoresDeliveryLimits, note } = this.#options;
+    const { target, checkLimits, ignoresDeliveryLimits, note } = this.#options;
     const label = labelOf(queue);
     // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
     await target.store(queue, Buffer.alloc(0));
+    await checkLimits(queue);
     await target.keepAlive(queue);
     const limit = deliveryLimitOf(queue);
     const isLimited = Number.isFinite(limit);

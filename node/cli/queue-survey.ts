@@ -99,7 +99,7 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
 }
 
 /** Asks the queues directly, which also works without statistics. Only the statistics have RabbitMQ's counts of streams. */
-async function listQueues(there: Api, vhost: string | undefined): Promise<readonly QueueRow[]> {
+export async function listQueues(there: Api, vhost: string | undefined): Promise<readonly QueueRow[]> {
   const path = vhost === undefined ? '/api/queues' : pathOf('queues', vhost);
   const list = (query: object) => there.read<readonly QueueRow[]>(path, { columns: queueColumns, ...query });
   const rows = await list({ disable_stats: 'true', enable_queue_totals: 'true' });

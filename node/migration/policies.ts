@@ -2,7 +2,7 @@
 //
 // Invariant: in doubt a policy applies, because a limit that is overlooked loses messages.
 
-import type { QueueRow } from './queue-rules.ts';
+import { droppingSettings, type QueueRow } from './queue-rules.ts';
 
 /** A policy in the words of the management API. */
 export interface PolicyRow {
@@ -23,21 +23,41 @@ export function withPolicies(
   if (queue.effective_policy_definition !== undefined) return queue;
   const named = (rows: readonly PolicyRow[], wanted: string) =>
     rows.find(({ vhost, name }) => vhost === queue.vhost && name === wanted);
-  const applied = [
+  const certain = [
     ...(queue.policy ? [named(policies, queue.policy)] : []),
-    ...(queue.operator_policy
-      ? [named(operatorPolicies, queue.operator_policy)]
-      : matchPolicies(queue, operatorPolicies)),
+    ...(queue.operator_policy ? [named(operatorPolicies, queue.operator_policy)] : []),
   ];
+  if (!certain.every((policy) => policy !== undefined)) return queue;
+  const guessed = queue.operator_policy ? [] : matchPolicies(queue, operatorPolicies);
+  return {
+    ...queue,
+    effective_policy_definition: definitionOf(queue, [...certain, ...guessed]),
+    ...(guessed.length > 0 && { certainDefinition: definitionOf(queue, certain) }),
+  };
+}
+
+/**
+ * Returns a queue of which the policy could drop messages in this cluster, although the other broker does not apply it to that queue. RabbitMQ ignores
+ * a policy with a key that the queue's type lacks, and takes any one of several with the same priority.
+ */
+export function findEndangered(
+  policy: PolicyRow,
+  isOperators: boolean,
+  queues: readonly QueueRow[],
+): QueueRow | undefined {
+  if (![...droppingSettings, 'overflow'].some((setting) => setting in policy.definition)) return undefined;
+  const appliedTo = (queue: QueueRow) => (isOperators ? queue.operator_policy : queue.policy);
+  return queues.find((queue) => appliedTo(queue) !== policy.name && matchPolicies(queue, [policy]).length > 0);
+}
+
+function definitionOf(queue: QueueRow, policies: readonly PolicyRow[]): Record<string, unknown> {
   const definition: Record<string, unknown> = {};
-  for (const policy of applied) {
-    if (policy === undefined) return queue;
+  for (const policy of policies)
     for (const [key, value] of Object.entries(policy.definition))
       if (!(key in definition) || limitOf(value) < limitOf(definition[key])) definition[key] = value;
-  }
   // RabbitMQ's other queues count no deliveries.
   if (queue.type !== 'quorum') delete definition['delivery-limit'];
-  return { ...queue, effective_policy_definition: definition };
+  return definition;
 }
 
 const limitOf = (value: unknown): number => (Number(value) >= 0 ? Number(value) : Number.POSITIVE_INFINITY);

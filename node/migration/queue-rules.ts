@@ -15,6 +15,8 @@ export interface QueueRow {
   readonly policy?: string | null;
   readonly operator_policy?: string | null;
   readonly effective_policy_definition?: Settings;
+  /** Not of the API: the part of the effective definition that is certain, if an operator policy had to be guessed. */
+  readonly certainDefinition?: Settings;
   readonly messages?: number;
   readonly messages_ready?: number;
 }
@@ -25,7 +27,7 @@ export const queueColumns =
 /** The limit of RabbitMQ 4 for quorum queues that name none. Other brokers are treated alike. */
 const defaultDeliveryLimit = 20;
 /** Settings by which a queue without consumers drops messages. */
-const droppingSettings = ['expires', 'message-ttl', 'max-length', 'max-length-bytes'];
+export const droppingSettings = ['expires', 'message-ttl', 'max-length', 'max-length-bytes'];
 
 export const labelOf = ({ vhost, name }: QueueRow): string => `'${name}' in '${vhost}'`;
 
@@ -37,6 +39,24 @@ const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-
 
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
+
+/** Returns a setting by which the queue would drop messages in this cluster that the other broker keeps, or null. */
+export function stricterSettingOf(there: QueueRow, here: QueueRow): string | null {
+  const limitOf = (queue: QueueRow, setting: string) => Math.min(...valuesOf(queue, setting).map(Number));
+  const refuses = (queue: QueueRow) => `${valuesOf(queue, 'overflow')[0]}`.startsWith('reject-publish');
+  const hasLetters = (queue: QueueRow) => valuesOf(queue, 'dead-letter-exchange').length > 0;
+  for (const setting of droppingSettings) {
+    const [own, other] = [limitOf(here, setting), limitOf(there, setting)];
+    const isLength = setting.startsWith('max-length');
+    // A queue that refuses a batch drops nothing.
+    if (!Number.isFinite(own) || (isLength && refuses(here))) continue;
+    if (own < other) return `${setting} is ${own} here, and ${Number.isFinite(other) ? other : 'not set'} there`;
+    if (isLength && refuses(there)) return `at ${setting} it drops messages here, and refuses them there`;
+    if (setting !== 'expires' && hasLetters(there) && !hasLetters(here))
+      return `what ${setting} drops has a dead-letter exchange there, and none here`;
+  }
+  return null;
+}
 
 /** Returns after how many failed deliveries the queue may drop a message. Infinite: never. */
 export function deliveryLimitOf(queue: QueueRow): number {

@@ -89,6 +89,39 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);
   });
 
+  test.concurrent('moves nothing into a queue that has stricter limits here, until they are equal', async (context) => {
+    const { fill, migrate, countThere, textsHere, http } = await prepare('stricter', context);
+    const policy = (pattern: string, definition: object) => ({ pattern, 'apply-to': 'queues', definition });
+    // RabbitMQ ignores the first two, because classic queues have no delivery limit.
+    const unfit = { 'max-length': 5, 'delivery-limit': 5 };
+    await askApi(rabbit(), 'PUT', 'policies/stricter/unfit', policy('^ignored$', unfit));
+    await askApi(rabbit(), 'PUT', 'operator-policies/stricter/unfit', policy('^operated$', unfit));
+    await askApi(rabbit(), 'PUT', 'operator-policies/stricter/fit', policy('^equal$', { 'max-length': 50 }));
+    await askApi(http, 'PUT', 'vhosts/stricter', {});
+    await askApi(http, 'PUT', 'policies/stricter/own', policy('^expiring$', { 'message-ttl': 1 }));
+    const queues = ['ignored', 'operated', 'expiring', 'equal'];
+    for (const queue of queues) await fill(queue, {}, numbers(20));
+    await until(
+      async () => 'effective_policy_definition' in (await askApi(rabbit(), 'GET', 'queues/stricter/equal')).value,
+    );
+    const { code, out } = await migrate(...shortTimeout).ended;
+    context
+      .expect([code, ...(await Promise.all(queues.map((queue) => countThere(queue))))])
+      .toEqual([1, 20, 20, 20, 0]);
+    context
+      .expect(out)
+      .toMatch(/'ignored'.*max-length is 5 here, and not set there. Policies here: 'unfit'; there: none/);
+
+    for (const at of [rabbit(), http])
+      for (const path of ['policies/stricter/unfit', 'operator-policies/stricter/unfit', 'policies/stricter/own'])
+        await askApi(at, 'DELETE', path);
+    context.expect(await migrate().ended).toMatchObject({ code: 0 });
+    await askApi(rabbit(), 'PUT', 'policies/stricter/late', policy('.*', unfit));
+    const errors = context.expect.stringContaining("policy 'late' is not imported while");
+    context.expect(await migrate().ended).toMatchObject({ code: 1, errors });
+    for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(20)]);
+  });
+
   test.concurrent('waits for a slow message, also when it is told to stop, and returns none', async (context) => {
     const { channel, link, fill, migrate, urlHere } = await prepare('slow', context);
     await fill('jobs', quorum({ 'x-delivery-limit': 5 }), [

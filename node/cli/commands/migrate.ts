@@ -19,6 +19,7 @@ import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
+import { checkLimits, withoutEndangering } from '../migrate-limits.ts';
 import { MigrateTarget } from '../migrate-target.ts';
 import { openOther } from '../other-broker.ts';
 import { QueueMoves } from '../queue-moves.ts';
@@ -120,7 +121,13 @@ class Migration {
     const note = (text: string) => this.#noteOnce(text);
     this.#target = new MigrateTarget(here, options.aborting, note, () => this.#import('needed'));
     const ignoresDeliveryLimits = call.given.has('ignore-delivery-limits');
-    this.#moves = new QueueMoves({ ...options, target: this.#target, ignoresDeliveryLimits, note });
+    this.#moves = new QueueMoves({
+      ...options,
+      target: this.#target,
+      checkLimits: (queue) => checkLimits(there, this.#target, queue),
+      ignoresDeliveryLimits,
+      note,
+    });
   }
 
   async run(): Promise<void> {
@@ -228,7 +235,10 @@ class Migration {
         missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
       const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
       if (which === 'missing' || hasItems(which === 'new' ? missingBut(this.#imported) : missing)) {
-        const taken = await importDefinitions(this.#here, '/api/definitions', missing, given.has('skip-unsupported'));
+        const safe = await withoutEndangering(missing, this.#there, this.#target, vhost, (text) =>
+          this.#noteOnce(text),
+        );
+        const taken = await importDefinitions(this.#here, '/api/definitions', safe, given.has('skip-unsupported'));
         if (isJson) printer.json(taken);
         else printImported(taken, printer);
       }

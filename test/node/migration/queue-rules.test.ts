@@ -1,7 +1,7 @@
-// What the other broker's list says about the delivery limit of a queue.
+// What the other broker's list says about the limits of a queue.
 
 import { describe, expect, it } from 'vitest';
-import { deliveryLimitOf, isPolicyKnown, triesMaxOf } from '../../../node/migration/queue-rules.ts';
+import { deliveryLimitOf, isPolicyKnown, stricterSettingOf, triesMaxOf } from '../../../node/migration/queue-rules.ts';
 
 const queue = { vhost: '/', name: 'q', type: 'quorum' };
 
@@ -27,5 +27,32 @@ describe('the delivery limit of a queue', () => {
 
   it('allows tries for half of its failures', () => {
     expect([0, 1, 2, 3, 4, 5, 20].map(triesMaxOf)).toEqual([0, 1, 1, 2, 2, 3, 10]);
+  });
+});
+
+describe('a queue is stricter here', () => {
+  const refusing = { 'max-length': 5, overflow: 'reject-publish' };
+  it.each([
+    [{}, {}, null],
+    [{ 'max-length': 5 }, { 'max-length': 5 }, null],
+    [{ 'max-length': 5 }, {}, null],
+    [{}, refusing, null],
+    [{ 'max-length': 9 }, { 'max-length': 5 }, 'max-length is 5 here, and 9 there'],
+    [{}, { 'max-length-bytes': 0 }, 'max-length-bytes is 0 here, and not set there'],
+    [{}, { ...refusing, 'message-ttl': 5 }, 'message-ttl is 5 here, and not set there'],
+    [{}, { expires: 5 }, 'expires is 5 here, and not set there'],
+    [refusing, { 'max-length': 5 }, 'at max-length it drops messages here, and refuses them there'],
+    [
+      { 'message-ttl': 5, 'dead-letter-exchange': 'x' },
+      { 'message-ttl': 5 },
+      'what message-ttl drops has a dead-letter exchange there, and none here',
+    ],
+  ])('with %j there and %j here: %s', (there, here, expected) => {
+    const withPolicy = (definition: Record<string, unknown>) => ({ ...queue, effective_policy_definition: definition });
+    expect(stricterSettingOf(withPolicy(there), withPolicy(here))).toBe(expected);
+  });
+
+  it('by an argument too', () => {
+    expect(stricterSettingOf(queue, { ...queue, arguments: { 'x-max-length': 1 } })).toContain('max-length is 1 here');
   });
 });
