@@ -70,7 +70,8 @@ export class Reserves implements WorkerReserves {
     if (isSlow || took > this.#lateAfter(consumer, reserve)) this.release(consumer);
     const size = isSlow ? 0 : this.#sizeFor(consumer, reserve);
     if (size > consumer.reserveMax || size * shrinkFactor < consumer.reserveMax) {
-      consumer.reserveMax = size;
+      // The shard counts what exceeds the size as delivered, so a reserve with messages shrinks only by those that leave it.
+      consumer.reserveMax = reserve.waiting.length === 0 ? size : Math.max(size, consumer.reserveMax - count);
       tellCredit(this.#broker, consumer);
     }
     this.#deliver(consumer, reserve.waiting);

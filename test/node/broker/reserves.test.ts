@@ -104,6 +104,20 @@ describe('a worker with a prefetch of 1', () => {
     expect(delivered.filter(({ redelivered, deliveryCount }) => redelivered || deliveryCount > 0)).toEqual([]);
   });
 
+  test('has its reserve counted as ready, also while it becomes slower and the reserve shrinks', async () => {
+    const world = await started(89, 1_000);
+    const worker = await Worker.start(world, 1);
+    await run(world, [worker], 300);
+    worker.jobMilliseconds = 12;
+    const counts = new Set<number>();
+    for (let now = 0; now < 600; now++) {
+      await run(world, [worker], 1);
+      counts.add(world.status().unsettled);
+    }
+    // The shard replaces a settled message before it reads the smaller size.
+    expect(Math.max(...counts)).toBeLessThanOrEqual(2);
+  });
+
   test('has no reserve if its jobs take long', async () => {
     const world = await started(91, 20);
     const worker = await Worker.start(world, 50);
