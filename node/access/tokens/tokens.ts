@@ -131,7 +131,8 @@ export class Tokens {
   #principalOf(claims: Claims): Principal | string {
     const names = [...this.#rules.userClaims, 'sub', 'client_id'];
     const user = names.map((name) => (Object.hasOwn(claims, name) ? claims[name] : undefined)).find(isName);
-    if (user === undefined) return `it names no user (${names.join(', ')})`;
+    if (user === undefined)
+      return `it names no user: none of ${names.join(', ')} is a text of 1 to ${userLengthMax} characters`;
     const scopes = scopesOf(claims, this.#rules);
     if (scopes === null) return 'it has too many scopes';
     return {
