@@ -79,7 +79,9 @@ function headProblem(bytes: Buffer): BatchProblem | null {
   const attributes = bytes.readInt16BE(at.attributes);
   const records = bytes.readInt32BE(at.records);
   if ((attributes & attribute.transactional) !== 0) return 'transactional';
+  const hasProducer = bytes.readInt8(at.producer) >= 0;
   const isValid =
+    (!hasProducer || bytes.readInt32BE(at.sequence) >= 0) &&
     length === bytes.length &&
     (attributes & attribute.control) === 0 &&
     (attributes & attribute.codec) < codecs.length &&
