@@ -149,6 +149,21 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     expect(asked).toEqual(['', '?force=true']);
   });
 
+  it('does not say that there are no bindings when there are too many to show', async () => {
+    const channel = await fill('crowded', 0);
+    await channel.assertExchange('crowd', 'direct');
+    for (const key of 'abcdefghijklmnopqrst')
+      await channel.bindQueue('crowded', 'crowd', key, { text: key.repeat(60_000) });
+    for (const path of ['#/exchanges/%2F/crowd', '#/queues/%2F/crowded']) {
+      const page = await visitors().enter(at(path));
+      await page.getByText('There are too many bindings for this page').waitFor();
+      expect(await page.getByText('No bindings').count()).toBe(0);
+      await page.close();
+    }
+    await channel.deleteExchange('crowd');
+    await channel.deleteQueue('crowded');
+  });
+
   it('publishes, and shows messages with names, headers and payloads that look like markup as text', async () => {
     const channel = await fill(markup, 0);
     await channel.assertExchange(markup, 'topic');

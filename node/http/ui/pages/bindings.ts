@@ -1,6 +1,7 @@
 // Dialogs that create and delete a binding.
 
 import { ask, readTable } from './dialogs.ts';
+import type { Answer } from './live.ts';
 import { apiPath, post, remove } from './requests.ts';
 import type { Binding } from './types.ts';
 
@@ -53,4 +54,15 @@ export function bindTo(vhost: string, exchange: string, type: string): void {
       return `${name} is bound to ${exchange}.`;
     },
   });
+}
+
+/** The status of an answer that is too long for live figures. */
+const tooLong = 413;
+
+/** Returns why the list is not shown, or null if this answer has it. */
+export function whyNoList(answer: Answer<readonly Binding[]> | null): string | null {
+  if (answer === null) return 'Loading…';
+  if (answer.status === 200) return null;
+  if (answer.status === tooLong) return 'There are too many bindings for this page. "warren bindings" lists them.';
+  return `The bindings are not known: ${(answer.body as unknown as { reason?: string }).reason}`;
 }

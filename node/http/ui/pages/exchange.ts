@@ -1,7 +1,7 @@
 // The page of one exchange: its bindings, and the queues that a routing key leads to.
 
 import { useState } from 'preact/hooks';
-import { bindingRemoval, bindTo } from './bindings.ts';
+import { bindingRemoval, bindTo, whyNoList } from './bindings.ts';
 import { ask } from './dialogs.ts';
 import { rateOf } from './figures.ts';
 import { dash, rate } from './format.ts';
@@ -33,7 +33,8 @@ export function ExchangePage({ route }: { route: Route }) {
     return html`<section data-page="exchange"><div>${title}<h1>${shown}</h1></div>${answer !== null && html`<div class="panel pad">There is no such exchange.</div>`}</section>`;
   const exchange = answer.body;
   const isDefault = exchange.name === '';
-  const rows = (bindings?.status === 200 ? bindings.body : [])
+  const why = whyNoList(bindings);
+  const rows = (why === null ? bindings!.body : [])
     .map(
       (binding): Row => ({
         binding,
@@ -45,17 +46,18 @@ export function ExchangePage({ route }: { route: Route }) {
   return html`<section data-page="exchange">
     <div>${title}<div class="head"><h1>${shown}</h1><div class="tools">
         <button class="btn" onClick=${() => publishTo(vhost, exchange.name, key)}>Publish…</button>
-        ${!isDefault && !name.startsWith('amq.') && html`<button class="btn danger" onClick=${() => removeExchange(path, exchange, rows.length)}>Delete…</button>`}</div></div>
+        ${!isDefault && !name.startsWith('amq.') && html`<button class="btn danger" onClick=${() => removeExchange(path, exchange, why === null ? rows.length : null)}>Delete…</button>`}</div></div>
       <p class="muted">${describe(exchange)}</p></div>
     ${
       routes &&
+      why === null &&
       html`<div class="panel pad stack"><h2><label for="rk">Where would this routing key go?</label></h2>
       <div class="tools"><input id="rk" class="mono" type="search" value=${key} spellcheck=${false} placeholder="order.1042.paid" onInput=${(event: InputEvent) => setKey((event.target as HTMLInputElement).value)} />
         <span class="muted small">Nothing is published.</span></div>
       <p role="status">${key === '' && exchange.type !== 'fanout' ? 'Type a routing key to see which queues get such messages.' : html`<${Destination} rows=${rows} />`}</p></div>`
     }
     <div class="panel"><div class="head"><h2>Bindings</h2>${!isDefault && html`<button class="btn small" onClick=${() => bindTo(vhost, exchange.name, exchange.type)}>Bind…</button>`}</div>
-      <${Table} label="Bindings" columns=${columnsOf(routes, isDefault)} rows=${rows} empty="No bindings: messages are dropped, or returned if they are mandatory."
+      <${Table} label="Bindings" columns=${columnsOf(routes, isDefault)} rows=${rows} empty=${why ?? 'No bindings: messages are dropped, or returned if they are mandatory.'}
         keyOf=${({ binding }: Row) => `${binding.destination_type} ${binding.destination} ${binding.properties_key}`} rowClass=${({ isHit }: Row) => (isHit === false ? 'no' : '')} /></div></section>`;
 }
 
@@ -116,10 +118,12 @@ function columnsOf(routes: boolean, isDefault: boolean) {
   ];
 }
 
-function removeExchange(path: string, { name }: Exchange, bindings: number): void {
+/** `bindings` null: their number is not known. */
+function removeExchange(path: string, { name }: Exchange, bindings: number | null): void {
+  const many = bindings === null ? 'bindings are' : `${bindings} bindings are`;
   ask({
     title: `Delete exchange ${name}?`,
-    text: `${bindings === 0 ? 'It has no bindings.' : `Its ${bindings === 1 ? 'binding is' : `${bindings} bindings are`} deleted too.`} Publishing to it then fails, and closes the channel.`,
+    text: `${bindings === 0 ? 'It has no bindings.' : `Its ${bindings === 1 ? 'binding is' : many} deleted too.`} Publishing to it then fails, and closes the channel.`,
     name,
     button: 'Delete exchange',
     isDanger: true,

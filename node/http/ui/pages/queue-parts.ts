@@ -1,8 +1,9 @@
 // Parts that the pages of queues and of streams have in common.
 
-import { bindingRemoval } from './bindings.ts';
+import { bindingRemoval, whyNoList } from './bindings.ts';
 import { counted, dash } from './format.ts';
 import { html } from './html.ts';
+import type { Answer } from './live.ts';
 import { linkTo } from './router.ts';
 import type { Binding, Queue } from './types.ts';
 
@@ -17,8 +18,10 @@ export function describe({ vhost, durable, type, members, leader, node, exclusiv
   return [...parts, members && counted(members.length, 'replica'), home && `led by ${home}`].filter(Boolean).join(', ');
 }
 
-export function Bindings({ bindings }: { bindings: readonly Binding[] }) {
-  const own = bindings.filter(({ source }) => source !== '');
+export function Bindings({ bindings }: { bindings: Answer<readonly Binding[]> | null }) {
+  const why = whyNoList(bindings);
+  if (why !== null) return html`<p class="pad muted">${why}</p>`;
+  const own = bindings!.body.filter(({ source }) => source !== '');
   if (own.length === 0)
     return html`<p class="pad muted">No bindings. Messages come only through the default exchange, by the queue's name.</p>`;
   return html`<dl class="kv">${own.map(

@@ -34,7 +34,7 @@ export function QueuePage({ route }: { route: Route }) {
       <div class="panel pad">${answer.status === 404 ? 'There is no such queue. It was deleted, or never declared in this virtual host.' : (answer.body as unknown as { reason?: string }).reason}</div></section>`;
   const queue = answer.body;
   if (queue.type === 'stream')
-    return html`<${StreamPage} route=${route} path=${path} stream=${queue} at=${answer.at} bindings=${bindings?.status === 200 ? bindings.body : []} />`;
+    return html`<${StreamPage} route=${route} path=${path} stream=${queue} at=${answer.at} bindings=${bindings} />`;
   const seen = remember(`messages ${queueKey(queue)}`, answer.at, queue.messages);
   return html`<section data-page="queue">
     <div>${title}<div class="head"><h1>${visibleName(name)}</h1>
@@ -49,7 +49,7 @@ export function QueuePage({ route }: { route: Route }) {
       <${Consumers} queue=${queue} />
       <${Look} path=${path} queue=${queue} /></div>
       <div class="stack rail">
-        <div class="panel"><h2>Bindings</h2><${Bindings} bindings=${bindings?.status === 200 ? bindings.body : []} /></div>
+        <div class="panel"><h2>Bindings</h2><${Bindings} bindings=${bindings} /></div>
         <${Settings} queue=${queue} />
         <${Replicas} queue=${queue} />
         <div class="panel pad stack"><b>Cannot be undone</b><${Dangers} path=${path} queue=${queue} /></div>

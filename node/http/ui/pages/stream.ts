@@ -5,6 +5,7 @@ import { ask } from './dialogs.ts';
 import { queueKey, rateOf } from './figures.ts';
 import { byteSize, count, counted, dash, duration, type Known, rate } from './format.ts';
 import { html } from './html.ts';
+import type { Answer } from './live.ts';
 import { type Message, Messages } from './messages.ts';
 import { publishTo } from './publish.ts';
 import { Bindings, describe, Replicas } from './queue-parts.ts';
@@ -21,7 +22,7 @@ interface Props {
   readonly path: string;
   readonly stream: Queue;
   readonly at: number;
-  readonly bindings: readonly Binding[];
+  readonly bindings: Answer<readonly Binding[]> | null;
 }
 
 export function StreamPage({ route, path, stream, at, bindings }: Props) {
