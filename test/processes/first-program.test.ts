@@ -26,13 +26,16 @@ test('the first program ships ten orders through another node', () => {
   }
 });
 
-test('the first commands of the README publish through one node, and receive through another', () => {
+test('the first commands of the README publish through one node, and receive through another after the first has died', async () => {
   const lines = readFileSync(`${root}README.md`, 'utf8')
     .split('\n')
     .filter((line) => line.startsWith('ask'));
-  const script = lines
-    .join('\n')
-    .replace(/http:\/\/127\.0\.0\.1:1567(\d)/g, (_, digit) => cluster().nodes[Number(digit) - 2]!.http);
-  const printed = execFileSync('sh', ['-ec', script], { encoding: 'utf8', stdio: 'pipe', timeout: 60_000 });
-  expect(printed).toContain('world');
+  const [definition, ...commands] = lines.map((line) =>
+    line.replace(/http:\/\/127\.0\.0\.1:1567(\d)/g, (_, digit) => cluster().nodes[Number(digit) - 2]!.http),
+  );
+  const run = (some: readonly string[]) =>
+    execFileSync('sh', ['-ec', [definition, ...some].join('\n')], { encoding: 'utf8', stdio: 'pipe', timeout: 60_000 });
+  run(commands.slice(0, -1));
+  await cluster().nodes[0]!.kill();
+  await expect.poll(() => run(commands.slice(-1))).toContain('world');
 });
