@@ -214,6 +214,8 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
       versionMinor: 9,
       serverProperties: {
         capabilities: { table: serverCapabilities },
+        // By this `warren migrate` tells its target from its source.
+        cluster_id: this.#broker.clusterId,
         cluster_name: this.#options.clusterName,
         copyright,
         information: `${this.#options.platform}, compatible with ${this.#options.product} ${this.#options.version}`,

@@ -73,6 +73,7 @@ export interface ScramProof {
 }
 
 export interface BrokerApi {
+  readonly clusterId: string;
   /** Where consumer groups of Kafka's clients are kept. */
   readonly consumerGroups: GroupStore;
   /** Rises before a call changes what clients share: the commands for the cluster, and the tables of sessions and consumers. */

@@ -144,6 +144,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
       this.#noteLogin(principal.user, remoteAddress, refused?.detail ?? 'ok', { vhost, details: { protocol } });
   }
 
+  get clusterId(): string {
+    return this.cluster.clusterId;
+  }
+
   hasUser(name: string): boolean {
     return this.cluster.metadata.access.user(name) !== undefined;
   }

@@ -27,6 +27,8 @@ export interface Address {
 export interface Login {
   readonly user: string;
   readonly password: string;
+  /** The flags that name another login. Default: `--user` and `--password-file`. */
+  readonly flags?: string;
 }
 
 export interface Question {
@@ -134,9 +136,9 @@ export class Api {
   /** Returns the reason of a refusal, as a text for users. */
   refusalOf({ status, value }: Answer): string {
     const { detail, reason, reasons, error } = Object(value) as Record<string, string> & { reasons?: string[] };
-    const { user } = this.#login;
+    const { user, flags = '--user and --password-file' } = this.#login;
     if (status === 401 && (reason === 'Login failed' || reason === undefined))
-      return `${this.name} refuses the login of user '${user}': --user and --password-file name another one, or its right password`;
+      return `${this.name} refuses the login of user '${user}': ${flags} name another one, or its right password`;
     return detail ?? reason ?? reasons?.join('; ') ?? error ?? `${this.name} answers with status ${status}`;
   }
 

@@ -7,13 +7,16 @@ import { CommandError, usageError } from './errors.ts';
 import { askSecret, readFile, readSecretFile } from './secret.ts';
 
 interface Overview {
-  readonly listeners?: readonly { readonly protocol: string; readonly port: number }[];
+  /** The node that answered. */
+  readonly node?: string;
+  readonly listeners?: readonly { readonly node?: string; readonly protocol: string; readonly port: number }[];
 }
 
-/** Connects to another broker. `at`: the address of its management API. */
+/** Connects to another broker. `at`: the address of its management API. Throws if that belongs to the cluster `here`. */
 export async function openOther(
   at: string,
   given: Given,
+  here: Api,
 ): Promise<{ readonly api: Api; readonly address: SourceAddress }> {
   const http = readAddress(at);
   const timeoutMilliseconds = 1000 * given.whole('timeout', 30, 1, 3600);
@@ -27,8 +30,13 @@ export async function openOther(
       : user === 'guest'
         ? 'guest'
         : await askSecret(`Password of ${user} at ${at}`, `user '${user}' needs a password: --from-password-file FILE`);
-  const api = new Api(http, { user, password }, authorities);
-  const { listeners = [] } = await api.read<Overview>('/api/overview');
+  const api = new Api(http, { user, password, flags: '--from-user and --from-password-file' }, authorities);
+  const { node, listeners: all = [] } = await api.read<Overview>('/api/overview');
+  const [targetId, sourceId] = await Promise.all([here, api].map(clusterIdOf));
+  if (targetId !== undefined && targetId === sourceId)
+    throw usageError(`${api.name} and ${here.name} are nodes of one cluster: --http names the one to fill`);
+  // Other nodes may have other ports.
+  const listeners = [...all.filter((listener) => listener.node === node), ...all];
   const portOf = (protocol: string) => listeners.find((listener) => listener.protocol === protocol)?.port;
   const named = given.text('from-amqp');
   const [plain, secure] = [portOf('amqp'), portOf('amqp/ssl')];
@@ -37,8 +45,11 @@ export async function openOther(
   if (named === undefined && port === undefined)
     throw new CommandError(`${api.name} does not say where it listens for AMQP: --from-amqp HOST:PORT does`);
   const place = named === undefined ? { host: http.host, port: port!, isSecure } : readAmqp(named);
-  return { api, address: { ...place, authorities, user, password, timeoutMilliseconds } };
+  return { api, address: { ...place, authorities, user, password, timeoutMilliseconds, targetId } };
 }
+
+const clusterIdOf = async (api: Api): Promise<string | undefined> =>
+  (Object((await api.answer('/cluster')).value) as { clusterId?: string }).clusterId;
 
 function readAmqp(text: string): Pick<SourceAddress, 'host' | 'port' | 'isSecure'> {
   const [, scheme, host, port] = /^(?:(amqps?):\/\/)?(.+):([0-9]{1,5})\/?$/.exec(text) ?? [];

@@ -31,6 +31,8 @@ export interface SourceAddress {
   readonly password: string;
   /** A connection fails if the broker owes an answer and sends nothing for this time. */
   readonly timeoutMilliseconds: number;
+  /** The id of the cluster that gets the messages. A connection to one of its nodes fails: it would move messages in circles. */
+  readonly targetId: string | undefined;
 }
 
 export interface QueueCount {
@@ -144,9 +146,13 @@ export class AmqpSource {
   }
 
   async open(vhost: string, name: string): Promise<void> {
-    const { user, password, timeoutMilliseconds } = this.#address;
+    const { host, port, user, password, timeoutMilliseconds, targetId } = this.#address;
     this.#socket.write(protocolHeader);
-    await this.#next('connection.start');
+    const { serverProperties } = await this.#next('connection.start');
+    if (targetId !== undefined && serverProperties.cluster_id === targetId)
+      throw new Error(
+        `${host}:${port} is a node of the cluster to fill: --from-amqp must name the other broker's address for AMQP`,
+      );
     const clientProperties = {
       product: 'Warren',
       connection_name: name,

@@ -122,6 +122,19 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(20)]);
   });
 
+  test.concurrent('reads nothing from its target, also if that has the address of the other broker', async (context) => {
+    const { fill, http, urlHere, countThere, textsHere } = await prepare('circle', context);
+    await fill('jobs', {}, numbers(7));
+    context
+      .expect(await startMigrate(rabbit(), http, ['--vhost', 'circle', '--once']).ended)
+      .toMatchObject({ code: 0 });
+    await fill('jobs', {}, ['late']);
+    const flags = ['--vhost', 'circle', '--once', '--from-amqp', new URL(urlHere).host, ...shortTimeout];
+    const out = context.expect.stringContaining('is a node of the cluster to fill');
+    context.expect(await startMigrate(rabbit(), http, flags).ended).toMatchObject({ code: 1, out });
+    context.expect([await countThere('jobs'), await textsHere('jobs')]).toEqual([1, numbers(7)]);
+  });
+
   test.concurrent('waits for a slow message, also when it is told to stop, and returns none', async (context) => {
     const { channel, link, fill, migrate, urlHere } = await prepare('slow', context);
     await fill('jobs', quorum({ 'x-delivery-limit': 5 }), [

@@ -17,7 +17,7 @@ import {
 import { labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
-import { CommandError, usageError } from '../errors.ts';
+import { CommandError } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
 import { checkLimits, withoutEndangering } from '../migrate-limits.ts';
 import { MigrateTarget } from '../migrate-target.ts';
@@ -44,7 +44,7 @@ export const migrate: Programs = {
     const { given, printer, words } = call;
     const ageMilliseconds = 1000 * given.whole('statistics-age', 15, 1, 3600);
     const here = await call.api();
-    const { api: there, address } = await openOther(words[0]!, given);
+    const { api: there, address } = await openOther(words[0]!, given, here);
     const [stopping, aborting] = [new AbortController(), new AbortController()];
     const abort = () => {
       aborting.abort();
@@ -61,7 +61,6 @@ export const migrate: Programs = {
     };
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, stop);
     try {
-      await refuseSameCluster(here, there);
       const options = { address, ageMilliseconds, stopping: stopping.signal, aborting: aborting.signal };
       await new Migration(call, here, there, options).run();
       return CommandExit.done;
@@ -75,14 +74,6 @@ export const migrate: Programs = {
     }
   },
 };
-
-/** Throws if both addresses belong to one cluster, which would move its messages in circles. */
-async function refuseSameCluster(here: Api, there: Api): Promise<void> {
-  const [own, other] = await Promise.all([here, there].map((api) => api.answer('/cluster')));
-  const { clusterId } = Object(own!.value) as { clusterId?: string };
-  if (clusterId !== undefined && clusterId === (Object(other!.value) as { clusterId?: string }).clusterId)
-    throw usageError(`${there.name} and ${here.name} are nodes of one cluster: --http names the one to fill`);
-}
 
 interface MigrationOptions {
   readonly address: SourceAddress;

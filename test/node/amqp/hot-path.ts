@@ -52,6 +52,7 @@ const channelBackend: BrokerChannel = {
 };
 const backend: BrokerApi = {
   consumerGroups: {} as never,
+  clusterId: 'fake',
   changes: 0,
   hasUser: {} as never,
   scramChallenge: {} as never,
