@@ -80,7 +80,9 @@ export class Changes {
   record(by: Author, event: Change['event'], details: Change['details']): void {
     const change = { at: this.#wall(), user: by.principal.user, remoteAddress: by.remoteAddress, event, details };
     this.#kept.push(change);
-    this.note(by, { event, result: 'ok', details });
+    const { vhost, user: name = details.name } = details;
+    const target = { ...(typeof vhost === 'string' && { vhost }), ...(typeof name === 'string' && { object: name }) };
+    this.note(by, { event, ...target, result: 'ok', details });
     if (this.#kept.length > keptMax) this.#kept = this.#kept.slice(-keptMax / 2);
     // Details in an object of their own: a permission has a user, too.
     this.#log.info({ event, user: change.user, remoteAddress: change.remoteAddress, details }, 'changed');

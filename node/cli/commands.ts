@@ -5,8 +5,14 @@ import { endFlags, otherFlags } from './migrate-flags.ts';
 
 const vhost: Flag = { value: 'VHOST', about: 'virtual host; default: /' };
 const onlyVhost: Flag = { value: 'VHOST', about: 'only this virtual host; default: all' };
+/** For actions whose `--user` is not who asks. */
+const login: Flag = {
+  value: 'NAME',
+  about: 'who asks; default: WARREN_CLI_USER, else USER if a password is given, else guest',
+};
 const limited: Flags = {
   user: { value: 'USER', about: 'the limit of this user' },
+  login,
   vhost: { value: 'VHOST', about: 'the limit of this virtual host' },
 };
 const scram: Flag = { about: 'the user may log in by SCRAM; its keys are faster to guess for a thief of a disk' };
@@ -258,6 +264,7 @@ export const commands: Readonly<Record<string, Command>> = {
         about: 'shows the audit log of all nodes, the latest entry first',
         flags: {
           user: { value: 'USER', about: 'only what this user did' },
+          login,
           event: { value: 'EVENT', about: 'only this, such as login or deleteQueue' },
           vhost: onlyVhost,
           object: { value: 'NAME', about: 'only what concerns this queue, exchange or topic' },

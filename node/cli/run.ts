@@ -3,8 +3,8 @@
 import process from 'node:process';
 import { CommandExit } from '../exit-codes.ts';
 import { printable, withoutLineEnd } from '../text.ts';
-import { Api, readAddress } from './api.ts';
-import type { Command, Given, Input, Which } from './command.ts';
+import { Api, type Login, readAddress } from './api.ts';
+import type { Action, Command, Given, Input, Which } from './command.ts';
 import { CommandError, usageError } from './errors.ts';
 import { findClusters, localAddresses, startHint } from './find-cluster.ts';
 import { parseCall } from './parse.ts';
@@ -45,7 +45,7 @@ export async function runCommand(
       vhost: given.text('vhost') ?? '/',
       printer,
       input: surroundings.input,
-      api: (which = 'only') => (api ??= openApi(given, surroundings, which, printer)),
+      api: (which = 'only') => (api ??= openApi(command.actions[action]!, given, surroundings, which, printer)),
     });
     return code ?? CommandExit.done;
   } catch (error) {
@@ -66,19 +66,33 @@ function variable(environment: Environment, name: 'HTTP' | 'USER' | 'PASSWORD'):
   return value === undefined ? undefined : withoutLineEnd(value);
 }
 
-async function openApi(given: Given, surroundings: Surroundings, which: Which, printer: Printer): Promise<Api> {
+async function openApi(
+  action: Action,
+  given: Given,
+  surroundings: Surroundings,
+  which: Which,
+  printer: Printer,
+): Promise<Api> {
   const { environment, local } = surroundings;
   const http = given.text('http') ?? variable(environment, 'HTTP');
   const authorities = given.text('ca-file');
   const trusted = authorities === undefined ? undefined : readFile('ca-file', authorities);
   if (http === undefined && which === 'named')
     throw usageError('--http HOST:PORT must name the node: this command changes that one alone');
-  const login = await readLogin(given, environment);
+  const login = await readLogin(action, given, environment);
   return new Api(readAddress(http ?? (await findHere(local(), which, printer))), login, trusted);
 }
 
-async function readLogin(given: Given, environment: Environment) {
-  const user = given.text('user') ?? variable(environment, 'USER') ?? 'guest';
+async function readLogin({ flags }: Action, given: Given, environment: Environment): Promise<Login> {
+  const [named, usual] = [given.text('user'), variable(environment, 'USER')];
+  if (flags?.login === undefined) return withPassword(named ?? usual ?? 'guest', given, environment);
+  const hasPassword =
+    given.has('password') || given.has('password-file') || variable(environment, 'PASSWORD') !== undefined;
+  const user = given.text('login') ?? usual ?? (hasPassword ? named : undefined) ?? 'guest';
+  return { ...(await withPassword(user, given, environment)), flags: '--login and --password-file' };
+}
+
+async function withPassword(user: string, given: Given, environment: Environment): Promise<Login> {
   const file = given.text('password-file');
   const password = given.text('password');
   if (file !== undefined && password !== undefined)

@@ -11,7 +11,7 @@ import { commandHelp, generalHelp } from '../../node/cli/help.ts';
 import { runLine } from '../support/command-line.ts';
 import { useCluster } from './support.ts';
 
-const cluster = useCluster();
+const cluster = useCluster({ settings: { 'audit.bytes.max': '8MiB' } });
 const folder = mkdtempSync(join(tmpdir(), 'warren-test-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -41,6 +41,25 @@ function inShell(
   child.stdin.end(input);
   return new Promise((resolve) => child.on('close', (code) => resolve({ code, out, errors })));
 }
+
+test('an administrator limits another user, and finds that in the audit log', async () => {
+  const file = join(folder, 'boss.txt');
+  writeFileSync(file, 'secret');
+  for (const user of ['boss administrator', 'teller']) await warren(`users add ${user} --new-password-file ${file}`);
+  expect(await warren('limits set max-connections 3 --user teller')).toMatchObject({ code: 0 });
+  const limited = () => warren('limits set max-channels 4 --user teller --login boss --password secret');
+  await expect.poll(limited).toMatchObject({ code: 0 });
+  const asBoss = { WARREN_CLI_HTTP: addressOf(0), WARREN_CLI_USER: 'boss', WARREN_CLI_PASSWORD: 'secret' };
+  expect(await runLine('limits clear max-channels --user teller', asBoss)).toMatchObject({ code: 0 });
+  expect((await warren('limits clear max-connections --user teller --login boss --password wrong')).errors).toContain(
+    '--login and',
+  );
+  expect(await warren('limits set max-channels 9 --user boss --password secret')).toMatchObject({ code: 0 });
+  await expect
+    .poll(() => json('audit --user boss --object teller'))
+    .toMatchObject([{ event: 'setUserLimit' }, { event: 'setUserLimit' }]);
+  for (const user of ['boss', 'teller']) await warren(`users delete ${user}`);
+});
 
 describe('queues and messages', () => {
   test('a queue is declared, found, shown and deleted', async () => {

@@ -39,7 +39,9 @@ export const audit: Programs = {
           { title: 'result', of: ({ result }) => result },
         ],
         items,
-        'no entries',
+        wanted.user === undefined
+          ? 'no entries'
+          : `no entries of user '${wanted.user}'. To see all, name the login by --login`,
       );
     if (missing.length > 0)
       printer.note(`entries of these nodes are missing, because they do not answer: ${missing.join(', ')}`);

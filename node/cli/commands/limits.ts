@@ -14,7 +14,7 @@ interface Limited {
 function ownerOf(given: Given, limit: string): { readonly path: string; readonly owner: string } {
   const [user, vhost] = [given.text('user'), given.text('vhost')];
   if ((user === undefined) === (vhost === undefined))
-    throw usageError('whose limit? Name either --user USER or --vhost VHOST');
+    throw usageError('whose limit? Name either --user USER or --vhost VHOST; --login NAME says who asks');
   return user === undefined
     ? { path: pathOf('vhost-limits', vhost!, limit), owner: `virtual host '${vhost}'` }
     : { path: pathOf('user-limits', user, limit), owner: `user '${user}'` };
