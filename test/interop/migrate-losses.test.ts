@@ -62,7 +62,12 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       http,
       flags,
       urlHere,
-      migrate: (...more: readonly string[]) => startMigrate(rabbit(), http, [...flags, ...more]),
+      migrate: (...more: readonly string[]) => {
+        const command = startMigrate(rabbit(), http, [...flags, ...more]);
+        // The command of a failed test would go on importing the users of later ones.
+        onTestFinished(() => void command.kill('SIGKILL'));
+        return command;
+      },
       fill: async (queue: string, options: Options.AssertQueue, bodies: readonly (string | Buffer)[]) => {
         await channel.assertQueue(queue, options);
         for (const body of bodies) channel.sendToQueue(queue, Buffer.from(body), { persistent: true });
@@ -172,7 +177,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       await command.ended;
     }
     link.removeToxic(cut);
-    context.expect((await migrate('--ignore-delivery-limits').ended).code).toBe(0);
+    const { code, out, errors } = await migrate('--ignore-delivery-limits').ended;
+    context.expect(code, out + errors).toBe(0);
     for (const queue of ['cut', 'strict'])
       context.expect((await drain(urlHere, queue)).map(({ length }) => length)).toContain(megabyte);
   });
@@ -297,14 +303,14 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
   });
 
   test.concurrent('keeps a filled queue from expiring, and ends with 1 if one is deleted here', async (context) => {
-    const { channel, http, fill, migrate, textsHere } = await prepare('expires', context);
-    await askApi(http, 'PUT', 'vhosts/expires', {});
-    await askApi(http, 'PUT', 'policies/expires/brief', { pattern: '^brief', definition: { expires: 6_000 } });
-    for (const queue of ['brief', 'deleted', 'held']) await fill(queue, {}, ['a']);
+    const { channel, http, fill, migrate, countThere, textsHere } = await prepare('expires', context);
+    await askApi(rabbit(), 'PUT', 'policies/expires/brief', { pattern: '^brief', definition: { expires: 6_000 } });
+    for (const queue of ['held', 'deleted', 'brief']) await fill(queue, {}, ['a']);
     // The command runs until this message is acknowledged.
     await channel.get('held');
     const command = migrate('--timeout', '120');
-    await until(() => command.out().includes('2 messages moved'));
+    // Each count keeps the queue from expiring there.
+    await until(async () => (await countThere('brief')) === 0 && command.out().includes('2 messages moved'));
     await askApi(http, 'DELETE', 'queues/expires/deleted');
     context.expect((await askApi(http, 'PUT', 'queues/expires/brief-unused', { durable: true })).status).toBe(201);
     await until(async () => (await askApi(http, 'GET', 'queues/expires/brief-unused')).status === 404);
