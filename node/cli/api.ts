@@ -14,7 +14,7 @@ import {
 import { request as requestSecurely, Agent as SecureAgent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../exit-codes.ts';
-import { CommandError, usageError } from './errors.ts';
+import { ApiRefusal, CommandError, usageError } from './errors.ts';
 
 export interface Address {
   readonly isSecure: boolean;
@@ -110,7 +110,7 @@ export class Api {
   async ask(path: string, question: Question = {}): Promise<Answer> {
     const answer = await this.answer(path, question);
     if (answer.status < 300) return answer;
-    throw new CommandError(this.refusalOf(answer));
+    throw new ApiRefusal(this.refusalOf(answer), answer.status);
   }
 
   /** Returns any answer, also a refusal. A node that starts has done nothing, and serves clients soon: it is asked again. */

@@ -1,4 +1,4 @@
-// The one error that ends a command: a line for people, and an exit code for scripts.
+// The errors that end a command: a line for people, and an exit code for scripts.
 
 import { CommandExit } from '../exit-codes.ts';
 
@@ -12,5 +12,24 @@ export class CommandError extends Error {
     this.exitCode = exitCode;
   }
 }
+
+/** An HTTP API has answered with an error status. */
+export class ApiRefusal extends CommandError {
+  readonly status: number;
+
+  constructor(message: string, status: number) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** The statuses of a server that cannot answer now, and may later. */
+export const transientStatus: readonly number[] = [500, 502, 503, 504];
+
+/** Whether the same request may succeed later. */
+export const isTransient = (error: unknown): error is CommandError =>
+  error instanceof ApiRefusal
+    ? transientStatus.includes(error.status)
+    : error instanceof CommandError && error.exitCode === CommandExit.noAnswer;
 
 export const usageError = (message: string): CommandError => new CommandError(message, CommandExit.usage);

@@ -4,10 +4,9 @@
 
 import { createHash, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CommandExit } from '../exit-codes.ts';
 import { expiryOf, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from './api.ts';
-import { CommandError } from './errors.ts';
+import { isTransient, transientStatus } from './errors.ts';
 
 const retryMilliseconds = { first: 100, most: 3_000 };
 const storeMilliseconds = 60_000;
@@ -21,7 +20,7 @@ const notFound = 404;
 /** The status for a full queue. */
 const tooMany = 429;
 /** Statuses that mean: try again later. */
-const laterStatus = [tooMany, 500, 502, 503, 504];
+const laterStatus = [tooMany, ...transientStatus];
 
 /** Further tries cannot empty a queue. The message says why. */
 export class QueueLeft extends Error {}
@@ -155,7 +154,7 @@ export class MigrateTarget {
     for (let wait = retryMilliseconds.first; ; wait = Math.min(2 * wait, retryMilliseconds.most)) {
       this.#signal.throwIfAborted();
       const answer = await this.#here.answer(path, question).catch((error: unknown) => {
-        if (error instanceof CommandError && error.exitCode === CommandExit.noAnswer) return null;
+        if (isTransient(error)) return null;
         throw error;
       });
       if (answer === null) this.#note(`no answer from ${this.#here.name}; it is asked again`);

@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
+import { createServer as createHttpServer, request } from 'node:http';
 import { type AddressInfo, connect as connectSocket, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Options } from 'amqplib';
@@ -38,6 +39,22 @@ async function openHalfOpenLink(upstream: string, bytesMax: number) {
     for (const socket of sockets) socket.destroy();
   };
   return { listen: `127.0.0.1:${(server.address() as AddressInfo).port}`, stop };
+}
+
+/** Starts a proxy to an HTTP API that answers the second and third request for each of these paths with status 500. */
+async function openFailingApi(upstream: string, paths: readonly string[]) {
+  const seen: string[] = [];
+  const server = createHttpServer((question, answer) => {
+    const { method, headers } = question;
+    const url = new URL(question.url!, upstream);
+    seen.push(url.pathname);
+    const count = seen.filter((path) => path === url.pathname).length;
+    if (paths.includes(url.pathname) && [2, 3].includes(count)) return void answer.writeHead(500).end();
+    const passed = request(url, { method, headers }, (got) => got.pipe(answer.writeHead(got.statusCode!, got.headers)));
+    question.pipe(passed.on('error', () => answer.destroy()));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, stop: () => void server.close() };
 }
 
 describe.skipIf(isRabbitMissing())('warren migrate', () => {
@@ -189,6 +206,16 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     link.addToxic(toxicOf('timeout', { timeout: 0 }));
     const out = context.expect.stringContaining("left there: 'orders' in 'silent': not counted: no AMQP answer");
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+  });
+
+  test.concurrent('asks again when the management API fails for a moment', async (context) => {
+    const { http, flags, fill, textsHere } = await prepare('hiccup', context);
+    await fill('jobs', {}, numbers(5));
+    const api = await openFailingApi(rabbit(), ['/api/connections', '/api/definitions']);
+    context.onTestFinished(api.stop);
+    const errors = context.expect.stringContaining('answers with status 500; it is asked again');
+    context.expect(await startMigrate(api.url, http, flags).ended).toMatchObject({ code: 0, errors });
+    context.expect(await textsHere('jobs')).toEqual(numbers(5));
   });
 
   test.concurrent('ends with 1 and names each queue that still has messages', async (context) => {

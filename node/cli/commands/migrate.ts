@@ -17,7 +17,7 @@ import {
 import { labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
-import { CommandError } from '../errors.ts';
+import { CommandError, isTransient } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
 import { checkLimits, withoutEndangering } from '../migrate-limits.ts';
 import { MigrateTarget } from '../migrate-target.ts';
@@ -140,8 +140,7 @@ class Migration {
         if (await this.#runRound()) return;
         answeredAt = performance.now();
       } catch (error) {
-        const isSilent = error instanceof CommandError && error.exitCode === CommandExit.noAnswer;
-        if (!isSilent || performance.now() - answeredAt > address.timeoutMilliseconds) throw error;
+        if (!isTransient(error) || performance.now() - answeredAt > address.timeoutMilliseconds) throw error;
         this.#noteOnce(`${error.message}; it is asked again`);
         // A client may have come and gone unseen.
         this.#unsureAt = performance.now();
@@ -205,7 +204,7 @@ class Migration {
       await this.#import(which);
       return null;
     } catch (error) {
-      if (!(error instanceof CommandError) || error.exitCode === CommandExit.noAnswer) throw error;
+      if (isTransient(error) || !(error instanceof CommandError)) throw error;
       this.#importedAt = performance.now();
       this.#noteOnce(`${error.message}; start the command again to import all that is missing`);
       return error.message;
