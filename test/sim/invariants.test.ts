@@ -477,6 +477,19 @@ test('a new voter has the records of all ranges that its log does not have', () 
   expect(broken(1, [1, 2, 3], [1, null]), 'they are gone at a replica that has applied more').toBe('records');
 });
 
+test('a voter may lack records when another replica catches up with the entry that made it one', () => {
+  const stage = new Stage();
+  const configuration = initialConfiguration([1, 2]);
+  stage.replace(3, Object.assign(new Fake(), { ranges: [1, 2, 3], configuration }));
+  for (const node of [1, 2]) {
+    stage.at(node).configuration = configuration;
+    expect(stage.broken()).toBeNull();
+    stage.at(node).append(1, 7).next = initialConfiguration([1, 2, 3]);
+    expect(stage.broken()).toBeNull();
+    stage.missing.add(1);
+  }
+});
+
 test('R8 quorums of neighbouring configurations overlap', () => {
   const of = (...voters: number[]) => initialConfiguration(voters);
   const joint = (outgoing: number[], voters: number[]): Configuration => ({

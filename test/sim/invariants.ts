@@ -376,12 +376,13 @@ export class Invariants {
       const previousTerm = raft.termAt(index - 1) ?? -1;
       const entry = node.log.cached(group.id, index);
       const content = entry === undefined || entry.term !== term ? -1 : contentOf(entry);
+      const isNew = !group.entries.has(index * termsMax + term);
       this.#checkEntry(watched, group, index, term, previousTerm, content);
       if (entry?.kind !== 'configuration' || entry.term !== term) continue;
       watched.configuration = { index, term };
       // The core does not know configurations from before a snapshot.
       if (describe(raft.configurationAt(index)) === describe(entry.configuration))
-        this.#checkConfiguration(group, index, raft.configurationAt(index - 1), entry.configuration);
+        this.#checkConfiguration(group, index, raft.configurationAt(index - 1), entry.configuration, isNew);
     }
     watched.seen = raft.lastIndex;
     watched.seenTerm = raft.termAt(raft.lastIndex) ?? -1;
@@ -412,14 +413,21 @@ export class Invariants {
     if (known.previousTerm < 0) known.previousTerm = previousTerm;
   }
 
-  #checkConfiguration(group: GroupSeen, index: number, before: Configuration, after: Configuration): void {
+  /** `isNew`: no replica had the entry before. One that gets it later says nothing about the time of the change. */
+  #checkConfiguration(
+    group: GroupSeen,
+    index: number,
+    before: Configuration,
+    after: Configuration,
+    isNew: boolean,
+  ): void {
     this.#marks.hit(after.outgoing.length > 0 ? 'joint phase begun' : 'configuration changed');
     if (!quorumsMeet(before, after))
       fail(
         'R8',
         `group ${group.id}: quorums of ${describe(before)} and ${describe(after)} (entry ${index}) do not overlap`,
       );
-    for (const voter of after.voters)
+    for (const voter of isNew ? after.voters : [])
       if (![...before.voters, ...before.outgoing].includes(voter)) this.#checkRecords(voter, group.id);
   }
 
