@@ -9,8 +9,8 @@ import { PropertyScan, parseExpiration, withHeaders } from './properties.ts';
 import { FieldPicker } from './table.ts';
 import type { Traits } from './types.ts';
 
-/** Additional routing keys, and counts that a broker writes at each delivery. */
-const spentHeaders = ['CC', 'BCC', 'x-delivery-count', 'x-acquired-count'];
+/** Routing keys that no consumer may see, and counts that a broker writes at each delivery. `CC` stays, because it routes the dead letter too. */
+const spentHeaders = ['BCC', 'x-delivery-count', 'x-acquired-count'];
 
 export interface MovedMessage {
   /** Exchange and routing key of the message's first publish, as consumers see them. */

@@ -76,6 +76,7 @@ describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
       fields: { exchange: 'events', routingKey: 'orders.created' },
       properties: { userId: 'guest', messageId: 'm7', timestamp: 1_700_000_007, headers: { number: 7, share: 0.5 } },
     });
+    expect(orders[0]!.properties.headers).toMatchObject({ CC: ['mails'] });
     // The copy that the header CC asked for was made once, by the other broker.
     const mails = await received('mails', 2);
     expect(mails.map(({ content }) => content.length)).toEqual([7, 2 * 1024 * 1024]);
