@@ -27,6 +27,8 @@ export interface Principal {
   readonly tags: readonly string[];
   /** What a token allows its user, instead of the cluster's permissions. Absent: the user logged in without one. */
   readonly grant?: Grant;
+  /** Imports definitions or messages, with many sessions at once: they are no connections, and their limits do not apply. */
+  readonly isImporting?: boolean;
 }
 
 /** What a token allows. */

@@ -180,10 +180,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     }
     const id = { node: this.cluster.node, incarnation: this.cluster.incarnation, connection: this.#nextConnection++ };
     const session = new ClientSession(this, id, vhost.uid, info, events);
-    const refused = session.rights.vhostRefusal() ?? this.counts.refusal(info.principal.user, info.vhost);
+    const { user, grant, isImporting } = info.principal;
+    const refused = session.rights.vhostRefusal() ?? (isImporting ? null : this.counts.refusal(user, info.vhost));
     this.#noteSession(info, refused);
     if (refused !== null) return { ok: false, error: refused };
-    const { user, grant } = info.principal;
     if (grant !== undefined && grant.expiresAt <= this.clock.wall())
       return { ok: false, error: new BrokerError('not-allowed', `the token of user '${user}' has expired`) };
     this.#sessionsOpened++;
@@ -253,6 +253,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   }
 
   #countSession({ info }: ClientSession, change: 1 | -1): void {
+    if (info.principal.isImporting) return;
     this.counts.count('users', info.principal.user, change);
     this.counts.count('vhosts', info.vhost, change);
   }

@@ -172,7 +172,9 @@ export class Context {
     const { remoteAddress } = request;
     // A user who may import definitions may create everything in them, even without permissions for it.
     const principal =
-      isImport && hasTag(request.principal, 'administrator') ? { ...request.principal, uid: null } : request.principal;
+      isImport && hasTag(request.principal, 'administrator')
+        ? { ...request.principal, uid: null, isImporting: true }
+        : request.principal;
     const info = { principal, vhost: this.vhost(vhost), protocol: 'HTTP', remoteAddress, clientProperties: {} };
     const client = new RequestClient(this.broker, info);
     try {

@@ -42,7 +42,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
           }));
           // The other broker checked permissions when the messages were published, so they are not checked again.
           await clients
-            .use({ ...principal, uid: null }, vhost, name, (client) =>
+            .use({ ...principal, uid: null, isImporting: true }, vhost, name, (client) =>
               client.ask<void>((channel, reply) => channel.commit(publishes, [], reply)),
             )
             .catch(later);
