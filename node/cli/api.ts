@@ -59,9 +59,13 @@ export function pathOf(...names: readonly string[]): string {
   return `/api/${names.map(encodeURIComponent).join('/')}`;
 }
 
-/** Reads HOST:PORT or a URL. */
-export function readAddress(text: string): Address {
-  const wrong = usageError(`--http "${text}": must be HOST:PORT or a URL, such as https://warren.example:15671`);
+/** Reads HOST:PORT or a URL. `what`: names it in the error. */
+export function readAddress(text: string, what = '--http'): Address {
+  const shown = text.replace(/[^/]*@/, '…@');
+  const hint = shown === text ? '' : ', without a login';
+  const wrong = usageError(
+    `${what} "${shown}": must be HOST:PORT or a URL${hint}, such as https://warren.example:15671`,
+  );
   if (!URL.canParse(text.includes('://') ? text : `http://${text}`)) throw wrong;
   const url = new URL(text.includes('://') ? text : `http://${text}`);
   const isSecure = url.protocol === 'https:';

@@ -3,7 +3,7 @@
 import type { SourceAddress } from '../migration/amqp-source.ts';
 import { Api, readAddress } from './api.ts';
 import type { Given } from './command.ts';
-import { CommandError, usageError } from './errors.ts';
+import { ApiRefusal, CommandError, usageError } from './errors.ts';
 import { askSecret, readFile, readSecretFile } from './secret.ts';
 
 interface Overview {
@@ -18,7 +18,7 @@ export async function openOther(
   given: Given,
   here: Api,
 ): Promise<{ readonly api: Api; readonly address: SourceAddress }> {
-  const http = readAddress(at);
+  const http = readAddress(at, 'the other broker');
   const timeoutMilliseconds = 1000 * given.whole('timeout', 30, 1, 3600);
   const user = given.text('from-user') ?? 'guest';
   const file = given.text('from-password-file');
@@ -31,7 +31,10 @@ export async function openOther(
         ? 'guest'
         : await askSecret(`Password of ${user} at ${at}`, `user '${user}' needs a password: --from-password-file FILE`);
   const api = new Api(http, { user, password, flags: '--from-user and --from-password-file' }, authorities);
-  const { node, listeners: all = [] } = await api.read<Overview>('/api/overview');
+  const { node, listeners: all = [] } = await api.read<Overview>('/api/overview').catch((error: unknown) => {
+    if (!(error instanceof ApiRefusal) || error.status !== 404) throw error;
+    throw new CommandError(`${at} has no management API: name the address of its web page, without /api`);
+  });
   const [targetId, sourceId] = await Promise.all([here, api].map(clusterIdOf));
   if (targetId !== undefined && targetId === sourceId)
     throw usageError(`${api.name} and ${here.name} are nodes of one cluster: --http names the one to fill`);
