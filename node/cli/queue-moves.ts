@@ -18,6 +18,7 @@ import {
 import { hasExpiration, moveQueue, type Store } from '../migration/mover.ts';
 import { deliveryLimitOf, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
+import type { LimitCheck } from './migrate-limits.ts';
 import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
 
 /** Queues that are moved at the same time. */
@@ -30,8 +31,6 @@ const blockedMax = 32;
 export interface MoveOptions {
   readonly address: SourceAddress;
   readonly target: MigrateTarget;
-  /** Rejects if the queue's messages are not safe in this cluster. */
-  readonly checkLimits: (queue: QueueRow) => Promise<void>;
   readonly ignoresDeliveryLimits: boolean;
   readonly note: (text: string) => void;
   /** No further message is requested. */
@@ -79,16 +78,17 @@ export class QueueMoves {
   }
 
   /** Moves ready messages of these queues, for a limited time. */
-  move(queues: readonly QueueRow[]): Promise<Problems> {
-    const { stopping, aborting } = this.#options;
+  move(queues: readonly QueueRow[], checkLimits: LimitCheck): Promise<Problems> {
+    const { target, stopping, aborting } = this.#options;
     const endAt = performance.now() + moveMillisecondsMax;
     const isStopped = () => stopping.aborted || performance.now() > endAt;
-    return this.#each(
-      queues,
-      workers,
-      aborting,
-      async (source, queue) => !isStopped() && this.#moveUntilBlocked(source, queue, isStopped),
-    );
+    return this.#each(queues, workers, aborting, async (source, queue) => {
+      if (isStopped()) return false;
+      // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
+      await target.store(queue, Buffer.alloc(0));
+      await checkLimits(queue);
+      return this.#moveUntilBlocked(source, queue, isStopped);
+    });
   }
 
   /** Resolves with true if the queue is full here. The move then keeps the connection, because returning its messages would count as a failure. */
@@ -114,11 +114,8 @@ export class QueueMoves {
   }
 
   async #moveQueue(source: AmqpSource, queue: QueueRow, isStopped: () => boolean, onFull: OnFull): Promise<void> {
-    const { target, checkLimits, ignoresDeliveryLimits, note } = this.#options;
+    const { target, ignoresDeliveryLimits, note } = this.#options;
     const label = labelOf(queue);
-    // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
-    await target.store(queue, Buffer.alloc(0));
-    await checkLimits(queue);
     await target.keepAlive(queue);
     const limit = deliveryLimitOf(queue);
     const isLimited = Number.isFinite(limit);

@@ -2,7 +2,7 @@
 //
 // Invariant: in doubt a policy applies, because a limit that is overlooked loses messages.
 
-import { droppingSettings, type QueueRow } from './queue-rules.ts';
+import { droppingSettings, hasDeadLetters, type QueueRow } from './queue-rules.ts';
 
 /** A policy in the words of the management API. */
 export interface PolicyRow {
@@ -45,9 +45,13 @@ export function findEndangered(
   isOperators: boolean,
   queues: readonly QueueRow[],
 ): QueueRow | undefined {
-  if (![...droppingSettings, 'overflow'].some((setting) => setting in policy.definition)) return undefined;
+  const canDrop = [...droppingSettings, 'overflow'].some((setting) => setting in policy.definition);
   const appliedTo = (queue: QueueRow) => (isOperators ? queue.operator_policy : queue.policy);
-  return queues.find((queue) => appliedTo(queue) !== policy.name && matchPolicies(queue, [policy]).length > 0);
+  // Without a limit of its own, it may still change where dead letters go, or displace a policy that refuses publishes.
+  const canChange = (queue: QueueRow) => canDrop || hasDeadLetters(queue) || Boolean(appliedTo(queue));
+  return queues.find(
+    (queue) => canChange(queue) && appliedTo(queue) !== policy.name && matchPolicies(queue, [policy]).length > 0,
+  );
 }
 
 function definitionOf(queue: QueueRow, policies: readonly PolicyRow[]): Record<string, unknown> {

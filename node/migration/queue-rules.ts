@@ -1,5 +1,6 @@
 // What the other broker's list says about a queue: how its messages can be taken without loss, and how many it still has. PURE.
 
+import { type Arguments, effectiveArguments, type JsonObject } from '../../cluster/index.ts';
 import type { QueueCount } from './amqp-source.ts';
 
 type Settings = Readonly<Record<string, unknown>>;
@@ -35,6 +36,17 @@ export const labelOf = ({ vhost, name }: QueueRow): string => `'${name}' in '${v
 const valuesOf = (queue: QueueRow, setting: string): readonly unknown[] =>
   [queue.arguments?.[`x-${setting}`], queue.effective_policy_definition?.[setting]].filter((value) => value != null);
 
+/** Returns the one value that counts where an argument and a policy name different texts. */
+function textOf(
+  { type, arguments: declared, effective_policy_definition: definition = {} }: QueueRow,
+  setting: string,
+) {
+  const typed = { 'x-queue-type': type, ...declared } as Arguments;
+  return effectiveArguments(typed, definition as JsonObject)[`x-${setting}`] as string | undefined;
+}
+
+export const hasDeadLetters = (queue: QueueRow): boolean => valuesOf(queue, 'dead-letter-exchange').length > 0;
+
 const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-active-consumer').includes(true);
 
 export const isPolicyKnown = (queue: QueueRow): boolean =>
@@ -43,8 +55,7 @@ export const isPolicyKnown = (queue: QueueRow): boolean =>
 /** Returns a setting by which the queue would drop messages in this cluster that the other broker keeps, or null. */
 export function stricterSettingOf(there: QueueRow, here: QueueRow): string | null {
   const limitOf = (queue: QueueRow, setting: string) => Math.min(...valuesOf(queue, setting).map(Number));
-  const refuses = (queue: QueueRow) => `${valuesOf(queue, 'overflow')[0]}`.startsWith('reject-publish');
-  const hasLetters = (queue: QueueRow) => valuesOf(queue, 'dead-letter-exchange').length > 0;
+  const refuses = (queue: QueueRow) => `${textOf(queue, 'overflow')}`.startsWith('reject-publish');
   for (const setting of droppingSettings) {
     const [own, other] = [limitOf(here, setting), limitOf(there, setting)];
     const isLength = setting.startsWith('max-length');
@@ -52,8 +63,12 @@ export function stricterSettingOf(there: QueueRow, here: QueueRow): string | nul
     if (!Number.isFinite(own) || (isLength && refuses(here))) continue;
     if (own < other) return `${setting} is ${own} here, and ${Number.isFinite(other) ? other : 'not set'} there`;
     if (isLength && refuses(there)) return `at ${setting} it drops messages here, and refuses them there`;
-    if (setting !== 'expires' && hasLetters(there) && !hasLetters(here))
-      return `what ${setting} drops has a dead-letter exchange there, and none here`;
+  }
+  // Also without any limit, because a message may have an expiration of its own.
+  for (const setting of hasDeadLetters(there) ? ['dead-letter-exchange', 'dead-letter-routing-key'] : []) {
+    const [own, other] = [here, there].map((queue) => textOf(queue, setting));
+    const shown = (text: string | undefined) => (text === undefined ? 'not set' : `'${text}'`);
+    if (own !== other) return `${setting} is ${shown(own)} here, and ${shown(other)} there`;
   }
   return null;
 }

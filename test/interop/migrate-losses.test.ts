@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { createServer as createHttpServer, request } from 'node:http';
 import { type AddressInfo, connect as connectSocket, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect, type Options } from 'amqplib';
+import { connect, type Message, type Options } from 'amqplib';
 import { describe, type TestContext, test } from 'vitest';
 import { directions } from '../../chaos/toxiproxy/toxics.ts';
 import { useCluster } from '../processes/support.ts';
@@ -139,9 +139,52 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
         await askApi(at, 'DELETE', path);
     context.expect(await migrate().ended).toMatchObject({ code: 0 });
     await askApi(rabbit(), 'PUT', 'policies/stricter/late', policy('.*', unfit));
-    const errors = context.expect.stringContaining("policy 'late' is not imported while");
+    await askApi(rabbit(), 'PUT', 'operator-policies/stricter/later', policy('.*', unfit));
+    const errors = context.expect.stringMatching(/policy 'late' is not imported.*policy 'later' is not imported/s);
     context.expect(await migrate().ended).toMatchObject({ code: 1, errors });
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(20)]);
+  });
+
+  test.concurrent('moves nothing whose dead letters this cluster could drop, and keeps their policy', async (context) => {
+    const { fill, migrate, countThere, http } = await prepare('letters', context);
+    const put = (at: string, name: string, pattern: string, priority: number, definition: object) =>
+      askApi(at, 'PUT', `policies/letters/${name}`, { pattern, priority, 'apply-to': 'queues', definition });
+    await put(rabbit(), 'retry', '^wait', 0, { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'work' });
+    await askApi(http, 'PUT', 'vhosts/letters', {});
+    await put(http, 'own', '^work', 0, { 'max-length': 1 });
+    await fill('work', {}, []);
+    await fill('wait', {}, numbers(3));
+    const out = context.expect.stringMatching(/'wait'.*dead letters if they reach 'work'.*max-length is 1 here/);
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+    context.expect(await countThere('wait')).toBe(3);
+
+    await askApi(http, 'DELETE', 'policies/letters/own');
+    context.expect(await migrate().ended).toMatchObject({ code: 0 });
+    // RabbitMQ ignores both, because classic queues have no delivery limit.
+    await put(rabbit(), 'poison', '^wait', 1, { 'delivery-limit': 5 });
+    await put(rabbit(), 'short', '^work', 1, { 'delivery-limit': 5, 'max-length': 1 });
+    context.expect((await migrate().ended).code).toBe(1);
+    const policies = Object.values((await askApi(http, 'GET', 'policies/letters')).value);
+    context.expect(policies).toMatchObject([{ name: 'retry' }]);
+  });
+
+  test.concurrent('is not held up by a limit of connections, and routes a dead letter by its CC', async (context) => {
+    const { channel, fill, migrate, urlHere } = await prepare('narrow', context);
+    await askApi(rabbit(), 'PUT', 'vhost-limits/narrow/max-connections', { value: 6 });
+    const queues = numbers(30).map((number) => `q${number}`);
+    for (const queue of queues) await fill(queue, {}, [queue]);
+    await fill('copies', {}, []);
+    await channel.bindQueue('copies', 'amq.direct', 'copy');
+    await channel.assertQueue('wait', { deadLetterExchange: 'amq.direct' });
+    channel.sendToQueue('wait', Buffer.from('a'), { CC: ['copy'] });
+    await channel.waitForConfirms();
+    context.expect(await migrate().ended).toMatchObject({ code: 0 });
+    const connection = await connect(urlHere);
+    context.onTestFinished(() => connection.close());
+    const here = await connection.createChannel();
+    for (const queue of queues) context.expect((await here.checkQueue(queue)).messageCount).toBe(1);
+    here.reject((await here.get('wait')) as Message, false);
+    await until(async () => (await here.checkQueue('copies')).messageCount === 1);
   });
 
   test.concurrent('reads nothing from its target, also if that has the address of the other broker', async (context) => {

@@ -19,7 +19,7 @@ import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, isTransient } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
-import { checkLimits, withoutEndangering } from '../migrate-limits.ts';
+import { createLimitCheck, withoutEndangering } from '../migrate-limits.ts';
 import { MigrateTarget } from '../migrate-target.ts';
 import { openOther } from '../other-broker.ts';
 import { QueueMoves } from '../queue-moves.ts';
@@ -115,7 +115,6 @@ class Migration {
     this.#moves = new QueueMoves({
       ...options,
       target: this.#target,
-      checkLimits: (queue) => checkLimits(there, this.#target, queue),
       ignoresDeliveryLimits,
       note,
     });
@@ -189,7 +188,10 @@ class Migration {
   /** Returns a line for each queue that had messages to move: it is not known to be empty before its next count. */
   async #move(survey: Survey): Promise<readonly string[]> {
     const timer = setInterval(() => this.#tell(survey, null), progressMilliseconds);
-    const problems = await this.#moves.move([...survey.waiting.keys()]).finally(() => clearInterval(timer));
+    const checkLimits = createLimitCheck(this.#here, this.#there, this.#target);
+    const problems = await this.#moves
+      .move([...survey.waiting.keys()], checkLimits)
+      .finally(() => clearInterval(timer));
     if (problems.size > 0) this.#unsureAt = performance.now();
     for (const [queue, problem] of problems) this.#noteOnce(`${labelOf(queue)}: ${problem}`);
     return [...survey.waiting].map(

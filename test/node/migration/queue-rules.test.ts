@@ -32,6 +32,7 @@ describe('the delivery limit of a queue', () => {
 
 describe('a queue is stricter here', () => {
   const refusing = { 'max-length': 5, overflow: 'reject-publish' };
+  const letters = { 'dead-letter-exchange': 'x' };
   it.each([
     [{}, {}, null],
     [{ 'max-length': 5 }, { 'max-length': 5 }, null],
@@ -42,14 +43,23 @@ describe('a queue is stricter here', () => {
     [{}, { ...refusing, 'message-ttl': 5 }, 'message-ttl is 5 here, and not set there'],
     [{}, { expires: 5 }, 'expires is 5 here, and not set there'],
     [refusing, { 'max-length': 5 }, 'at max-length it drops messages here, and refuses them there'],
-    [
-      { 'message-ttl': 5, 'dead-letter-exchange': 'x' },
-      { 'message-ttl': 5 },
-      'what message-ttl drops has a dead-letter exchange there, and none here',
-    ],
+    [letters, {}, "dead-letter-exchange is not set here, and 'x' there"],
+    [letters, { 'dead-letter-exchange': '' }, "dead-letter-exchange is '' here, and 'x' there"],
+    [letters, { ...letters, 'dead-letter-routing-key': 'k' }, "dead-letter-routing-key is 'k' here, and not set there"],
+    [letters, letters, null],
+    [{}, letters, null],
   ])('with %j there and %j here: %s', (there, here, expected) => {
     const withPolicy = (definition: Record<string, unknown>) => ({ ...queue, effective_policy_definition: definition });
     expect(stricterSettingOf(withPolicy(there), withPolicy(here))).toBe(expected);
+  });
+
+  it.each([
+    ['quorum', 'max-length is 5 here, and not set there'],
+    ['classic', null],
+  ])('where a policy that drops meets an argument that refuses, in a %s queue: %s', (type, expected) => {
+    const there = { ...queue, type, arguments: { 'x-overflow': 'reject-publish' } };
+    const here = { ...there, effective_policy_definition: { 'max-length': 5, overflow: 'drop-head' } };
+    expect(stricterSettingOf(there, here)).toBe(expected);
   });
 
   it('by an argument too', () => {
