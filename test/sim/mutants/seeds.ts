@@ -127,7 +127,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'snapshot-replaces-a-log-with-ranges': 39,
   'reader-is-not-told-of-new-records': 1,
   'offset-of-a-group-moves-back': 5,
-  'coordinators-count-the-same-versions': 31,
+  'coordinators-count-the-same-versions': 120,
   'offsets-of-a-group-are-forgotten': 10,
   'compaction-drops-the-latest-value': 1,
   'deleted-key-comes-back': 2,
