@@ -1,6 +1,5 @@
 // What the other broker's list says about a queue: how its messages can be taken without loss, and how many it still has. PURE.
 
-import { type Arguments, effectiveArguments, type JsonObject } from '../../cluster/index.ts';
 import type { QueueCount } from './amqp-source.ts';
 
 type Settings = Readonly<Record<string, unknown>>;
@@ -36,14 +35,9 @@ export const labelOf = ({ vhost, name }: QueueRow): string => `'${name}' in '${v
 const valuesOf = (queue: QueueRow, setting: string): readonly unknown[] =>
   [queue.arguments?.[`x-${setting}`], queue.effective_policy_definition?.[setting]].filter((value) => value != null);
 
-/** Returns the one value that counts where an argument and a policy name different texts. */
-function textOf(
-  { type, arguments: declared, effective_policy_definition: definition = {} }: QueueRow,
-  setting: string,
-) {
-  const typed = { 'x-queue-type': type, ...declared } as Arguments;
-  return effectiveArguments(typed, definition as JsonObject)[`x-${setting}`] as string | undefined;
-}
+/** Returns the one value that counts. In both brokers the argument overrides the policy, except for `overflow` of a quorum queue. */
+const textOf = (queue: QueueRow, setting: string) =>
+  valuesOf(queue, setting).at(setting === 'overflow' && queue.type === 'quorum' ? -1 : 0) as string | undefined;
 
 export const hasDeadLetters = (queue: QueueRow): boolean => valuesOf(queue, 'dead-letter-exchange').length > 0;
 
