@@ -1,53 +1,82 @@
-// Keeps `warren migrate` from storing messages under limits that the other broker does not have. Stateless.
+// Keeps `warren migrate` from storing messages that this cluster could drop where the other broker keeps them. Stateless.
 //
-// Equal definitions do not mean equal limits: the two brokers may apply different policies to a queue, and this cluster may have further ones.
-// Dead letters may reach any queue of their virtual host, so a queue with a dead-letter exchange is safe only if all of those are.
+// Equal definitions do not mean equal effects: the two brokers may apply different policies to a queue or exchange, and this cluster may have further ones.
+// So the effective settings are compared, of the queue and of all that its dead letters can pass.
 
+import { DeadLetterRoutes, type VhostLists } from '../migration/dead-letter-routes.ts';
 import type { Definitions } from '../migration/definitions.ts';
 import { findEndangered, type PolicyRow } from '../migration/policies.ts';
-import { hasDeadLetters, labelOf, type QueueRow, queueColumns, stricterSettingOf } from '../migration/queue-rules.ts';
+import {
+  deadLetterTargetOf,
+  labelOf,
+  type QueueRow,
+  queueColumns,
+  stricterSettingOf,
+} from '../migration/queue-rules.ts';
 import { type Api, pathOf } from './api.ts';
 import type { MigrateTarget } from './migrate-target.ts';
+import type { LimitCheck } from './queue-moves.ts';
 import { listQueues } from './queue-survey.ts';
 
-/** Rejects if this cluster could drop messages of the queue that the other broker keeps. */
-export type LimitCheck = (queue: QueueRow) => Promise<void>;
-
-/** Returns a check for one round: it compares all queues of a virtual host at most once. */
+/** Returns a check for one round: it reads the lists of a virtual host at most once. */
 export function createLimitCheck(here: Api, there: Api, target: MigrateTarget): LimitCheck {
-  const vhosts = new Map<string, Promise<string | null>>();
+  const readBoth = oncePerKey((vhost: string) => Promise.all([readRoutes(there, vhost), readRoutes(here, vhost)]));
+  const compareRoute = oncePerKey(
+    async (start: QueueRow) => compareReached(there, start, ...(await readBoth(start.vhost))),
+    (start) => JSON.stringify([start.vhost, deadLetterTargetOf(start)]),
+  );
   return async (queue) => {
     const own = await compareQueue(there, queue, await target.describe(queue));
     if (own !== null) throw new Error(`this cluster could drop its messages: ${own}`);
-    if (!hasDeadLetters(queue)) return;
-    if (!vhosts.has(queue.vhost)) vhosts.set(queue.vhost, compareVhost(here, there, queue.vhost));
-    const other = await vhosts.get(queue.vhost)!;
-    if (other !== null) throw new Error(`this cluster could drop its dead letters if they reach ${other}`);
+    const route = deadLetterTargetOf(queue).exchange === undefined ? null : await compareRoute(queue);
+    if (route !== null) throw new Error(`this cluster could drop its dead letters if they reach ${route}`);
   };
 }
 
-/** Describes the first queue that is stricter here, or returns null. */
-async function compareVhost(here: Api, there: Api, vhost: string): Promise<string | null> {
-  const rows = await here.read<readonly QueueRow[]>(pathOf('queues', vhost), { columns: queueColumns });
-  const owns = new Map(rows.map((row) => [row.name, row]));
-  for (const queue of await listQueues(there, vhost)) {
-    const own = owns.get(queue.name);
-    const stricter = own === undefined ? null : await compareQueue(there, queue, own);
+function oncePerKey<Given, Result>(run: (given: Given) => Result, keyOf: (given: Given) => string = String) {
+  const results = new Map<string, Result>();
+  return (given: Given): Result => {
+    const key = keyOf(given);
+    if (!results.has(key)) results.set(key, run(given));
+    return results.get(key)!;
+  };
+}
+
+async function readRoutes(api: Api, vhost: string): Promise<DeadLetterRoutes> {
+  const list = <Section extends keyof VhostLists>(section: Section) =>
+    api.read<VhostLists[Section]>(pathOf(section, vhost), { disable_stats: 'true' });
+  const lists = [listQueues(api, vhost), list('exchanges'), list('bindings'), list('policies')] as const;
+  const [queues, exchanges, bindings, policies] = await Promise.all(lists);
+  return new DeadLetterRoutes({ queues, exchanges, bindings, policies });
+}
+
+/** Describes the first exchange or queue behind `start` that could lose a dead letter here, or returns null. */
+async function compareReached(there: Api, start: QueueRow, routes: DeadLetterRoutes, owns: DeadLetterRoutes) {
+  const { queues, exchanges } = routes.reach([start]);
+  for (const exchange of exchanges) {
+    const difference = routes.differenceOf(exchange, owns);
+    if (difference !== null) return `exchange ${labelOf(exchange)}: ${difference}. Make the two equal`;
+  }
+  for (const queue of queues) {
+    const own = owns.queues.get(queue.name);
+    const stricter =
+      own === undefined ? 'this cluster lacks it: declare it here' : await compareQueue(there, queue, own);
     if (stricter !== null) return `${labelOf(queue)}: ${stricter}`;
   }
   return null;
 }
 
 /** Describes how this cluster's queue `own` is stricter, and the way out; or returns null. */
-async function compareQueue(there: Api, queue: QueueRow, own: QueueRow): Promise<string | null> {
-  const { certainDefinition } = queue;
-  const certain =
-    certainDefinition === undefined ? queue : { ...queue, effective_policy_definition: certainDefinition };
-  let stricter = stricterSettingOf(certain, own);
-  if (stricter !== null && certainDefinition !== undefined) {
-    // Only the statistics of RabbitMQ 3 say whether an operator policy applies.
-    const shown = await there.read<QueueRow>(pathOf('queues', queue.vhost, queue.name), { columns: queueColumns });
-    stricter = stricterSettingOf({ ...certain, ...shown }, own);
+async function compareQueue(there: Api, listed: QueueRow, own: QueueRow): Promise<string | null> {
+  const { certainDefinition: certain } = listed;
+  let queue = listed;
+  // A guessed operator policy may drop more by a limit, or less by `overflow`. So both guesses must be safe, or else the statistics decide.
+  let stricter = stricterSettingOf(listed, own);
+  if (certain !== undefined) stricter ??= stricterSettingOf({ ...listed, effective_policy_definition: certain }, own);
+  if (stricter !== null && certain !== undefined) {
+    const shown = await there.read<QueueRow>(pathOf('queues', listed.vhost, listed.name), { columns: queueColumns });
+    queue = { ...listed, ...shown };
+    if (shown.effective_policy_definition !== undefined) stricter = stricterSettingOf(queue, own);
   }
   if (stricter === null) return null;
   const policiesOf = ({ policy, operator_policy: operators }: QueueRow) =>
@@ -66,31 +95,40 @@ interface ParameterRow {
 /** Returns the definitions without the policies that could drop messages which were moved already. */
 export async function withoutEndangering(
   definitions: Definitions,
+  here: Api,
   there: Api,
   target: MigrateTarget,
-  vhost: string | undefined,
   note: (text: string) => void,
 ): Promise<Definitions> {
-  const policies = (definitions.policies ?? []) as readonly PolicyRow[];
-  const parameters = (definitions.parameters ?? []) as readonly ParameterRow[];
-  if (policies.length + parameters.length === 0) return definitions;
-  const queues = await listQueues(there, vhost);
-  const filled = queues.filter((queue) => target.isFilled(queue));
-  const withLetters = new Set(filled.filter(hasDeadLetters).map((queue) => queue.vhost));
-  const reached = [...filled, ...queues.filter((queue) => withLetters.has(queue.vhost))];
-  const isSafe = (policy: PolicyRow, isOperators: boolean) => {
-    const queue = findEndangered(policy, isOperators, reached);
-    if (queue !== undefined)
+  const readExposed = oncePerKey(async (vhost: string) => {
+    const routes = await readRoutes(there, vhost);
+    const filled = [...routes.queues.values()].filter((queue) => target.isFilled(queue));
+    const { queues, exchanges } = routes.reach(filled);
+    // Only the statistics name the operator policy of every queue.
+    const shown = await there.read<readonly QueueRow[]>(pathOf('queues', vhost), { columns: 'name,operator_policy' });
+    const operators = new Map(shown.map(({ name, operator_policy: policy = null }) => [name, policy]));
+    return {
+      queues: [...filled, ...queues].map((queue) => ({ operator_policy: operators.get(queue.name) ?? null, ...queue })),
+      exchanges: [...exchanges],
+      policies: await here.read<readonly PolicyRow[]>(pathOf('policies', vhost)),
+    };
+  });
+  const isSafe = async (policy: PolicyRow, isOperators: boolean) => {
+    if (!target.hasFilled(policy.vhost)) return true;
+    const found = findEndangered(policy, isOperators, await readExposed(policy.vhost));
+    if (found !== undefined)
       note(
-        `policy '${policy.name}' is not imported while moved messages wait here: it could drop them in ${labelOf(queue)}, and is not known to apply to that queue there`,
+        `policy '${policy.name}' is not imported while moved messages wait here: it could drop them at ${labelOf(found)}, and is not known to apply to that there`,
       );
-    return queue === undefined;
+    return found === undefined;
   };
-  return {
-    ...definitions,
-    policies: policies.filter((policy) => isSafe(policy, false)),
-    parameters: parameters.filter(
-      ({ component, value, ...names }) => component !== 'operator_policy' || isSafe({ ...value, ...names }, true),
-    ),
-  };
+  const kept = { policies: [] as PolicyRow[], parameters: [] as ParameterRow[] };
+  for (const policy of (definitions.policies ?? []) as readonly PolicyRow[])
+    if (await isSafe(policy, false)) kept.policies.push(policy);
+  for (const parameter of (definitions.parameters ?? []) as readonly ParameterRow[]) {
+    const { vhost, name, component, value } = parameter;
+    if (component !== 'operator_policy' || (await isSafe({ ...value, vhost, name }, true)))
+      kept.parameters.push(parameter);
+  }
+  return { ...definitions, ...kept };
 }

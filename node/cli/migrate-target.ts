@@ -36,8 +36,8 @@ export class MigrateTarget {
   readonly #note: (text: string) => void;
   readonly #importMissing: () => Promise<void>;
   readonly #id = randomUUID();
-  /** The labels of the queues that got messages. */
-  readonly #filled = new Set<string>();
+  /** The virtual hosts of the queues that got messages, by the queue's label. */
+  readonly #filled = new Map<string, string>();
   readonly #keptAlive = new Set<string>();
   #batches = 0;
 
@@ -60,7 +60,7 @@ export class MigrateTarget {
       await this.#importMissing();
       if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
     }
-    if (body.length > 0) this.#filled.add(labelOf(queue));
+    if (body.length > 0) this.#filled.set(labelOf(queue), queue.vhost);
   }
 
   /**
@@ -68,14 +68,14 @@ export class MigrateTarget {
    * before each import, which could make a deleted queue again.
    */
   async watchQueues(there: readonly QueueRow[]): Promise<void> {
-    const missing = new Set(this.#filled);
+    const missing = new Set(this.#filled.keys());
     const moved = new Set(there.map(labelOf));
     for (const row of await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: queueColumns })) {
       const label = labelOf(row);
       missing.delete(label);
       if (!moved.has(label) || row.messages === 0) continue;
       // A queue that is not counted yet may be empty.
-      if (row.messages !== undefined) this.#filled.add(label);
+      if (row.messages !== undefined) this.#filled.set(label, row.vhost);
       if (Number.isFinite(expiryOf(row))) await this.keepAlive(row);
     }
     for (const label of missing) this.deleted.add(label);
@@ -84,6 +84,11 @@ export class MigrateTarget {
   /** Whether the queue may have messages here that were moved. */
   isFilled(queue: QueueRow): boolean {
     return this.#filled.has(labelOf(queue));
+  }
+
+  /** Whether any queue of the virtual host is filled. */
+  hasFilled(vhost: string): boolean {
+    return [...this.#filled.values()].includes(vhost);
   }
 
   /** Returns this cluster's queue of the same name. */

@@ -18,7 +18,6 @@ import {
 import { hasExpiration, moveQueue, type Store } from '../migration/mover.ts';
 import { deliveryLimitOf, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
-import type { LimitCheck } from './migrate-limits.ts';
 import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
 
 /** Queues that are moved at the same time. */
@@ -38,6 +37,9 @@ export interface MoveOptions {
   /** Messages in flight are given up. */
   readonly aborting: AbortSignal;
 }
+
+/** Rejects if this cluster could drop messages of the queue that the other broker keeps. */
+export type LimitCheck = (queue: QueueRow) => Promise<void>;
 
 /** Why queues could not be counted or moved. */
 export type Problems = ReadonlyMap<QueueRow, string>;

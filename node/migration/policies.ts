@@ -1,4 +1,4 @@
-// Finds the policies of a queue for which RabbitMQ's list has no effective definition. Version 3 does not even name the operator policy there. PURE.
+// Finds the policies of a queue for which RabbitMQ's list has no effective definition. It may not even name the operator policy. PURE.
 //
 // Invariant: in doubt a policy applies, because a limit that is overlooked loses messages.
 
@@ -36,29 +36,43 @@ export function withPolicies(
   };
 }
 
+/** What moved messages and their dead letters can pass, as the other broker lists it. */
+export interface Exposed {
+  readonly queues: readonly QueueRow[];
+  readonly exchanges: readonly QueueRow[];
+  /** The policies that this cluster has in that virtual host. */
+  readonly policies: readonly PolicyRow[];
+}
+
 /**
- * Returns a queue of which the policy could drop messages in this cluster, although the other broker does not apply it to that queue. RabbitMQ ignores
+ * Returns a queue or exchange at which the policy could drop messages in this cluster, although the other broker does not apply it to that. RabbitMQ ignores
  * a policy with a key that the queue's type lacks, and takes any one of several with the same priority.
  */
-export function findEndangered(
-  policy: PolicyRow,
-  isOperators: boolean,
-  queues: readonly QueueRow[],
-): QueueRow | undefined {
+export function findEndangered(policy: PolicyRow, isOperators: boolean, exposed: Exposed): QueueRow | undefined {
   const canDrop = [...droppingSettings, 'overflow'].some((setting) => setting in policy.definition);
-  const appliedTo = (queue: QueueRow) => (isOperators ? queue.operator_policy : queue.policy);
-  // Without a limit of its own, it may still change where dead letters go, or displace a policy that refuses publishes.
-  const canChange = (queue: QueueRow) => canDrop || hasDeadLetters(queue) || Boolean(appliedTo(queue));
-  return queues.find(
-    (queue) => canChange(queue) && appliedTo(queue) !== policy.name && matchPolicies(queue, [policy]).length > 0,
+  const appliedTo = (row: QueueRow) => (isOperators ? row.operator_policy : row.policy) || null;
+  const isOutranked = (applied: string) =>
+    !isOperators && exposed.policies.some(({ name, priority }) => name === applied && priority > policy.priority);
+  // Without a limit of its own, it may still change where dead letters go, or displace a policy that keeps messages.
+  const isChanged = (row: QueueRow, isChangedAlone: boolean) => {
+    const applied = appliedTo(row);
+    return applied === null ? isChangedAlone : applied !== policy.name && !isOutranked(applied);
+  };
+  const exchanges = !isOperators && ['all', 'exchanges'].includes(policy['apply-to']) ? exposed.exchanges : [];
+  return (
+    exposed.queues.find(
+      (queue) => isChanged(queue, canDrop || hasDeadLetters(queue)) && matchPolicies(queue, [policy]).length > 0,
+    ) ?? exchanges.find((exchange) => isChanged(exchange, false) && matches(policy, exchange.name) !== false)
   );
 }
 
+/** `policies`: the operator's last. Of two numbers the stricter counts, of two texts the later. */
 function definitionOf(queue: QueueRow, policies: readonly PolicyRow[]): Record<string, unknown> {
   const definition: Record<string, unknown> = {};
   for (const policy of policies)
     for (const [key, value] of Object.entries(policy.definition))
-      if (!(key in definition) || limitOf(value) < limitOf(definition[key])) definition[key] = value;
+      if (!(key in definition) || typeof value === 'string' || limitOf(value) < limitOf(definition[key]))
+        definition[key] = value;
   // RabbitMQ's other queues count no deliveries.
   if (queue.type !== 'quorum') delete definition['delivery-limit'];
   return definition;

@@ -39,7 +39,14 @@ const valuesOf = (queue: QueueRow, setting: string): readonly unknown[] =>
 const textOf = (queue: QueueRow, setting: string) =>
   valuesOf(queue, setting).at(setting === 'overflow' && queue.type === 'quorum' ? -1 : 0) as string | undefined;
 
-export const hasDeadLetters = (queue: QueueRow): boolean => valuesOf(queue, 'dead-letter-exchange').length > 0;
+export const deadLetterTargetOf = (queue: QueueRow) => ({
+  exchange: textOf(queue, 'dead-letter-exchange'),
+  key: textOf(queue, 'dead-letter-routing-key'),
+});
+
+export const hasDeadLetters = (queue: QueueRow): boolean => deadLetterTargetOf(queue).exchange !== undefined;
+
+export const shownSetting = (text: string | undefined): string => (text === undefined ? 'not set' : `'${text}'`);
 
 const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-active-consumer').includes(true);
 
@@ -61,8 +68,7 @@ export function stricterSettingOf(there: QueueRow, here: QueueRow): string | nul
   // Also without any limit, because a message may have an expiration of its own.
   for (const setting of hasDeadLetters(there) ? ['dead-letter-exchange', 'dead-letter-routing-key'] : []) {
     const [own, other] = [here, there].map((queue) => textOf(queue, setting));
-    const shown = (text: string | undefined) => (text === undefined ? 'not set' : `'${text}'`);
-    if (own !== other) return `${setting} is ${shown(own)} here, and ${shown(other)} there`;
+    if (own !== other) return `${setting} is ${shownSetting(own)} here, and ${shownSetting(other)} there`;
   }
   return null;
 }

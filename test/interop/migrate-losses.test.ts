@@ -168,6 +168,33 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(policies).toMatchObject([{ name: 'retry' }]);
   });
 
+  test.concurrent('moves nothing whose dead letters an exchange here would not route', async (context) => {
+    const { channel, fill, migrate, countThere, http } = await prepare('alternate', context);
+    const put = (at: string, name: string, priority: number, definition: object) =>
+      askApi(at, 'PUT', `policies/alternate/${name}`, { pattern: '^dead', priority, 'apply-to': 'all', definition });
+    await channel.assertExchange('dead', 'direct');
+    await put(rabbit(), 'spill', 0, { 'alternate-exchange': 'amq.fanout' });
+    await askApi(http, 'PUT', 'vhosts/alternate', {});
+    await put(http, 'own', 5, { 'max-length': 9 });
+    await fill('wait', { deadLetterExchange: 'dead' }, numbers(3));
+    const out = context.expect.stringMatching(/'wait'.*exchange 'dead'.*alternate-exchange is not set here.*'own'/);
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+    context.expect(await countThere('wait')).toBe(3);
+  });
+
+  test.concurrent('moves nothing that only an operator policy there keeps from being dropped', async (context) => {
+    const { fill, migrate, countThere, http } = await prepare('overflow', context);
+    const put = (at: string, path: string, priority: number, definition: object) =>
+      askApi(at, 'PUT', path, { pattern: '^jobs', priority, 'apply-to': 'queues', definition });
+    await put(rabbit(), 'policies/overflow/short', 0, { 'max-length': 5 });
+    const { status } = await put(rabbit(), 'operator-policies/overflow/refuse', 0, { overflow: 'reject-publish' });
+    if (status === 400) context.skip('this RabbitMQ has no overflow in operator policies');
+    await askApi(http, 'PUT', 'vhosts/overflow', {});
+    await put(http, 'operator-policies/overflow/own', 5, { 'delivery-limit': 20 });
+    await fill('jobs', {}, numbers(5));
+    context.expect([(await migrate(...shortTimeout).ended).code, await countThere('jobs')]).toEqual([1, 5]);
+  });
+
   test.concurrent('is not held up by a limit of connections, and routes a dead letter by its CC', async (context) => {
     const { channel, fill, migrate, urlHere } = await prepare('narrow', context);
     await askApi(rabbit(), 'PUT', 'vhost-limits/narrow/max-connections', { value: 6 });

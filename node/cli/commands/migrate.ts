@@ -227,7 +227,7 @@ class Migration {
         missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
       const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
       if (which === 'missing' || hasItems(which === 'new' ? missingBut(this.#imported) : missing)) {
-        const safe = await withoutEndangering(missing, this.#there, this.#target, vhost, (text) =>
+        const safe = await withoutEndangering(missing, this.#here, this.#there, this.#target, (text) =>
           this.#noteOnce(text),
         );
         const taken = await importDefinitions(this.#here, '/api/definitions', safe, given.has('skip-unsupported'));

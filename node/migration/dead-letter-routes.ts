@@ -1,0 +1,100 @@
+// Where the dead letters of a virtual host can go, by the lists of a management API. Routing keys are ignored, except at the default exchange. PURE.
+
+import { missingDefinitions } from './definitions.ts';
+import type { PolicyRow } from './policies.ts';
+import { deadLetterTargetOf, type QueueRow, shownSetting } from './queue-rules.ts';
+
+export interface ExchangeRow {
+  readonly vhost: string;
+  readonly name: string;
+  readonly type: string;
+  readonly arguments?: Readonly<Record<string, unknown>>;
+  readonly policy?: string | null;
+}
+
+export interface BindingRow {
+  readonly source: string;
+  readonly destination: string;
+  readonly destination_type: string;
+}
+
+/** The objects of one virtual host. */
+export interface VhostLists {
+  readonly queues: readonly QueueRow[];
+  readonly exchanges: readonly ExchangeRow[];
+  readonly bindings: readonly BindingRow[];
+  readonly policies: readonly PolicyRow[];
+}
+
+export interface Reached {
+  readonly queues: ReadonlySet<QueueRow>;
+  readonly exchanges: ReadonlySet<ExchangeRow>;
+}
+
+const byName = <T extends { readonly name: string }>(rows: readonly T[]) => new Map(rows.map((row) => [row.name, row]));
+
+export class DeadLetterRoutes {
+  /** Without exclusive queues, which no migration brings over. */
+  readonly queues: ReadonlyMap<string, QueueRow>;
+  readonly #policies: ReadonlyMap<string, PolicyRow>;
+  readonly #exchanges: ReadonlyMap<string, ExchangeRow>;
+  /** By their source. */
+  readonly #bindings = new Map<string, BindingRow[]>();
+
+  constructor({ queues, exchanges, bindings, policies }: VhostLists) {
+    this.queues = byName(queues.filter(({ exclusive }) => exclusive !== true));
+    this.#policies = byName(policies);
+    this.#exchanges = byName(exchanges);
+    for (const binding of bindings) {
+      if (binding.destination_type === 'queue' && !this.queues.has(binding.destination)) continue;
+      if (!this.#bindings.has(binding.source)) this.#bindings.set(binding.source, []);
+      this.#bindings.get(binding.source)!.push(binding);
+    }
+  }
+
+  /** Returns all that dead letters of these queues can pass, also if they die again. */
+  reach(starts: readonly QueueRow[]): Reached {
+    const [queues, exchanges] = [new Set<QueueRow>(), new Set<ExchangeRow>()];
+    const add = <T>(set: Set<T>, row: T | undefined) => row !== undefined && set.add(row);
+    const follow = (queue: QueueRow) => {
+      const { exchange, key } = deadLetterTargetOf(queue);
+      if (exchange === '' && key !== undefined) add(queues, this.queues.get(key));
+      else if (exchange !== undefined) add(exchanges, this.#exchanges.get(exchange));
+    };
+    starts.forEach(follow);
+    // The loop over a set also visits what is added meanwhile, but each of the two adds to the other.
+    for (let before = 0; before < queues.size + exchanges.size; ) {
+      before = queues.size + exchanges.size;
+      for (const exchange of exchanges) {
+        const alternate = this.#alternateOf(exchange);
+        if (alternate !== undefined) add(exchanges, this.#exchanges.get(alternate));
+        if (exchange.name === '') for (const queue of this.queues.values()) queues.add(queue);
+        for (const { destination, destination_type: type } of this.#bindings.get(exchange.name) ?? [])
+          if (type === 'queue') add(queues, this.queues.get(destination));
+          else add(exchanges, this.#exchanges.get(destination));
+      }
+      queues.forEach(follow);
+    }
+    return { queues, exchanges };
+  }
+
+  /** Returns why this broker's exchange may route a message to fewer queues `here`, or null. */
+  differenceOf(exchange: ExchangeRow, here: DeadLetterRoutes): string | null {
+    const { name, type } = exchange;
+    if (name === '') return null;
+    const own = here.#exchanges.get(name);
+    if (own === undefined) return 'this cluster lacks it';
+    if (own.type !== type) return `its type is '${own.type}' here, and '${type}' there`;
+    const [ownAlternate, alternate] = [here.#alternateOf(own), this.#alternateOf(exchange)];
+    if (alternate !== undefined && ownAlternate !== alternate)
+      return `alternate-exchange is ${shownSetting(ownAlternate)} here, and '${alternate}' there. Its policy is ${shownSetting(own.policy || undefined)} here`;
+    const [bindings, ownBindings] = [this, here].map((routes) => ({ bindings: routes.#bindings.get(name) ?? [] }));
+    const [missing] = missingDefinitions(bindings!, ownBindings!, undefined).bindings as readonly BindingRow[];
+    return missing === undefined ? null : `this cluster lacks its binding to '${missing.destination}'`;
+  }
+
+  #alternateOf({ arguments: declared, policy }: ExchangeRow): string | undefined {
+    const definition = policy ? this.#policies.get(policy)?.definition : undefined;
+    return (declared?.['alternate-exchange'] ?? definition?.['alternate-exchange']) as string | undefined;
+  }
+}
