@@ -8,6 +8,7 @@ import type { Definitions } from '../migration/definitions.ts';
 import { findEndangered, type PolicyRow } from '../migration/policies.ts';
 import {
   deadLetterTargetOf,
+  deliveryLimitOf,
   labelOf,
   type QueueRow,
   queueColumns,
@@ -19,17 +20,27 @@ import type { LimitCheck } from './queue-moves.ts';
 import { listQueues } from './queue-survey.ts';
 
 /** Returns a check for one round: it reads the lists of a virtual host at most once. */
-export function createLimitCheck(here: Api, there: Api, target: MigrateTarget): LimitCheck {
+export function createLimitCheck(
+  here: Api,
+  there: Api,
+  target: MigrateTarget,
+  note: (text: string) => void,
+): LimitCheck {
   const readBoth = oncePerKey((vhost: string) => Promise.all([readRoutes(there, vhost), readRoutes(here, vhost)]));
   const compareRoute = oncePerKey(
-    async (start: QueueRow) => compareReached(there, start, ...(await readBoth(start.vhost))),
+    async (start: QueueRow) => compareReached(there, [start], ...(await readBoth(start.vhost))),
     (start) => JSON.stringify([start.vhost, deadLetterTargetOf(start)]),
   );
   return async (queue) => {
-    const own = await compareQueue(there, queue, await target.describe(queue));
-    if (own !== null) throw new Error(`this cluster could drop its messages: ${own}`);
+    const own = await target.describe(queue);
+    const stricter = await compareQueue(there, queue, own, false);
+    if (stricter !== null) throw new Error(`this cluster could drop its messages: ${stricter}`);
     const route = deadLetterTargetOf(queue).exchange === undefined ? null : await compareRoute(queue);
     if (route !== null) throw new Error(`this cluster could drop its dead letters if they reach ${route}`);
+    if (deliveryLimitOf(own) < deliveryLimitOf(queue))
+      note(
+        `${labelOf(queue)} has a stricter delivery-limit here: a message goes after ${deliveryLimitOf(own)} failed deliveries`,
+      );
   };
 }
 
@@ -50,9 +61,14 @@ async function readRoutes(api: Api, vhost: string): Promise<DeadLetterRoutes> {
   return new DeadLetterRoutes({ queues, exchanges, bindings, policies });
 }
 
-/** Describes the first exchange or queue behind `start` that could lose a dead letter here, or returns null. */
-async function compareReached(there: Api, start: QueueRow, routes: DeadLetterRoutes, owns: DeadLetterRoutes) {
-  const { queues, exchanges } = routes.reach([start]);
+/** Describes the first exchange or queue behind `starts` that could lose a dead letter here, or returns null. */
+async function compareReached(
+  there: Api,
+  starts: readonly QueueRow[],
+  routes: DeadLetterRoutes,
+  owns: DeadLetterRoutes,
+) {
+  const { queues, exchanges } = routes.reach(starts);
   for (const exchange of exchanges) {
     const difference = routes.differenceOf(exchange, owns);
     if (difference !== null) return `exchange ${labelOf(exchange)}: ${difference}. Make the two equal`;
@@ -60,23 +76,29 @@ async function compareReached(there: Api, start: QueueRow, routes: DeadLetterRou
   for (const queue of queues) {
     const own = owns.queues.get(queue.name);
     const stricter =
-      own === undefined ? 'this cluster lacks it: declare it here' : await compareQueue(there, queue, own);
+      own === undefined ? 'this cluster lacks it: declare it here' : await compareQueue(there, queue, own, true);
     if (stricter !== null) return `${labelOf(queue)}: ${stricter}`;
   }
   return null;
 }
 
 /** Describes how this cluster's queue `own` is stricter, and the way out; or returns null. */
-async function compareQueue(there: Api, listed: QueueRow, own: QueueRow): Promise<string | null> {
+async function compareQueue(
+  there: Api,
+  listed: QueueRow,
+  own: QueueRow,
+  getsDeadLetters: boolean,
+): Promise<string | null> {
+  const compare = (row: QueueRow) => stricterSettingOf(row, own, getsDeadLetters);
   const { certainDefinition: certain } = listed;
   let queue = listed;
   // A guessed operator policy may drop more by a limit, or less by `overflow`. So both guesses must be safe, or else the statistics decide.
-  let stricter = stricterSettingOf(listed, own);
-  if (certain !== undefined) stricter ??= stricterSettingOf({ ...listed, effective_policy_definition: certain }, own);
+  let stricter = compare(listed);
+  if (certain !== undefined) stricter ??= compare({ ...listed, effective_policy_definition: certain });
   if (stricter !== null && certain !== undefined) {
     const shown = await there.read<QueueRow>(pathOf('queues', listed.vhost, listed.name), { columns: queueColumns });
     queue = { ...listed, ...shown };
-    if (shown.effective_policy_definition !== undefined) stricter = stricterSettingOf(queue, own);
+    if (shown.effective_policy_definition !== undefined) stricter = compare(queue);
   }
   if (stricter === null) return null;
   const policiesOf = ({ policy, operator_policy: operators }: QueueRow) =>
@@ -108,6 +130,7 @@ export async function withoutEndangering(
     const shown = await there.read<readonly QueueRow[]>(pathOf('queues', vhost), { columns: 'name,operator_policy' });
     const operators = new Map(shown.map(({ name, operator_policy: policy = null }) => [name, policy]));
     return {
+      routes,
       queues: [...filled, ...queues].map((queue) => ({ operator_policy: operators.get(queue.name) ?? null, ...queue })),
       exchanges: [...exchanges],
       policies: await here.read<readonly PolicyRow[]>(pathOf('policies', vhost)),
@@ -115,12 +138,16 @@ export async function withoutEndangering(
   });
   const isSafe = async (policy: PolicyRow, isOperators: boolean) => {
     if (!target.hasFilled(policy.vhost)) return true;
-    const found = findEndangered(policy, isOperators, await readExposed(policy.vhost));
-    if (found !== undefined)
-      note(
-        `policy '${policy.name}' is not imported while moved messages wait here: it could drop them at ${labelOf(found)}, and is not known to apply to that there`,
-      );
-    return found === undefined;
+    const exposed = await readExposed(policy.vhost);
+    const found = findEndangered(policy, isOperators, exposed);
+    let danger = found === undefined ? null : `${labelOf(found)}, to which it is not known to apply there`;
+    // The policy may open a route for dead letters that no check before a move has seen.
+    const changed = exposed.queues.filter((queue) => queue.policy === policy.name);
+    if (changed.length > 0 && 'dead-letter-exchange' in policy.definition)
+      danger ??= await compareReached(there, changed, exposed.routes, await readRoutes(here, policy.vhost));
+    if (danger !== null)
+      note(`policy '${policy.name}' is not imported while moved messages wait here: it could drop them at ${danger}`);
+    return danger === null;
   };
   const kept = { policies: [] as PolicyRow[], parameters: [] as ParameterRow[] };
   for (const policy of (definitions.policies ?? []) as readonly PolicyRow[])

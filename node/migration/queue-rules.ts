@@ -53,22 +53,34 @@ const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
 
-/** Returns a setting by which the queue would drop messages in this cluster that the other broker keeps, or null. */
-export function stricterSettingOf(there: QueueRow, here: QueueRow): string | null {
+/**
+ * Returns a setting by which the queue could drop messages in this cluster that the other broker keeps, or null. `getsDeadLetters`: what the queue refuses
+ * is lost too, while a refused batch of the migration waits.
+ */
+export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLetters = false): string | null {
   const limitOf = (queue: QueueRow, setting: string) => Math.min(...valuesOf(queue, setting).map(Number));
-  const refuses = (queue: QueueRow) => `${textOf(queue, 'overflow')}`.startsWith('reject-publish');
+  const lengths = droppingSettings.filter((setting) => setting.startsWith('max-length'));
+  const isLengthSafe = !getsDeadLetters && `${textOf(here, 'overflow')}`.startsWith('reject-publish');
   for (const setting of droppingSettings) {
     const [own, other] = [limitOf(here, setting), limitOf(there, setting)];
-    const isLength = setting.startsWith('max-length');
-    // A queue that refuses a batch drops nothing.
-    if (!Number.isFinite(own) || (isLength && refuses(here))) continue;
-    if (own < other) return `${setting} is ${own} here, and ${Number.isFinite(other) ? other : 'not set'} there`;
-    if (isLength && refuses(there)) return `at ${setting} it drops messages here, and refuses them there`;
+    if (own < other && !(isLengthSafe && lengths.includes(setting)))
+      return `${setting} is ${own} here, and ${Number.isFinite(other) ? other : 'not set'} there`;
   }
-  // Also without any limit, because a message may have an expiration of its own.
-  for (const setting of hasDeadLetters(there) ? ['dead-letter-exchange', 'dead-letter-routing-key'] : []) {
-    const [own, other] = [here, there].map((queue) => textOf(queue, setting));
-    if (own !== other) return `${setting} is ${shownSetting(own)} here, and ${shownSetting(other)} there`;
+  const age = valuesOf(here, 'max-age').find((own) => !valuesOf(there, 'max-age').includes(own));
+  if (here.type === 'stream' && age !== undefined) return `max-age is '${age}' here, but not there`;
+  const canOverflow = !isLengthSafe && lengths.some((setting) => Number.isFinite(limitOf(here, setting)));
+  const isAtLeastOnce = hasDeadLetters(there) && textOf(there, 'dead-letter-strategy') === 'at-least-once';
+  const mustBeEqual = {
+    // Also without any limit, because a message may be rejected, or have an expiration of its own.
+    'dead-letter-exchange': hasDeadLetters(there),
+    'dead-letter-routing-key': hasDeadLetters(there),
+    'dead-letter-strategy': isAtLeastOnce,
+    overflow: canOverflow || isAtLeastOnce,
+  };
+  for (const [setting, counts] of Object.entries(mustBeEqual)) {
+    const usual = setting === 'overflow' ? 'drop-head' : undefined;
+    const [own, other] = [here, there].map((queue) => textOf(queue, setting) ?? usual);
+    if (counts && own !== other) return `${setting} is ${shownSetting(own)} here, and ${shownSetting(other)} there`;
   }
   return null;
 }

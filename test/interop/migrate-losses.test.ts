@@ -182,6 +182,29 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await countThere('wait')).toBe(3);
   });
 
+  test.concurrent('imports a new route for dead letters of moved messages only when it is safe', async (context) => {
+    const { channel, fill, migrate, http } = await prepare('route', context);
+    const put = (at: string, name: string, pattern: string, definition: object) =>
+      askApi(at, 'PUT', `policies/route/${name}`, { pattern, 'apply-to': 'queues', definition });
+    await askApi(http, 'PUT', 'vhosts/route', {});
+    await put(http, 'own', '^dead', { 'max-length': 1, overflow: 'reject-publish' });
+    await put(http, 'poison', '^other', { 'delivery-limit': 2 });
+    await fill('dead', {}, []);
+    for (const queue of ['jobs', 'other', 'held']) await fill(queue, {}, ['a']);
+    // The command runs until this message is acknowledged.
+    await channel.get('held');
+    const command = migrate('--timeout', '120');
+    await until(() => command.out().includes('2 messages moved'));
+    await put(rabbit(), 'late', '^jobs', { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'dead' });
+    await until(() => /policy 'late' is not imported.*'dead'.*max-length is 1 here/.test(command.errors()));
+    context.expect((await askApi(http, 'GET', 'policies/route/late')).status).toBe(404);
+    await askApi(http, 'DELETE', 'policies/route/own');
+    await until(async () => (await askApi(http, 'GET', 'policies/route/late')).status === 200);
+    channel.ackAll();
+    const errors = context.expect.stringContaining("'other' in 'route' has a stricter delivery-limit here");
+    context.expect(await command.ended).toMatchObject({ code: 0, errors });
+  });
+
   test.concurrent('moves nothing that only an operator policy there keeps from being dropped', async (context) => {
     const { fill, migrate, countThere, http } = await prepare('overflow', context);
     const put = (at: string, path: string, priority: number, definition: object) =>

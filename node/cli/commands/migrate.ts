@@ -109,7 +109,7 @@ class Migration {
     this.#here = here;
     this.#there = there;
     this.#options = options;
-    const note = (text: string) => this.#noteOnce(text);
+    const note = this.#noteOnce;
     this.#target = new MigrateTarget(here, options.aborting, note, () => this.#import('needed'));
     const ignoresDeliveryLimits = call.given.has('ignore-delivery-limits');
     this.#moves = new QueueMoves({
@@ -188,7 +188,7 @@ class Migration {
   /** Returns a line for each queue that had messages to move: it is not known to be empty before its next count. */
   async #move(survey: Survey): Promise<readonly string[]> {
     const timer = setInterval(() => this.#tell(survey, null), progressMilliseconds);
-    const checkLimits = createLimitCheck(this.#here, this.#there, this.#target);
+    const checkLimits = createLimitCheck(this.#here, this.#there, this.#target, this.#noteOnce);
     const problems = await this.#moves
       .move([...survey.waiting.keys()], checkLimits)
       .finally(() => clearInterval(timer));
@@ -223,18 +223,16 @@ class Migration {
       const vhost = given.text('vhost');
       const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
       await this.#target.watchQueues((missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[]);
-      const missingBut = (known: Definitions) =>
-        missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
-      const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
-      if (which === 'missing' || hasItems(which === 'new' ? missingBut(this.#imported) : missing)) {
-        const safe = await withoutEndangering(missing, this.#here, this.#there, this.#target, (text) =>
-          this.#noteOnce(text),
-        );
+      const known = which === 'missing' ? {} : withoutVanished(this.#imported, here);
+      const missing = missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
+      const safe = await withoutEndangering(missing, this.#here, this.#there, this.#target, this.#noteOnce);
+      if (which === 'missing' || hasItems(which === 'new' ? missingDefinitions(safe, this.#imported, vhost) : safe)) {
         const taken = await importDefinitions(this.#here, '/api/definitions', safe, given.has('skip-unsupported'));
         if (isJson) printer.json(taken);
         else printImported(taken, printer);
       }
-      this.#imported = there;
+      // Policies that were held back stay new, so the next import judges them again.
+      this.#imported = missingDefinitions(there, missingDefinitions(missing, safe, vhost), undefined);
       this.#importedAt = performance.now();
     };
     const importing = this.#importing.then(run, run);
@@ -274,11 +272,11 @@ class Migration {
     else printer.line(text);
   }
 
-  #noteOnce(text: string): void {
+  readonly #noteOnce = (text: string): void => {
     if (this.#noted.has(text) || this.#options.stopping.aborted || this.#options.aborting.aborted) return;
     this.#noted.add(text);
     this.#call.printer.note(text);
-  }
+  };
 
   /** Imports the last definitions, and names all that is left. Throws unless the user's flags accept all of that. */
   async #finish({ left, streams, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {

@@ -33,6 +33,8 @@ describe('the delivery limit of a queue', () => {
 describe('a queue is stricter here', () => {
   const refusing = { 'max-length': 5, overflow: 'reject-publish' };
   const letters = { 'dead-letter-exchange': 'x' };
+  const safe = { ...letters, 'dead-letter-strategy': 'at-least-once', overflow: 'reject-publish' };
+  const withPolicy = (definition: Record<string, unknown>) => ({ ...queue, effective_policy_definition: definition });
   it.each([
     [{}, {}, null],
     [{ 'max-length': 5 }, { 'max-length': 5 }, null],
@@ -42,14 +44,17 @@ describe('a queue is stricter here', () => {
     [{}, { 'max-length-bytes': 0 }, 'max-length-bytes is 0 here, and not set there'],
     [{}, { ...refusing, 'message-ttl': 5 }, 'message-ttl is 5 here, and not set there'],
     [{}, { expires: 5 }, 'expires is 5 here, and not set there'],
-    [refusing, { 'max-length': 5 }, 'at max-length it drops messages here, and refuses them there'],
+    [refusing, { 'max-length': 5 }, "overflow is 'drop-head' here, and 'reject-publish' there"],
     [letters, {}, "dead-letter-exchange is not set here, and 'x' there"],
     [letters, { 'dead-letter-exchange': '' }, "dead-letter-exchange is '' here, and 'x' there"],
     [letters, { ...letters, 'dead-letter-routing-key': 'k' }, "dead-letter-routing-key is 'k' here, and not set there"],
     [letters, letters, null],
+    [{ 'max-length': 5 }, { 'max-length': 5, overflow: 'drop-head' }, null],
+    [safe, safe, null],
+    [safe, letters, "dead-letter-strategy is not set here, and 'at-least-once' there"],
+    [safe, { ...safe, overflow: 'drop-head' }, "overflow is 'drop-head' here, and 'reject-publish' there"],
     [{}, letters, null],
   ])('with %j there and %j here: %s', (there, here, expected) => {
-    const withPolicy = (definition: Record<string, unknown>) => ({ ...queue, effective_policy_definition: definition });
     expect(stricterSettingOf(withPolicy(there), withPolicy(here))).toBe(expected);
   });
 
@@ -60,6 +65,25 @@ describe('a queue is stricter here', () => {
     const there = { ...queue, type, arguments: { 'x-overflow': 'reject-publish' } };
     const here = { ...there, effective_policy_definition: { 'max-length': 5, overflow: 'drop-head' } };
     expect(stricterSettingOf(there, here)).toBe(expected);
+  });
+
+  it.each([
+    [refusing, refusing, null],
+    [{}, refusing, 'max-length is 5 here, and not set there'],
+    [{ 'max-length': 5 }, refusing, "overflow is 'reject-publish' here, and 'drop-head' there"],
+    [
+      { ...refusing, overflow: 'reject-publish-dlx' },
+      refusing,
+      "overflow is 'reject-publish' here, and 'reject-publish-dlx' there",
+    ],
+  ])('for dead letters, with %j there and %j here: %s', (there, here, expected) => {
+    expect(stricterSettingOf(withPolicy(there), withPolicy(here), true)).toBe(expected);
+  });
+
+  it('by the age of records, if it is a stream', () => {
+    const [stream, aging] = [{ ...queue, type: 'stream' }, withPolicy({ 'max-age': '1s' })];
+    expect(stricterSettingOf(stream, { ...aging, ...stream })).toBe("max-age is '1s' here, but not there");
+    expect(stricterSettingOf(queue, aging)).toBeNull();
   });
 
   it('by an argument too', () => {
