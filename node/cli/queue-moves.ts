@@ -39,7 +39,7 @@ export interface MoveOptions {
 }
 
 /** Rejects if this cluster could drop messages of the queue that the other broker keeps. */
-export type LimitCheck = (queue: QueueRow) => Promise<void>;
+export type LimitCheck = (queue: QueueRow, source: AmqpSource) => Promise<void>;
 
 /** Why queues could not be counted or moved. */
 export type Problems = ReadonlyMap<QueueRow, string>;
@@ -88,7 +88,7 @@ export class QueueMoves {
       if (isStopped()) return false;
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
       await target.store(queue, Buffer.alloc(0));
-      await checkLimits(queue);
+      await checkLimits(queue, source);
       return this.#moveUntilBlocked(source, queue, isStopped);
     });
   }

@@ -36,6 +36,17 @@ export function withPolicies(
   };
 }
 
+export const canDrop = ({ definition }: PolicyRow): boolean =>
+  [...droppingSettings, 'overflow'].some((setting) => setting in definition);
+
+/** Returns this cluster's queue as it will be with a further policy that matches it. `policies`: those that it has now. */
+export function withNewPolicy(queue: QueueRow, policy: PolicyRow, policies: readonly PolicyRow[]): QueueRow {
+  const present = policies.find(({ name }) => name === queue.policy);
+  if (present !== undefined && present.priority >= policy.priority) return queue;
+  const operators = { ...policy, definition: queue.operator_policy ? (queue.effective_policy_definition ?? {}) : {} };
+  return { ...queue, policy: policy.name, effective_policy_definition: definitionOf(queue, [operators, policy]) };
+}
+
 /** What moved messages and their dead letters can pass, as the other broker lists it. */
 export interface Exposed {
   readonly queues: readonly QueueRow[];
@@ -49,7 +60,6 @@ export interface Exposed {
  * a policy with a key that the queue's type lacks, and takes any one of several with the same priority.
  */
 export function findEndangered(policy: PolicyRow, isOperators: boolean, exposed: Exposed): QueueRow | undefined {
-  const canDrop = [...droppingSettings, 'overflow'].some((setting) => setting in policy.definition);
   const appliedTo = (row: QueueRow) => (isOperators ? row.operator_policy : row.policy) || null;
   const isOutranked = (applied: string) =>
     !isOperators && exposed.policies.some(({ name, priority }) => name === applied && priority > policy.priority);
@@ -61,7 +71,7 @@ export function findEndangered(policy: PolicyRow, isOperators: boolean, exposed:
   const exchanges = !isOperators && ['all', 'exchanges'].includes(policy['apply-to']) ? exposed.exchanges : [];
   return (
     exposed.queues.find(
-      (queue) => isChanged(queue, canDrop || hasDeadLetters(queue)) && matchPolicies(queue, [policy]).length > 0,
+      (queue) => isChanged(queue, canDrop(policy) || hasDeadLetters(queue)) && matchPolicies(queue, [policy]).length > 0,
     ) ?? exchanges.find((exchange) => isChanged(exchange, false) && matches(policy, exchange.name) !== false)
   );
 }

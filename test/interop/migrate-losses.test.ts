@@ -195,7 +195,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.get('held');
     const command = migrate('--timeout', '120');
     await until(() => command.out().includes('2 messages moved'));
-    await put(rabbit(), 'late', '^jobs', { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'dead' });
+    const letters = { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'dead' };
+    await put(rabbit(), 'late', '^jobs', { ...letters, 'message-ttl': 600_000 });
     await until(() => /policy 'late' is not imported.*'dead'.*max-length is 1 here/.test(command.errors()));
     context.expect((await askApi(http, 'GET', 'policies/route/late')).status).toBe(404);
     await askApi(http, 'DELETE', 'policies/route/own');
@@ -203,6 +204,32 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     channel.ackAll();
     const errors = context.expect.stringContaining("'other' in 'route' has a stricter delivery-limit here");
     context.expect(await command.ended).toMatchObject({ code: 0, errors });
+  });
+
+  test.concurrent('imports a new dead-letter policy for all queues together with its exchange', async (context) => {
+    const { channel, fill, migrate, textsHere } = await prepare('catch', context);
+    await fill('jobs', {}, ['a']);
+    await migrate().ended;
+    await channel.assertExchange('dead', 'fanout');
+    await fill('dead', {}, []);
+    await channel.bindQueue('dead', 'dead', '');
+    const definition = { 'dead-letter-exchange': 'dead', 'max-length': 100 };
+    await askApi(rabbit(), 'PUT', 'policies/catch/all', { pattern: '.*', 'apply-to': 'queues', definition });
+    await fill('jobs', {}, ['b']);
+    context.expect(await migrate().ended).toMatchObject({ code: 0, errors: '' });
+    context.expect(await textsHere('jobs')).toEqual(['a', 'b']);
+  });
+
+  test.concurrent('leaves a retry queue there while the limited queue behind it has consumers', async (context) => {
+    const { channel, fill, migrate, textsHere } = await prepare('retry', context);
+    await fill('work', { maxLength: 2 }, []);
+    await fill('retry', { messageTtl: 600_000, deadLetterExchange: '', deadLetterRoutingKey: 'work' }, numbers(5));
+    const { consumerTag } = await channel.consume('work', () => {});
+    const out = context.expect.stringMatching(/'retry' in 'retry': 5 messages.*'work'.*max-length.*move the consumers/);
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+    await channel.cancel(consumerTag);
+    context.expect(await migrate().ended).toMatchObject({ code: 0 });
+    context.expect(await textsHere('retry')).toEqual(numbers(5));
   });
 
   test.concurrent('moves nothing that only an operator policy there keeps from being dropped', async (context) => {
