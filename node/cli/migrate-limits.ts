@@ -8,8 +8,9 @@ import { DeadLetterRoutes, type VhostLists } from '../migration/dead-letter-rout
 import {
   deadLetterTargetOf,
   deliveryLimitOf,
-  droppingSettingOf,
+  expiryOf,
   hasDeadLetters,
+  hasTimeToLive,
   labelOf,
   type QueueRow,
   queueColumns,
@@ -20,6 +21,13 @@ import type { MigrateTarget } from './migrate-target.ts';
 import type { LimitCheck } from './queue-moves.ts';
 import { listQueues } from './queue-survey.ts';
 
+interface RouteCheck {
+  readonly start: QueueRow;
+  readonly source: AmqpSource;
+  /** Messages of `start` become dead letters by waiting. */
+  readonly canExpire: boolean;
+}
+
 /** Returns a check for one round: it reads the lists of a virtual host at most once. */
 export function createLimitCheck(
   here: Api,
@@ -29,26 +37,26 @@ export function createLimitCheck(
 ): LimitCheck {
   const readBoth = oncePerKey((vhost: string) => Promise.all([readRoutes(there, vhost), readRoutes(here, vhost)]));
   const checkRoute = oncePerKey(
-    async ({ start, source }: { readonly start: QueueRow; readonly source: AmqpSource }) => {
+    async ({ start, source, canExpire }: RouteCheck) => {
       const [routes, owns] = await readBoth(start.vhost);
-      const difference = await compareReached(there, [start], routes, owns);
-      if (difference !== null) return difference;
+      const difference = await compareReached(there, start, routes, owns);
+      if (difference !== null || !canExpire) return difference;
+      // Messages that expire here would miss the consumers that wait for them there.
       for (const queue of routes.reach([start]).queues) {
-        const setting = droppingSettingOf(queue);
-        if (setting === undefined || queue.type === 'stream') continue;
-        if ((await source.count(queue.name)).consumers > 0)
-          return `${labelOf(queue)}, which has ${setting}, and its consumers there: move the consumers`;
-        await target.keepAlive(queue);
+        if (queue.exclusive || (await source.count(queue.name)).consumers > 0)
+          return `${labelOf(queue)} while its consumers are connected there: move the consumers`;
+        if (Number.isFinite(expiryOf(queue))) await target.keepAlive(queue);
       }
       return null;
     },
-    ({ start }) => JSON.stringify([start.vhost, deadLetterTargetOf(start)]),
+    ({ start, canExpire }) => JSON.stringify([start.vhost, deadLetterTargetOf(start), canExpire]),
   );
-  return async (queue, source) => {
+  return async (queue, source, hasExpirations) => {
     const own = await target.describe(queue);
     const stricter = await compareQueue(there, queue, own, false);
     if (stricter !== null) throw new Error(`this cluster could drop its messages: ${stricter}`);
-    const route = hasDeadLetters(queue) ? await checkRoute({ start: queue, source }) : null;
+    const canExpire = hasExpirations || hasTimeToLive(queue);
+    const route = hasDeadLetters(queue) ? await checkRoute({ start: queue, source, canExpire }) : null;
     if (route !== null) throw new Error(`this cluster could drop its dead letters if they reach ${route}`);
     if (deliveryLimitOf(own) < deliveryLimitOf(queue))
       note(
@@ -66,29 +74,23 @@ function oncePerKey<Given, Result>(run: (given: Given) => Result, keyOf: (given:
   };
 }
 
-export async function readLists(api: Api, vhost: string): Promise<VhostLists> {
+export async function readRoutes(api: Api, vhost: string): Promise<DeadLetterRoutes> {
   const list = <Section extends keyof VhostLists>(section: Section) =>
     api.read<VhostLists[Section]>(pathOf(section, vhost), { disable_stats: 'true' });
   const lists = [listQueues(api, vhost), list('exchanges'), list('bindings'), list('policies')] as const;
   const [queues, exchanges, bindings, policies] = await Promise.all(lists);
-  return { queues, exchanges, bindings, policies };
+  return new DeadLetterRoutes({ queues, exchanges, bindings, policies });
 }
 
-const readRoutes = async (api: Api, vhost: string) => new DeadLetterRoutes(await readLists(api, vhost));
-
-/** Describes the first exchange or queue behind `starts` that could lose a dead letter here, or returns null. */
-export async function compareReached(
-  there: Api,
-  starts: readonly QueueRow[],
-  routes: DeadLetterRoutes,
-  owns: DeadLetterRoutes,
-) {
-  const { queues, exchanges } = routes.reach(starts);
+/** Describes the first exchange or queue behind `start` that could lose a dead letter here, or returns null. */
+async function compareReached(there: Api, start: QueueRow, routes: DeadLetterRoutes, owns: DeadLetterRoutes) {
+  const { queues, exchanges } = routes.reach([start]);
   for (const exchange of exchanges) {
     const difference = routes.differenceOf(exchange, owns);
     if (difference !== null) return `exchange ${labelOf(exchange)}: ${difference}. Make the two equal`;
   }
   for (const queue of queues) {
+    if (queue.exclusive) continue;
     const own = owns.queues.get(queue.name);
     const stricter =
       own === undefined ? 'this cluster lacks it: declare it here' : await compareQueue(there, queue, own, true);

@@ -1,11 +1,12 @@
 // Keeps `warren migrate` from importing a new policy that could drop the messages which it has moved already. Stateless.
+//
+// A policy is held back even if the other broker applies it alike: the consumers that keep a queue short may still be there.
 
-import { DeadLetterRoutes, type VhostLists } from '../migration/dead-letter-routes.ts';
 import type { Definitions } from '../migration/definitions.ts';
-import { canDrop, type Exposed, findEndangered, type PolicyRow, withNewPolicy } from '../migration/policies.ts';
-import { hasDeadLetters, labelOf, type QueueRow } from '../migration/queue-rules.ts';
-import { type Api, pathOf } from './api.ts';
-import { compareReached, readLists } from './migrate-limits.ts';
+import { type Exposed, findEndangered, matchPolicies, type PolicyRow } from '../migration/policies.ts';
+import { labelOf } from '../migration/queue-rules.ts';
+import type { Api } from './api.ts';
+import { readRoutes } from './migrate-limits.ts';
 import type { MigrateTarget } from './migrate-target.ts';
 
 /** Definitions list operator policies among these. */
@@ -16,33 +17,33 @@ interface ParameterRow {
   readonly value: Omit<PolicyRow, 'vhost' | 'name'>;
 }
 
-/** A virtual host with moved messages. */
-interface FilledVhost extends Exposed {
-  /** Of the other broker. */
-  readonly routes: DeadLetterRoutes;
-  /** Of this cluster, with the objects that the import adds. */
-  readonly lists: VhostLists;
-}
-
 /** Returns the definitions without the policies that could drop moved messages. */
 export async function withoutEndangering(
   definitions: Definitions,
   here: Api,
-  there: Api,
   target: MigrateTarget,
   note: (text: string) => void,
 ): Promise<Definitions> {
-  const vhosts = new Map<string, FilledVhost>();
+  const vhosts = new Map<string, Exposed>();
   const isSafe = async (policy: PolicyRow, isOperators: boolean) => {
-    const { vhost, name } = policy;
+    const { vhost, name, definition } = policy;
     if (!target.hasFilled(vhost)) return true;
-    if (!vhosts.has(vhost)) vhosts.set(vhost, await readFilled(definitions, here, there, target, vhost));
-    const danger = await dangerOf(there, policy, isOperators, vhosts.get(vhost)!);
-    if (danger === null) return true;
-    const { place, isBetterThanNone } = danger;
-    if (isBetterThanNone) note(`policy '${name}' is imported, but this cluster could drop dead letters at ${place}`);
-    else note(`policy '${name}' is not imported while moved messages wait here: it could drop them at ${place}`);
-    return isBetterThanNone;
+    if (!vhosts.has(vhost)) vhosts.set(vhost, await readExposed(here, target, vhost));
+    const exposed = vhosts.get(vhost)!;
+    const found = findEndangered(policy, isOperators, exposed);
+    if (found !== undefined) {
+      note(
+        `policy '${name}' is not imported: it could drop moved messages at ${labelOf(found)}. Set it here when that is safe`,
+      );
+      return false;
+    }
+    // Without the policy all of these dead letters would be dropped, so it is imported in any case.
+    const queue = exposed.queues.find((one) => matchPolicies(one, [policy]).length > 0);
+    if (queue !== undefined && 'dead-letter-exchange' in definition)
+      note(
+        `policy '${name}' is new to the moved messages in ${labelOf(queue)}: check here where it sends their dead letters`,
+      );
+    return true;
   };
   const kept = { policies: [] as PolicyRow[], parameters: [] as ParameterRow[] };
   for (const policy of (definitions.policies ?? []) as readonly PolicyRow[])
@@ -55,46 +56,9 @@ export async function withoutEndangering(
   return { ...definitions, ...kept };
 }
 
-async function readFilled(added: Definitions, here: Api, there: Api, target: MigrateTarget, vhost: string): Promise<FilledVhost> {
-  const [others, owns, shown] = await Promise.all([
-    readLists(there, vhost),
-    readLists(here, vhost),
-    // Only the statistics name the operator policy of every queue.
-    there.read<readonly QueueRow[]>(pathOf('queues', vhost), { columns: 'name,operator_policy' }),
-  ]);
-  const operators = new Map(shown.map(({ name, operator_policy: policy = null }) => [name, policy]));
-  const routes = new DeadLetterRoutes(others);
+async function readExposed(here: Api, target: MigrateTarget, vhost: string): Promise<Exposed> {
+  const routes = await readRoutes(here, vhost);
   const filled = [...routes.queues.values()].filter((queue) => target.isFilled(queue));
   const { queues, exchanges } = routes.reach(filled);
-  const withAdded = <Row>(section: keyof VhostLists, rows: readonly Row[]) => [
-    ...((added[section] ?? []) as readonly (Row & { readonly vhost: string })[]).filter((row) => row.vhost === vhost),
-    ...rows,
-  ];
-  return {
-    routes,
-    queues: [...filled, ...queues].map((queue) => ({ operator_policy: operators.get(queue.name) ?? null, ...queue })),
-    exchanges: [...exchanges],
-    policies: owns.policies,
-    lists: {
-      ...owns,
-      queues: withAdded('queues', owns.queues),
-      exchanges: withAdded('exchanges', owns.exchanges),
-      bindings: withAdded('bindings', owns.bindings),
-    },
-  };
-}
-
-/** Returns where the policy could drop messages that the other broker would keep, or null. `isBetterThanNone`: without it this cluster drops those too. */
-async function dangerOf(there: Api, policy: PolicyRow, isOperators: boolean, vhost: FilledVhost) {
-  const found = findEndangered(policy, isOperators, vhost);
-  if (found !== undefined)
-    return { place: `${labelOf(found)}, to which it is not known to apply there`, isBetterThanNone: false };
-  // The policy may open a route for dead letters that no check before a move has seen.
-  if (!('dead-letter-exchange' in policy.definition)) return null;
-  const { routes, lists } = vhost;
-  const isChanged = ({ name }: QueueRow) => routes.queues.get(name)?.policy === policy.name;
-  const queues = lists.queues.map((own) => (isChanged(own) ? withNewPolicy(own, policy, lists.policies) : own));
-  const place = await compareReached(there, vhost.queues.filter(isChanged), routes, new DeadLetterRoutes({ ...lists, queues }));
-  const isRedirecting = lists.queues.filter(isChanged).some(hasDeadLetters);
-  return place === null ? null : { place, isBetterThanNone: !canDrop(policy) && !isRedirecting };
+  return { queues: [...filled, ...queues], exchanges: [...exchanges], policies: routes.policies };
 }

@@ -16,7 +16,7 @@ import {
   SourceRefusal,
 } from '../migration/amqp-source.ts';
 import { hasExpiration, moveQueue, type Store } from '../migration/mover.ts';
-import { deliveryLimitOf, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
+import { deliveryLimitOf, hasDeadLetters, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
 import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
 
@@ -39,7 +39,7 @@ export interface MoveOptions {
 }
 
 /** Rejects if this cluster could drop messages of the queue that the other broker keeps. */
-export type LimitCheck = (queue: QueueRow, source: AmqpSource) => Promise<void>;
+export type LimitCheck = (queue: QueueRow, source: AmqpSource, hasExpirations: boolean) => Promise<void>;
 
 /** Why queues could not be counted or moved. */
 export type Problems = ReadonlyMap<QueueRow, string>;
@@ -88,8 +88,11 @@ export class QueueMoves {
       if (isStopped()) return false;
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
       await target.store(queue, Buffer.alloc(0));
-      await checkLimits(queue, source);
-      return this.#moveUntilBlocked(source, queue, isStopped);
+      const hadExpirations = this.expiring.has(labelOf(queue));
+      await checkLimits(queue, source, hadExpirations);
+      // The first message with an expiration calls for another check of the dead letters.
+      const isCheckStale = () => hasDeadLetters(queue) && this.expiring.has(labelOf(queue)) !== hadExpirations;
+      return this.#moveUntilBlocked(source, queue, () => isStopped() || isCheckStale());
     });
   }
 

@@ -34,19 +34,17 @@ export interface Reached {
 const byName = <T extends { readonly name: string }>(rows: readonly T[]) => new Map(rows.map((row) => [row.name, row]));
 
 export class DeadLetterRoutes {
-  /** Without exclusive queues, which no migration brings over. */
   readonly queues: ReadonlyMap<string, QueueRow>;
-  readonly #policies: ReadonlyMap<string, PolicyRow>;
+  readonly policies: ReadonlyMap<string, PolicyRow>;
   readonly #exchanges: ReadonlyMap<string, ExchangeRow>;
   /** By their source. */
   readonly #bindings = new Map<string, BindingRow[]>();
 
   constructor({ queues, exchanges, bindings, policies }: VhostLists) {
-    this.queues = byName(queues.filter(({ exclusive }) => exclusive !== true));
-    this.#policies = byName(policies);
+    this.queues = byName(queues);
+    this.policies = byName(policies);
     this.#exchanges = byName(exchanges);
     for (const binding of bindings) {
-      if (binding.destination_type === 'queue' && !this.queues.has(binding.destination)) continue;
       if (!this.#bindings.has(binding.source)) this.#bindings.set(binding.source, []);
       this.#bindings.get(binding.source)!.push(binding);
     }
@@ -88,13 +86,17 @@ export class DeadLetterRoutes {
     const [ownAlternate, alternate] = [here.#alternateOf(own), this.#alternateOf(exchange)];
     if (alternate !== undefined && ownAlternate !== alternate)
       return `alternate-exchange is ${shownSetting(ownAlternate)} here, and '${alternate}' there. Its policy is ${shownSetting(own.policy || undefined)} here`;
-    const [bindings, ownBindings] = [this, here].map((routes) => ({ bindings: routes.#bindings.get(name) ?? [] }));
-    const [missing] = missingDefinitions(bindings!, ownBindings!, undefined).bindings as readonly BindingRow[];
+    // No migration brings an exclusive queue over.
+    const bindings = (this.#bindings.get(name) ?? []).filter(
+      ({ destination, destination_type: kind }) => kind !== 'queue' || this.queues.get(destination)?.exclusive !== true,
+    );
+    const owns = { bindings: here.#bindings.get(name) ?? [] };
+    const [missing] = missingDefinitions({ bindings }, owns, undefined).bindings as readonly BindingRow[];
     return missing === undefined ? null : `this cluster lacks its binding to '${missing.destination}'`;
   }
 
   #alternateOf({ arguments: declared, policy }: ExchangeRow): string | undefined {
-    const definition = policy ? this.#policies.get(policy)?.definition : undefined;
+    const definition = policy ? this.policies.get(policy)?.definition : undefined;
     return (declared?.['alternate-exchange'] ?? definition?.['alternate-exchange']) as string | undefined;
   }
 }

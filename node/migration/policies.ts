@@ -36,42 +36,28 @@ export function withPolicies(
   };
 }
 
-export const canDrop = ({ definition }: PolicyRow): boolean =>
-  [...droppingSettings, 'overflow'].some((setting) => setting in definition);
-
-/** Returns this cluster's queue as it will be with a further policy that matches it. `policies`: those that it has now. */
-export function withNewPolicy(queue: QueueRow, policy: PolicyRow, policies: readonly PolicyRow[]): QueueRow {
-  const present = policies.find(({ name }) => name === queue.policy);
-  if (present !== undefined && present.priority >= policy.priority) return queue;
-  const operators = { ...policy, definition: queue.operator_policy ? (queue.effective_policy_definition ?? {}) : {} };
-  return { ...queue, policy: policy.name, effective_policy_definition: definitionOf(queue, [operators, policy]) };
-}
-
-/** What moved messages and their dead letters can pass, as the other broker lists it. */
+/** What moved messages and their dead letters can pass in one virtual host of this cluster, and its policies by name. */
 export interface Exposed {
   readonly queues: readonly QueueRow[];
   readonly exchanges: readonly QueueRow[];
-  /** The policies that this cluster has in that virtual host. */
-  readonly policies: readonly PolicyRow[];
+  readonly policies: ReadonlyMap<string, PolicyRow>;
 }
 
-/**
- * Returns a queue or exchange at which the policy could drop messages in this cluster, although the other broker does not apply it to that. RabbitMQ ignores
- * a policy with a key that the queue's type lacks, and takes any one of several with the same priority.
- */
+/** Returns a queue or exchange at which a new policy could drop messages: by a limit, by another route for dead letters, or by displacing a policy. */
 export function findEndangered(policy: PolicyRow, isOperators: boolean, exposed: Exposed): QueueRow | undefined {
-  const appliedTo = (row: QueueRow) => (isOperators ? row.operator_policy : row.policy) || null;
-  const isOutranked = (applied: string) =>
-    !isOperators && exposed.policies.some(({ name, priority }) => name === applied && priority > policy.priority);
-  // Without a limit of its own, it may still change where dead letters go, or displace a policy that keeps messages.
+  const canDrop = [...droppingSettings, 'overflow'].some((setting) => setting in policy.definition);
+  const canRedirect = Object.keys(policy.definition).some((setting) => setting.startsWith('dead-letter-'));
   const isChanged = (row: QueueRow, isChangedAlone: boolean) => {
-    const applied = appliedTo(row);
-    return applied === null ? isChangedAlone : applied !== policy.name && !isOutranked(applied);
+    const applied = isOperators ? row.operator_policy : row.policy;
+    if (!applied) return isChangedAlone;
+    return isOperators || (exposed.policies.get(applied)?.priority ?? policy.priority) <= policy.priority;
   };
   const exchanges = !isOperators && ['all', 'exchanges'].includes(policy['apply-to']) ? exposed.exchanges : [];
   return (
     exposed.queues.find(
-      (queue) => isChanged(queue, canDrop(policy) || hasDeadLetters(queue)) && matchPolicies(queue, [policy]).length > 0,
+      (queue) =>
+        isChanged(queue, canDrop || (canRedirect && hasDeadLetters(queue))) &&
+        matchPolicies(queue, [policy]).length > 0,
     ) ?? exchanges.find((exchange) => isChanged(exchange, false) && matches(policy, exchange.name) !== false)
   );
 }
@@ -91,7 +77,7 @@ function definitionOf(queue: QueueRow, policies: readonly PolicyRow[]): Record<s
 const limitOf = (value: unknown): number => (Number(value) >= 0 ? Number(value) : Number.POSITIVE_INFINITY);
 
 /** Returns the policies that may apply. RabbitMQ takes any one of those with the highest priority. */
-function matchPolicies({ vhost, name, type }: QueueRow, policies: readonly PolicyRow[]): readonly PolicyRow[] {
+export function matchPolicies({ vhost, name, type }: QueueRow, policies: readonly PolicyRow[]): readonly PolicyRow[] {
   const targets = ['all', 'queues', `${type}_queues`];
   const possible = policies.filter(
     (policy) => policy.vhost === vhost && targets.includes(policy['apply-to']) && matches(policy, name) !== false,

@@ -50,8 +50,7 @@ export const shownSetting = (text: string | undefined): string => (text === unde
 
 const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-active-consumer').includes(true);
 
-export const droppingSettingOf = (queue: QueueRow): string | undefined =>
-  droppingSettings.find((setting) => valuesOf(queue, setting).length > 0);
+export const hasTimeToLive = (queue: QueueRow): boolean => valuesOf(queue, 'message-ttl').length > 0;
 
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
@@ -112,7 +111,7 @@ export const allowsConsumer = (queue: QueueRow): boolean => queue.auto_delete ==
 export function obstacleOf(queue: QueueRow, { consumers }: QueueCount, hasExpirations: boolean): string | null {
   if (consumers === 0) return null;
   if (hasSingleConsumer(queue)) return 'its single active consumer is connected there: move that consumer';
-  const setting = hasExpirations ? 'expiration' : droppingSettingOf(queue);
+  const setting = hasExpirations ? 'expiration' : droppingSettings.find((one) => valuesOf(queue, one).length > 0);
   if (setting === undefined) return null;
   return `its consumers are connected there, and without them ${setting} would drop its messages here: move the consumers`;
 }

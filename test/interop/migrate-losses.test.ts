@@ -182,54 +182,45 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await countThere('wait')).toBe(3);
   });
 
-  test.concurrent('imports a new route for dead letters of moved messages only when it is safe', async (context) => {
-    const { channel, fill, migrate, http } = await prepare('route', context);
+  test.concurrent('imports no new limit for moved messages, but a first route for their dead letters', async (context) => {
+    const { fill, migrate, http, textsHere } = await prepare('route', context);
     const put = (at: string, name: string, pattern: string, definition: object) =>
       askApi(at, 'PUT', `policies/route/${name}`, { pattern, 'apply-to': 'queues', definition });
     await askApi(http, 'PUT', 'vhosts/route', {});
-    await put(http, 'own', '^dead', { 'max-length': 1, overflow: 'reject-publish' });
     await put(http, 'poison', '^other', { 'delivery-limit': 2 });
-    await fill('dead', {}, []);
-    for (const queue of ['jobs', 'other', 'held']) await fill(queue, {}, ['a']);
-    // The command runs until this message is acknowledged.
-    await channel.get('held');
-    const command = migrate('--timeout', '120');
-    await until(() => command.out().includes('2 messages moved'));
-    const letters = { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'dead' };
-    await put(rabbit(), 'late', '^jobs', { ...letters, 'message-ttl': 600_000 });
-    await until(() => /policy 'late' is not imported.*'dead'.*max-length is 1 here/.test(command.errors()));
-    context.expect((await askApi(http, 'GET', 'policies/route/late')).status).toBe(404);
-    await askApi(http, 'DELETE', 'policies/route/own');
-    await until(async () => (await askApi(http, 'GET', 'policies/route/late')).status === 200);
-    channel.ackAll();
+    for (const queue of ['jobs', 'mails', 'other']) await fill(queue, {}, ['a', 'b']);
     const errors = context.expect.stringContaining("'other' in 'route' has a stricter delivery-limit here");
-    context.expect(await command.ended).toMatchObject({ code: 0, errors });
-  });
-
-  test.concurrent('imports a new dead-letter policy for all queues together with its exchange', async (context) => {
-    const { channel, fill, migrate, textsHere } = await prepare('catch', context);
-    await fill('jobs', {}, ['a']);
-    await migrate().ended;
-    await channel.assertExchange('dead', 'fanout');
-    await fill('dead', {}, []);
-    await channel.bindQueue('dead', 'dead', '');
-    const definition = { 'dead-letter-exchange': 'dead', 'max-length': 100 };
-    await askApi(rabbit(), 'PUT', 'policies/catch/all', { pattern: '.*', 'apply-to': 'queues', definition });
-    await fill('jobs', {}, ['b']);
-    context.expect(await migrate().ended).toMatchObject({ code: 0, errors: '' });
+    context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
+    await put(rabbit(), 'short', '^jobs', { 'max-length': 1 });
+    await put(rabbit(), 'dead', '^mails', { 'dead-letter-exchange': 'amq.fanout' });
+    const notes = context.expect.stringMatching(/^(?=.*'short' is not imported)(?=.*'dead' is new to the moved)/s);
+    context.expect(await migrate().ended).toMatchObject({ code: 1, errors: notes });
+    context.expect((await askApi(http, 'GET', 'policies/route/dead')).status).toBe(200);
     context.expect(await textsHere('jobs')).toEqual(['a', 'b']);
   });
 
-  test.concurrent('leaves a retry queue there while the limited queue behind it has consumers', async (context) => {
-    const { channel, fill, migrate, textsHere } = await prepare('retry', context);
-    await fill('work', { maxLength: 2 }, []);
-    await fill('retry', { messageTtl: 600_000, deadLetterExchange: '', deadLetterRoutingKey: 'work' }, numbers(5));
+  test.concurrent('leaves retry queues there while the queues behind them have consumers', async (context) => {
+    const { channel, fill, migrate, countThere, textsHere } = await prepare('retry', context);
+    const toWork = { deadLetterExchange: '', deadLetterRoutingKey: 'work' };
+    await fill('work', {}, []);
+    await fill('own', { exclusive: true }, []);
+    await channel.bindQueue('own', 'amq.fanout', '');
+    await fill('retry', { ...toWork, messageTtl: 600_000 }, numbers(5));
+    await fill('delay', { deadLetterExchange: 'amq.fanout', messageTtl: 600_000 }, numbers(5));
+    await fill('plain', toWork, numbers(5));
+    await fill('single', toWork, []);
+    for (const body of numbers(5)) channel.sendToQueue('single', Buffer.from(body), { expiration: 600_000 });
+    await channel.waitForConfirms();
     const { consumerTag } = await channel.consume('work', () => {});
-    const out = context.expect.stringMatching(/'retry' in 'retry': 5 messages.*'work'.*max-length.*move the consumers/);
+    const out = context.expect.stringMatching(/'retry' in 'retry': 5 messages.*'work'.*move the consumers/);
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+    const queues = ['retry', 'delay', 'plain', 'single'];
+    // Only its first message shows that those of a queue expire.
+    context.expect(await Promise.all(queues.map((queue) => countThere(queue)))).toEqual([5, 5, 0, 4]);
     await channel.cancel(consumerTag);
+    await channel.deleteQueue('own');
     context.expect(await migrate().ended).toMatchObject({ code: 0 });
-    context.expect(await textsHere('retry')).toEqual(numbers(5));
+    for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(5)]);
   });
 
   test.concurrent('moves nothing that only an operator policy there keeps from being dropped', async (context) => {

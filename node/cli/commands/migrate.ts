@@ -224,16 +224,16 @@ class Migration {
       const vhost = given.text('vhost');
       const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
       await this.#target.watchQueues((missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[]);
-      const known = which === 'missing' ? {} : withoutVanished(this.#imported, here);
-      const missing = missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
-      const safe = await withoutEndangering(missing, this.#here, this.#there, this.#target, this.#noteOnce);
-      if (which === 'missing' || hasItems(which === 'new' ? missingDefinitions(safe, this.#imported, vhost) : safe)) {
+      const missingBut = (known: Definitions) =>
+        missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
+      const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
+      if (which === 'missing' || hasItems(which === 'new' ? missingBut(this.#imported) : missing)) {
+        const safe = await withoutEndangering(missing, this.#here, this.#target, this.#noteOnce);
         const taken = await importDefinitions(this.#here, '/api/definitions', safe, given.has('skip-unsupported'));
         if (isJson) printer.json(taken);
         else printImported(taken, printer);
       }
-      // Policies that were held back stay new, so the next import judges them again.
-      this.#imported = missingDefinitions(there, missingDefinitions(missing, safe, vhost), undefined);
+      this.#imported = there;
       this.#importedAt = performance.now();
     };
     const importing = this.#importing.then(run, run);

@@ -42,9 +42,9 @@ const there = new DeadLetterRoutes(lists);
 
 describe('dead letters', () => {
   it.each([
-    [queue('a', 'dead'), 'b c', 'dead next spare'],
+    [queue('a', 'dead'), 'b c own', 'dead next spare'],
     [queue('x', '', 'd'), 'd', ''],
-    [queue('x', ''), 'a b c d', ' dead next spare'],
+    [queue('x', ''), 'a b c d own', ' dead next spare'],
     [queue('x', 'missing'), '', ''],
     [queue('x'), '', ''],
   ])('of %j reach the queues "%s" and the exchanges "%s"', (start, queues, exchanges) => {
@@ -74,16 +74,18 @@ describe('dead letters', () => {
 
 describe('a new policy', () => {
   const limit = { 'max-length': 1 };
+  const letters = { 'dead-letter-exchange': 'x', 'dead-letter-routing-key': 'k' };
   it.each([
     ['with a limit', policy('new', 0, limit), { queues: [queue('d')] }, 'd'],
     ['without a limit', policy('new', 0, {}), { queues: [queue('d')] }, undefined],
-    ['that applies there', policy('new', 0, limit), { queues: [{ ...queue('d'), policy: 'new' }] }, undefined],
+    ['with a first route for dead letters', policy('new', 0, letters), { queues: [queue('d')] }, undefined],
+    ['with another route for dead letters', policy('new', 0, letters), { queues: [queue('a', 'dead')] }, 'a'],
     ['below the present one', policy('new', 0, limit), { queues: [{ ...queue('d'), policy: 'spill' }] }, undefined],
     ['that may displace one of a queue', policy('new', 1, {}), { queues: [{ ...queue('d'), policy: 'spill' }] }, 'd'],
     ['that may displace one of an exchange', policy('new', 1, {}), { exchanges: [dead] }, 'dead'],
     ['for an exchange without any', policy('new', 1, limit), { exchanges: [exchange('next')] }, undefined],
   ])('%s', (_, added, exposed, endangered) => {
-    const found = findEndangered(added, false, { queues: [], exchanges: [], policies: lists.policies, ...exposed });
+    const found = findEndangered(added, false, { queues: [], exchanges: [], policies: there.policies, ...exposed });
     expect(found?.name).toBe(endangered);
   });
 });
