@@ -8,6 +8,7 @@ import { DeadLetterRoutes, type VhostLists } from '../migration/dead-letter-rout
 import {
   deadLetterTargetOf,
   deliveryLimitOf,
+  dropsWithoutConsumers,
   expiryOf,
   hasDeadLetters,
   hasTimeToLive,
@@ -40,11 +41,11 @@ export function createLimitCheck(
     async ({ start, source, canExpire }: RouteCheck) => {
       const [routes, owns] = await readBoth(start.vhost);
       const difference = await compareReached(there, start, routes, owns);
-      if (difference !== null || !canExpire) return difference;
-      // Messages that expire here would miss the consumers that wait for them there.
+      if (difference !== null) return `this cluster could drop its dead letters if they reach ${difference}`;
       for (const queue of routes.reach([start]).queues) {
-        if (queue.exclusive || (await source.count(queue.name)).consumers > 0)
-          return `${labelOf(queue)} while its consumers are connected there: move the consumers`;
+        const needsConsumers = canExpire || dropsWithoutConsumers(queue);
+        if (needsConsumers && (queue.exclusive || (await source.count(queue.name)).consumers > 0))
+          return `its dead letters would miss the consumers of ${labelOf(queue)}, which are connected there: move the consumers`;
         if (Number.isFinite(expiryOf(queue))) await target.keepAlive(queue);
       }
       return null;
@@ -57,7 +58,7 @@ export function createLimitCheck(
     if (stricter !== null) throw new Error(`this cluster could drop its messages: ${stricter}`);
     const canExpire = hasExpirations || hasTimeToLive(queue);
     const route = hasDeadLetters(queue) ? await checkRoute({ start: queue, source, canExpire }) : null;
-    if (route !== null) throw new Error(`this cluster could drop its dead letters if they reach ${route}`);
+    if (route !== null) throw new Error(route);
     if (deliveryLimitOf(own) < deliveryLimitOf(queue))
       note(
         `${labelOf(queue)} has a stricter delivery-limit here: a message goes after ${deliveryLimitOf(own)} failed deliveries`,

@@ -33,7 +33,7 @@ export async function withoutEndangering(
     const found = findEndangered(policy, isOperators, exposed);
     if (found !== undefined) {
       note(
-        `policy '${name}' is not imported: it could drop moved messages at ${labelOf(found)}. Set it here when that is safe`,
+        `policy '${name}' is not imported: it could drop moved messages at ${labelOf(found)}. None of its settings apply here until you set it: check it now`,
       );
       return false;
     }

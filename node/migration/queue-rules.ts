@@ -52,6 +52,10 @@ const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-
 
 export const hasTimeToLive = (queue: QueueRow): boolean => valuesOf(queue, 'message-ttl').length > 0;
 
+/** Whether the queue keeps its messages only for consumers that are connected, or come soon. */
+export const dropsWithoutConsumers = (queue: QueueRow): boolean =>
+  Boolean(queue.exclusive || queue.auto_delete) || droppingSettings.some((one) => valuesOf(queue, one).length > 0);
+
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
 

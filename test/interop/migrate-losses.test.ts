@@ -199,7 +199,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await textsHere('jobs')).toEqual(['a', 'b']);
   });
 
-  test.concurrent('leaves retry queues there while the queues behind them have consumers', async (context) => {
+  test.concurrent('leaves a queue there while its dead letters would miss their consumers', async (context) => {
     const { channel, fill, migrate, countThere, textsHere } = await prepare('retry', context);
     const toWork = { deadLetterExchange: '', deadLetterRoutingKey: 'work' };
     await fill('work', {}, []);
@@ -208,16 +208,18 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('retry', { ...toWork, messageTtl: 600_000 }, numbers(5));
     await fill('delay', { deadLetterExchange: 'amq.fanout', messageTtl: 600_000 }, numbers(5));
     await fill('plain', toWork, numbers(5));
+    await fill('short', { maxLength: 9 }, []);
+    await fill('before', { deadLetterExchange: '', deadLetterRoutingKey: 'short' }, numbers(5));
     await fill('single', toWork, []);
     for (const body of numbers(5)) channel.sendToQueue('single', Buffer.from(body), { expiration: 600_000 });
     await channel.waitForConfirms();
-    const { consumerTag } = await channel.consume('work', () => {});
+    const consumers = [await channel.consume('work', () => {}), await channel.consume('short', () => {})];
     const out = context.expect.stringMatching(/'retry' in 'retry': 5 messages.*'work'.*move the consumers/);
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
-    const queues = ['retry', 'delay', 'plain', 'single'];
+    const queues = ['retry', 'delay', 'before', 'plain', 'single'];
     // Only its first message shows that those of a queue expire.
-    context.expect(await Promise.all(queues.map((queue) => countThere(queue)))).toEqual([5, 5, 0, 4]);
-    await channel.cancel(consumerTag);
+    context.expect(await Promise.all(queues.map((queue) => countThere(queue)))).toEqual([5, 5, 5, 0, 4]);
+    for (const { consumerTag } of consumers) await channel.cancel(consumerTag);
     await channel.deleteQueue('own');
     context.expect(await migrate().ended).toMatchObject({ code: 0 });
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(5)]);
