@@ -8,6 +8,7 @@ import { DeadLetterRoutes, type VhostLists } from '../migration/dead-letter-rout
 import {
   deadLetterTargetOf,
   deliveryLimitOf,
+  dropsBursts,
   dropsWithoutConsumers,
   expiryOf,
   hasDeadLetters,
@@ -42,11 +43,19 @@ export function createLimitCheck(
       const [routes, owns] = await readBoth(start.vhost);
       const difference = await compareReached(there, start, routes, owns);
       if (difference !== null) return `this cluster could drop its dead letters if they reach ${difference}`;
-      for (const queue of routes.reach([start]).queues) {
+      const { queues } = routes.reach([start]);
+      for (const queue of queues) {
         const needsConsumers = canExpire || dropsWithoutConsumers(queue);
         if (needsConsumers && (queue.exclusive || (await source.count(queue.name)).consumers > 0))
           return `its dead letters would miss the consumers of ${labelOf(queue)}, which are connected there: move the consumers`;
         if (Number.isFinite(expiryOf(queue))) await target.keepAlive(queue);
+      }
+      for (const { name } of canExpire ? queues : []) {
+        const own = owns.queues.get(name);
+        if (own !== undefined && dropsBursts(own))
+          note(
+            `moved messages expire together, and ${labelOf(own)} may drop their dead letters by its limit: lift that here until they are consumed`,
+          );
       }
       return null;
     },

@@ -38,7 +38,7 @@ export async function withoutEndangering(
       return false;
     }
     // Without the policy all of these dead letters would be dropped, so it is imported in any case.
-    const queue = exposed.queues.find((one) => matchPolicies(one, [policy]).length > 0);
+    const queue = exposed.queues.find((one) => !one.policy && matchPolicies(one, [policy]).length > 0);
     if (queue !== undefined && 'dead-letter-exchange' in definition)
       note(
         `policy '${name}' is new to the moved messages in ${labelOf(queue)}: check here where it sends their dead letters`,

@@ -45,7 +45,7 @@ export interface Exposed {
 
 /** Returns a queue or exchange at which a new policy could drop messages: by a limit, by another route for dead letters, or by displacing a policy. */
 export function findEndangered(policy: PolicyRow, isOperators: boolean, exposed: Exposed): QueueRow | undefined {
-  const canDrop = [...droppingSettings, 'overflow'].some((setting) => setting in policy.definition);
+  const canDrop = [...droppingSettings, 'overflow', 'delivery-limit'].some((setting) => setting in policy.definition);
   const canRedirect = Object.keys(policy.definition).some((setting) => setting.startsWith('dead-letter-'));
   const isChanged = (row: QueueRow, isChangedAlone: boolean) => {
     const applied = isOperators ? row.operator_policy : row.policy;

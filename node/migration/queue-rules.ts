@@ -26,8 +26,9 @@ export const queueColumns =
 
 /** The limit of RabbitMQ 4 for quorum queues that name none. Other brokers are treated alike. */
 const defaultDeliveryLimit = 20;
+const lengthSettings = ['max-length', 'max-length-bytes'];
 /** Settings by which a queue without consumers drops messages. */
-export const droppingSettings = ['expires', 'message-ttl', 'max-length', 'max-length-bytes'];
+export const droppingSettings = ['expires', 'message-ttl', ...lengthSettings];
 
 export const labelOf = ({ vhost, name }: QueueRow): string => `'${name}' in '${vhost}'`;
 
@@ -56,6 +57,10 @@ export const hasTimeToLive = (queue: QueueRow): boolean => valuesOf(queue, 'mess
 export const dropsWithoutConsumers = (queue: QueueRow): boolean =>
   Boolean(queue.exclusive || queue.auto_delete) || droppingSettings.some((one) => valuesOf(queue, one).length > 0);
 
+/** Whether the queue can lose messages that come faster than its consumers take them. */
+export const dropsBursts = (queue: QueueRow): boolean =>
+  lengthSettings.some((one) => valuesOf(queue, one).length > 0) || (hasTimeToLive(queue) && !hasDeadLetters(queue));
+
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
 
@@ -65,16 +70,15 @@ export const isPolicyKnown = (queue: QueueRow): boolean =>
  */
 export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLetters = false): string | null {
   const limitOf = (queue: QueueRow, setting: string) => Math.min(...valuesOf(queue, setting).map(Number));
-  const lengths = droppingSettings.filter((setting) => setting.startsWith('max-length'));
   const isLengthSafe = !getsDeadLetters && `${textOf(here, 'overflow')}`.startsWith('reject-publish');
   for (const setting of droppingSettings) {
     const [own, other] = [limitOf(here, setting), limitOf(there, setting)];
-    if (own < other && !(isLengthSafe && lengths.includes(setting)))
+    if (own < other && !(isLengthSafe && lengthSettings.includes(setting)))
       return `${setting} is ${own} here, and ${Number.isFinite(other) ? other : 'not set'} there`;
   }
   const age = valuesOf(here, 'max-age').find((own) => !valuesOf(there, 'max-age').includes(own));
   if (here.type === 'stream' && age !== undefined) return `max-age is '${age}' here, but not there`;
-  const canOverflow = !isLengthSafe && lengths.some((setting) => Number.isFinite(limitOf(here, setting)));
+  const canOverflow = !isLengthSafe && lengthSettings.some((setting) => Number.isFinite(limitOf(here, setting)));
   const isAtLeastOnce = hasDeadLetters(there) && textOf(there, 'dead-letter-strategy') === 'at-least-once';
   const mustBeEqual = {
     // Also without any limit, because a message may be rejected, or have an expiration of its own.

@@ -221,7 +221,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await Promise.all(queues.map((queue) => countThere(queue)))).toEqual([5, 5, 5, 0, 4]);
     for (const { consumerTag } of consumers) await channel.cancel(consumerTag);
     await channel.deleteQueue('own');
-    context.expect(await migrate().ended).toMatchObject({ code: 0 });
+    await channel.bindQueue('short', 'amq.fanout', '');
+    const errors = context.expect.stringContaining("expire together, and 'short' in 'retry' may drop");
+    context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(5)]);
   });
 

@@ -77,6 +77,7 @@ describe('a new policy', () => {
   const letters = { 'dead-letter-exchange': 'x', 'dead-letter-routing-key': 'k' };
   it.each([
     ['with a limit', policy('new', 0, limit), { queues: [queue('d')] }, 'd'],
+    ['with a delivery limit', policy('new', 0, { 'delivery-limit': 1 }), { queues: [queue('d')] }, 'd'],
     ['without a limit', policy('new', 0, {}), { queues: [queue('d')] }, undefined],
     ['with a first route for dead letters', policy('new', 0, letters), { queues: [queue('d')] }, undefined],
     ['with another route for dead letters', policy('new', 0, letters), { queues: [queue('a', 'dead')] }, 'a'],
