@@ -64,7 +64,7 @@ export class Dice {
 
   /** Returns the bytes cut, extended, or with a wrong length or letter somewhere after `from`. */
   damage(bytes: Buffer, from: number): Buffer {
-    const at = from + this.below(Math.max(0, bytes.length - from));
+    const at = Math.min(from, bytes.length) + this.below(Math.max(0, bytes.length - from));
     if (this.chance(0.3)) return bytes.subarray(0, at);
     if (this.chance(0.1)) return Buffer.concat([bytes, this.bytes(1 + this.below(8))]);
     const copy = Buffer.from(bytes);

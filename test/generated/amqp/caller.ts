@@ -106,6 +106,8 @@ export class Caller {
       const name = this.#methods.shift();
       if (name === answer) return 'accepted';
       if (name === 'channel.close') return 'refused';
+      // A channel that is closing discards the marker.
+      if (name === 'channel.close-ok') break;
       if (name === 'connection.close' || name === 'connection.close-ok' || (name === undefined && socket.destroyed))
         break;
       if (name === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
