@@ -54,6 +54,7 @@ describe('messages of another broker', () => {
   it('do not act by headers that acted there', async () => {
     const headers = {
       CC: ['copies'],
+      BCC: ['copies'],
       'x-delay': 60_000,
       'x-deduplication-id': 'same',
       'x-delivery-count': 4,
@@ -64,7 +65,12 @@ describe('messages of another broker', () => {
     for (const body of ['5', '6']) {
       const found = await next('orders');
       expect(found?.body.toString()).toBe(body);
-      expect(found?.properties.headers).toEqual({ 'x-delay': 60_000, 'x-deduplication-id': 'same', shop: 'a' });
+      expect(found?.properties.headers).toEqual({
+        CC: ['copies'],
+        'x-delay': 60_000,
+        'x-deduplication-id': 'same',
+        shop: 'a',
+      });
     }
     expect(await next('copies')).toBeNull();
   });
