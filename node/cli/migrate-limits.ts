@@ -52,9 +52,9 @@ export function createLimitCheck(
       }
       for (const { name } of canExpire ? queues : []) {
         const own = owns.queues.get(name);
-        if (own !== undefined && dropsBursts(own))
+        if (own !== undefined && name !== start.name && dropsBursts(own))
           note(
-            `moved messages expire together, and ${labelOf(own)} may drop their dead letters by its limit: lift that here until they are consumed`,
+            `moved messages expire together, and ${labelOf(own)} may drop their dead letters by its limit: lift that on both brokers until they are consumed`,
           );
       }
       return null;

@@ -1,6 +1,6 @@
 // Counts and moves the messages of many queues of another broker, a few queues at a time.
 //
-// State owned: the number of moved messages, when each queue last gave some, the queues whose messages expire, the moves that wait for room, and the queues that are left for good.
+// State owned: the number of moved messages, when each queue last gave some, the queues whose messages expire or want a reply, the moves that wait for room, and the queues that are left for good.
 // Invariant: a queue that could not be counted or moved is returned with its problem, never as empty.
 //
 // A queue with a delivery limit counts a failure for each message in flight when a connection breaks, and drops the message at the limit. AMQP cannot avoid
@@ -15,7 +15,7 @@ import {
   type SourceAddress,
   SourceRefusal,
 } from '../migration/amqp-source.ts';
-import { hasExpiration, moveQueue, type Store } from '../migration/mover.ts';
+import { hasExpiration, hasReplyTo, moveQueue, type Store } from '../migration/mover.ts';
 import { deliveryLimitOf, hasDeadLetters, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
 import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
@@ -53,6 +53,8 @@ export class QueueMoves {
   readonly movedAt = new Map<string, number>();
   /** The labels of the queues that gave a message with its own expiration. */
   readonly expiring = new Set<string>();
+  /** The labels of the queues that gave a message with `reply_to`. */
+  readonly requesting = new Set<string>();
   /** The moves that found their queue full here and continue in the background, by the queue's label. `ended` never rejects. */
   readonly blocked = new Map<string, { readonly reason: string; readonly ended: Promise<void> }>();
   /** When a move last failed in the background. */
@@ -88,10 +90,13 @@ export class QueueMoves {
       if (isStopped()) return false;
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
       await target.store(queue, Buffer.alloc(0));
-      const hadExpirations = this.expiring.has(labelOf(queue));
+      const label = labelOf(queue);
+      const [hadExpirations, hadRequests] = [this.expiring.has(label), this.requesting.has(label)];
       await checkLimits(queue, source, hadExpirations);
-      // The first message with an expiration calls for another check of the dead letters.
-      const isCheckStale = () => hasDeadLetters(queue) && this.expiring.has(labelOf(queue)) !== hadExpirations;
+      // The first request calls for another look at the consumers, and the first expiration for one at the dead letters.
+      const isCheckStale = () =>
+        this.requesting.has(label) !== hadRequests ||
+        (hasDeadLetters(queue) && this.expiring.has(label) !== hadExpirations);
       return this.#moveUntilBlocked(source, queue, () => isStopped() || isCheckStale());
     });
   }
@@ -137,6 +142,12 @@ export class QueueMoves {
       await target.store(queue, body, onFull);
       this.#moved += messages.length;
       this.movedAt.set(label, performance.now());
+      if (!this.requesting.has(label) && messages.some(hasReplyTo)) {
+        this.requesting.add(label);
+        note(
+          `${label}: moved messages want a reply, which cannot reach a caller there: keep a server there until its callers have moved`,
+        );
+      }
       if (this.expiring.has(label) || !messages.some(hasExpiration)) return;
       this.expiring.add(label);
       note(`${label}: moved messages have an expiration, and expire here unless a consumer takes them in time`);

@@ -5,7 +5,7 @@
 // Invariant: the mover stops only between two windows, when it holds no message. So only a failure returns messages to their queue.
 
 import { encodeMoved } from '../message/moved.ts';
-import { withoutExpiration } from '../message/properties.ts';
+import { PropertyScan, withoutExpiration } from '../message/properties.ts';
 import type { AmqpSource, Delivery } from './amqp-source.ts';
 import { allowsConsumer, needsConsumer, obstacleOf, type QueueRow } from './queue-rules.ts';
 
@@ -49,6 +49,11 @@ export async function moveQueue(
 }
 
 export const hasExpiration = ({ properties }: Delivery): boolean => withoutExpiration(properties).expiration !== null;
+
+const scan = new PropertyScan();
+
+export const hasReplyTo = ({ properties }: Delivery): boolean =>
+  scan.scan(properties, 0, properties.length) && scan.replyToEnd > scan.replyToStart && scan.replyToStart >= 0;
 
 /** Stores and settles the requested messages, and returns their number. */
 async function moveWindow(source: AmqpSource, store: Store): Promise<number> {

@@ -59,7 +59,7 @@ export const dropsWithoutConsumers = (queue: QueueRow): boolean =>
 
 /** Whether the queue can lose messages that come faster than its consumers take them. */
 export const dropsBursts = (queue: QueueRow): boolean =>
-  lengthSettings.some((one) => valuesOf(queue, one).length > 0) || (hasTimeToLive(queue) && !hasDeadLetters(queue));
+  lengthSettings.some((one) => valuesOf(queue, one).length > 0) || hasTimeToLive(queue);
 
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);

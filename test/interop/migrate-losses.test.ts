@@ -423,6 +423,19 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(out).toContain("left there: 'calls' in 'expiration': 8 messages: its consumers are connected");
   });
 
+  test.concurrent('leaves a queue to its servers once it has seen a request', async (context) => {
+    const { channel, fill, migrate, countThere } = await prepare('requests', context);
+    await fill('calls', {}, []);
+    for (const body of numbers(10)) channel.sendToQueue('calls', Buffer.from(body), { replyTo: 'caller' });
+    await channel.waitForConfirms();
+    await channel.prefetch(1);
+    await channel.consume('calls', () => {});
+    const { code, out, errors } = await migrate(...shortTimeout).ended;
+    context.expect([code, await countThere('calls')]).toEqual([1, 8]);
+    context.expect(errors).toContain("'calls' in 'requests': moved messages want a reply");
+    context.expect(out).toContain('a reply from here would not reach a caller there');
+  });
+
   test.concurrent('moves other queues while one is full here, and returns its message only at the end', async (context) => {
     const { http, fill, migrate, textsHere } = await prepare('full', context);
     const options = quorum({ 'x-max-length': 2, 'x-overflow': 'reject-publish', 'x-delivery-limit': 3 });
