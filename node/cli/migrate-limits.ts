@@ -4,7 +4,7 @@
 // So the effective settings are compared, of the queue and of all that its dead letters can pass.
 
 import type { AmqpSource } from '../migration/amqp-source.ts';
-import { DeadLetterRoutes, type VhostLists } from '../migration/dead-letter-routes.ts';
+import { DeadLetterRoutes, type Reached, type VhostLists } from '../migration/dead-letter-routes.ts';
 import {
   deadLetterTargetOf,
   deliveryLimitOf,
@@ -41,16 +41,16 @@ export function createLimitCheck(
   const checkRoute = oncePerKey(
     async ({ start, source, canExpire }: RouteCheck) => {
       const [routes, owns] = await readBoth(start.vhost);
-      const difference = await compareReached(there, start, routes, owns);
+      const reached = routes.reach([start]);
+      const difference = await compareReached(there, reached, routes, owns);
       if (difference !== null) return `this cluster could drop its dead letters if they reach ${difference}`;
-      const { queues } = routes.reach([start]);
-      for (const queue of queues) {
+      for (const queue of reached.queues) {
         const needsConsumers = canExpire || dropsWithoutConsumers(queue);
         if (needsConsumers && (queue.exclusive || (await source.count(queue.name)).consumers > 0))
           return `its dead letters would miss the consumers of ${labelOf(queue)}, which are connected there: move the consumers`;
         if (Number.isFinite(expiryOf(queue))) await target.keepAlive(queue);
       }
-      for (const { name } of canExpire ? queues : []) {
+      for (const { name } of canExpire ? reached.queues : []) {
         const own = owns.queues.get(name);
         if (own !== undefined && name !== start.name && dropsBursts(own))
           note(
@@ -75,7 +75,7 @@ export function createLimitCheck(
   };
 }
 
-function oncePerKey<Given, Result>(run: (given: Given) => Result, keyOf: (given: Given) => string = String) {
+export function oncePerKey<Given, Result>(run: (given: Given) => Result, keyOf: (given: Given) => string = String) {
   const results = new Map<string, Result>();
   return (given: Given): Result => {
     const key = keyOf(given);
@@ -92,9 +92,13 @@ export async function readRoutes(api: Api, vhost: string): Promise<DeadLetterRou
   return new DeadLetterRoutes({ queues, exchanges, bindings, policies });
 }
 
-/** Describes the first exchange or queue behind `start` that could lose a dead letter here, or returns null. */
-async function compareReached(there: Api, start: QueueRow, routes: DeadLetterRoutes, owns: DeadLetterRoutes) {
-  const { queues, exchanges } = routes.reach([start]);
+/** Describes the first exchange or queue that could lose a dead letter here, or returns null. */
+async function compareReached(
+  there: Api,
+  { queues, exchanges }: Reached,
+  routes: DeadLetterRoutes,
+  owns: DeadLetterRoutes,
+) {
   for (const exchange of exchanges) {
     const difference = routes.differenceOf(exchange, owns);
     if (difference !== null) return `exchange ${labelOf(exchange)}: ${difference}. Make the two equal`;

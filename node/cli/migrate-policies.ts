@@ -6,7 +6,7 @@ import type { Definitions } from '../migration/definitions.ts';
 import { type Exposed, findEndangered, matchPolicies, type PolicyRow } from '../migration/policies.ts';
 import { labelOf } from '../migration/queue-rules.ts';
 import type { Api } from './api.ts';
-import { readRoutes } from './migrate-limits.ts';
+import { oncePerKey, readRoutes } from './migrate-limits.ts';
 import type { MigrateTarget } from './migrate-target.ts';
 
 /** Definitions list operator policies among these. */
@@ -24,12 +24,11 @@ export async function withoutEndangering(
   target: MigrateTarget,
   note: (text: string) => void,
 ): Promise<Definitions> {
-  const vhosts = new Map<string, Exposed>();
+  const exposedIn = oncePerKey((vhost: string) => readExposed(here, target, vhost));
   const isSafe = async (policy: PolicyRow, isOperators: boolean) => {
     const { vhost, name, definition } = policy;
     if (!target.hasFilled(vhost)) return true;
-    if (!vhosts.has(vhost)) vhosts.set(vhost, await readExposed(here, target, vhost));
-    const exposed = vhosts.get(vhost)!;
+    const exposed = await exposedIn(vhost);
     const found = findEndangered(policy, isOperators, exposed);
     if (found !== undefined) {
       note(

@@ -51,15 +51,17 @@ export const shownSetting = (text: string | undefined): string => (text === unde
 
 const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-active-consumer').includes(true);
 
-export const hasTimeToLive = (queue: QueueRow): boolean => valuesOf(queue, 'message-ttl').length > 0;
+const has = (queue: QueueRow, setting: string): boolean => valuesOf(queue, setting).length > 0;
+
+export const hasTimeToLive = (queue: QueueRow): boolean => has(queue, 'message-ttl');
 
 /** Whether the queue keeps its messages only for consumers that are connected, or come soon. */
 export const dropsWithoutConsumers = (queue: QueueRow): boolean =>
-  Boolean(queue.exclusive || queue.auto_delete) || droppingSettings.some((one) => valuesOf(queue, one).length > 0);
+  Boolean(queue.exclusive || queue.auto_delete) || droppingSettings.some((one) => has(queue, one));
 
 /** Whether the queue can lose messages that come faster than its consumers take them. */
 export const dropsBursts = (queue: QueueRow): boolean =>
-  lengthSettings.some((one) => valuesOf(queue, one).length > 0) || hasTimeToLive(queue);
+  lengthSettings.some((one) => has(queue, one)) || hasTimeToLive(queue);
 
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
@@ -119,7 +121,7 @@ export const allowsConsumer = (queue: QueueRow): boolean => queue.auto_delete ==
 export function obstacleOf(queue: QueueRow, { consumers }: QueueCount, hasExpirations: boolean): string | null {
   if (consumers === 0) return null;
   if (hasSingleConsumer(queue)) return 'its single active consumer is connected there: move that consumer';
-  const setting = hasExpirations ? 'expiration' : droppingSettings.find((one) => valuesOf(queue, one).length > 0);
+  const setting = hasExpirations ? 'expiration' : droppingSettings.find((one) => has(queue, one));
   if (setting === undefined) return null;
   return `its consumers are connected there, and without them ${setting} would drop its messages here: move the consumers`;
 }
