@@ -1,6 +1,6 @@
 // Counts and moves the messages of many queues of another broker, a few queues at a time.
 //
-// State owned: the number of moved messages, when each queue last gave some, the queues whose messages expire or want a reply, the moves that wait for room, and the queues that are left for good.
+// State owned: the number of moved messages, when each queue last gave some, the marks of its messages, the moves that wait for room, and the queues that are left for good.
 // Invariant: a queue that could not be counted or moved is returned with its problem, never as empty.
 //
 // A queue with a delivery limit counts a failure for each message in flight when a connection breaks, and drops the message at the limit. AMQP cannot avoid
@@ -15,8 +15,15 @@ import {
   type SourceAddress,
   SourceRefusal,
 } from '../migration/amqp-source.ts';
-import { hasExpiration, hasReplyTo, moveQueue, type Store } from '../migration/mover.ts';
-import { deliveryLimitOf, hasDeadLetters, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
+import { hasMark, moveQueue, type Store } from '../migration/mover.ts';
+import {
+  deliveryLimitOf,
+  hasDeadLetters,
+  labelOf,
+  type Mark,
+  type QueueRow,
+  triesMaxOf,
+} from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
 import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
 
@@ -26,6 +33,11 @@ const workers = 4;
 const moveMillisecondsMax = 30_000;
 /** The most moves that wait for room. Each keeps a connection and its messages in flight. */
 const blockedMax = 32;
+/** What the first moved message with a mark means for the operator. */
+const markNotes: ReadonlyMap<Mark, string> = new Map([
+  ['reply_to', 'want a reply, which cannot reach a caller there: keep a server there until its callers have moved'],
+  ['expiration', 'have an expiration, and expire here unless a consumer takes them in time'],
+]);
 
 export interface MoveOptions {
   readonly address: SourceAddress;
@@ -51,15 +63,12 @@ export class QueueMoves {
   readonly left = new Map<string, string>();
   /** When a batch was last stored, by the queue's label. */
   readonly movedAt = new Map<string, number>();
-  /** The labels of the queues that gave a message with its own expiration. */
-  readonly expiring = new Set<string>();
-  /** The labels of the queues that gave a message with `reply_to`. */
-  readonly requesting = new Set<string>();
   /** The moves that found their queue full here and continue in the background, by the queue's label. `ended` never rejects. */
   readonly blocked = new Map<string, { readonly reason: string; readonly ended: Promise<void> }>();
   /** When a move last failed in the background. */
   failedAt = 0;
   readonly #options: MoveOptions;
+  readonly #marks = new Map<string, Set<Mark>>();
   #moved = 0;
 
   constructor(options: MoveOptions) {
@@ -69,6 +78,11 @@ export class QueueMoves {
   /** Number of stored messages. */
   get moved(): number {
     return this.#moved;
+  }
+
+  /** Returns the marks of the messages that the queue gave. */
+  marksOf(queue: QueueRow): ReadonlySet<Mark> {
+    return this.#marks.get(labelOf(queue)) ?? new Set();
   }
 
   /** Asks each queue for its count. */
@@ -90,13 +104,11 @@ export class QueueMoves {
       if (isStopped()) return false;
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
       await target.store(queue, Buffer.alloc(0));
-      const label = labelOf(queue);
-      const [hadExpirations, hadRequests] = [this.expiring.has(label), this.requesting.has(label)];
+      const canExpire = () => this.marksOf(queue).has('expiration');
+      const hadExpirations = canExpire();
       await checkLimits(queue, source, hadExpirations);
-      // The first request calls for another look at the consumers, and the first expiration for one at the dead letters.
-      const isCheckStale = () =>
-        this.requesting.has(label) !== hadRequests ||
-        (hasDeadLetters(queue) && this.expiring.has(label) !== hadExpirations);
+      // The first expiration calls for another look at the dead letters.
+      const isCheckStale = () => hasDeadLetters(queue) && canExpire() !== hadExpirations;
       return this.#moveUntilBlocked(source, queue, () => isStopped() || isCheckStale());
     });
   }
@@ -138,21 +150,19 @@ export class QueueMoves {
     }
     // The try counts as failed until it ends, because a killed command cannot count it afterwards.
     if (isLimited) await target.writeTries(queue, failedTries + 1);
+    const marks = new Set(this.marksOf(queue));
+    this.#marks.set(label, marks);
     const store: Store = async (body, messages) => {
       await target.store(queue, body, onFull);
       this.#moved += messages.length;
       this.movedAt.set(label, performance.now());
-      if (!this.requesting.has(label) && messages.some(hasReplyTo)) {
-        this.requesting.add(label);
-        note(
-          `${label}: moved messages want a reply, which cannot reach a caller there: keep a server there until its callers have moved`,
-        );
+      for (const [mark, meaning] of markNotes) {
+        if (marks.has(mark) || !messages.some((message) => hasMark(message, mark))) continue;
+        marks.add(mark);
+        note(`${label}: moved messages ${meaning}`);
       }
-      if (this.expiring.has(label) || !messages.some(hasExpiration)) return;
-      this.expiring.add(label);
-      note(`${label}: moved messages have an expiration, and expire here unless a consumer takes them in time`);
     };
-    await moveQueue(source, queue, store, isStopped, () => this.expiring.has(label));
+    await moveQueue(source, queue, store, isStopped, marks);
     if (isLimited) await target.writeTries(queue, failedTries);
   }
 

@@ -67,7 +67,6 @@ export async function surveyExchanges(
   return delaying.map((one) => `exchange ${labelOf(one)}: may hold delayed messages: the cluster has ${delayed}`);
 }
 
-const served = 'its consumers are connected there, and a reply from here would not reach a caller there';
 const uncounted = 'the management API has no count for it: check that the queue is running';
 
 const isListedWithMessages = ({ messages = 0 }: QueueRow): boolean => messages > 0;
@@ -83,9 +82,8 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
     if (blocked !== undefined) survey.pending.push(`${label}: ${blocked.reason}`);
     else if (count.ready > 0) {
       const left = moves.left.get(label);
-      const isServed = count.consumers > 0 && moves.requesting.has(label);
       const obstacle = isPolicyKnown(queue)
-        ? (obstacleOf(queue, count, moves.expiring.has(label)) ?? (isServed ? served : null))
+        ? obstacleOf(queue, count, moves.marksOf(queue))
         : 'the management API does not show its policy';
       if (left !== undefined) survey.left.push(`${label}: ${countOf(count.ready, 'message')}: ${left}`);
       else if (obstacle !== null) survey.pending.push(`${label}: ${countOf(count.ready, 'message')}: ${obstacle}`);

@@ -7,7 +7,7 @@
 import { encodeMoved } from '../message/moved.ts';
 import { PropertyScan, withoutExpiration } from '../message/properties.ts';
 import type { AmqpSource, Delivery } from './amqp-source.ts';
-import { allowsConsumer, needsConsumer, obstacleOf, type QueueRow } from './queue-rules.ts';
+import { allowsConsumer, type Mark, needsConsumer, obstacleOf, type QueueRow } from './queue-rules.ts';
 
 /** The most messages in flight. */
 const windowMax = 1_000;
@@ -19,18 +19,18 @@ const windowMilliseconds = 4_000;
 /** Resolves when the cluster has stored these messages. `body`: their encoding. */
 export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<void>;
 
-/** Moves messages until the queue has none to give, or `isStopped` returns true. `hasExpirations`: true once a stored message had an expiration. */
+/** Moves messages until the queue has none to give, or `isStopped` returns true. `marks`: those of the stored messages; `store` adds to them. */
 export async function moveQueue(
   source: AmqpSource,
   queue: QueueRow,
   store: Store,
   isStopped: () => boolean,
-  hasExpirations: () => boolean,
+  marks: ReadonlySet<Mark>,
 ): Promise<void> {
   // Only the first count tells of other consumers, because a quorum queue counts a cancelled consumer for a moment longer.
   let count = await source.count(queue.name);
   const firstCount = count;
-  const isFree = () => obstacleOf(queue, firstCount, hasExpirations()) === null;
+  const isFree = () => obstacleOf(queue, firstCount, marks) === null;
   // A consumer gets no answer for "empty", so it is used only while the counted messages are sure to come.
   let isCountExact = count.consumers === 0;
   for (let window = 1; isFree() && count.ready > 0 && !isStopped(); count = await source.count(queue.name)) {
@@ -48,12 +48,12 @@ export async function moveQueue(
   await source.closeChannel();
 }
 
-export const hasExpiration = ({ properties }: Delivery): boolean => withoutExpiration(properties).expiration !== null;
-
 const scan = new PropertyScan();
 
-export const hasReplyTo = ({ properties }: Delivery): boolean =>
-  scan.scan(properties, 0, properties.length) && scan.replyToEnd > scan.replyToStart && scan.replyToStart >= 0;
+export function hasMark({ properties }: Delivery, mark: Mark): boolean {
+  if (mark === 'expiration') return withoutExpiration(properties).expiration !== null;
+  return scan.scan(properties, 0, properties.length) && scan.replyToEnd > scan.replyToStart && scan.replyToStart >= 0;
+}
 
 /** Stores and settles the requested messages, and returns their number. */
 async function moveWindow(source: AmqpSource, store: Store): Promise<number> {
