@@ -1,7 +1,7 @@
 // Clients of Kafka in several languages, each of which writes to a topic while a node dies, and reads it in a group while another one does. And Kafka's
 // own programs: its tools, Streams and Connect.
 
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,19 +48,15 @@ test.skipIf(isMissing('kcat', { command: 'kcat', args: ['-V'] }))('users log in 
     const settings = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': mechanism };
     const login = { ...settings, 'sasl.username': user, 'sasl.password': password };
     const flags = Object.entries(login).flatMap(([key, value]) => ['-X', `${key}=${value}`]);
-    const { stdout } = spawnSync('kcat', ['-b', `127.0.0.1:${ports[0]}`, '-L', '-m', '10', ...flags], {
-      encoding: 'utf8',
-    });
-    return stdout.includes('3 brokers');
+    const args = ['-b', `127.0.0.1:${ports[0]}`, '-L', '-m', '10', ...flags];
+    return new Promise((resolve) => execFile('kcat', args, (_, stdout) => resolve(stdout.includes('3 brokers'))));
   };
-  for (const mechanism of ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])
-    expect([mechanism, logIn('ann', 'right', mechanism), logIn('ann', 'wrong', mechanism)]).toEqual([
-      mechanism,
-      true,
-      false,
-    ]);
-  // Users have keys for SCRAM only if they were asked for.
-  expect([logIn('bob', 'right', 'PLAIN'), logIn('bob', 'right', 'SCRAM-SHA-256')]).toEqual([true, false]);
+  const mechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'];
+  // Users have keys for SCRAM only if they were asked for. A refused kcat tries for ten seconds, so these run together.
+  const refused = [logIn('bob', 'right', 'SCRAM-SHA-256'), ...mechanisms.map((one) => logIn('ann', 'wrong', one))];
+  expect(await Promise.all(refused)).toEqual([false, false, false, false]);
+  for (const mechanism of mechanisms) expect(await logIn('ann', 'right', mechanism), mechanism).toBe(true);
+  expect(await logIn('bob', 'right', 'PLAIN')).toBe(true);
 });
 
 const python = join(cacheFolder, 'python', 'bin', 'python');
