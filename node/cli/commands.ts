@@ -608,7 +608,7 @@ export const commands: Readonly<Record<string, Command>> = {
       ['migrate https://rabbit:15671 --vhost shop --once', ''],
     ],
     notes: [
-      'Move the consumers first, then the publishers. What is here already stays as it is.',
+      'Move the consumers first, then the publishers. The messages of a queue move once it has no consumer there. What is here already stays as it is.',
       'Ends with 0 only if every queue there was counted and is empty, and this cluster has all definitions. Otherwise it names what is left.',
     ],
     load: async () => (await import('./commands/migrate.ts')).migrate,

@@ -42,14 +42,14 @@ export function createLimitCheck(
     async ({ start, source, canExpire }: RouteCheck) => {
       const [routes, owns] = await readBoth(start.vhost);
       const reached = routes.reach([start]);
-      const difference = await compareReached(there, reached, routes, owns);
-      if (difference !== null) return `this cluster could drop its dead letters if they reach ${difference}`;
       for (const queue of reached.queues) {
         const needsConsumers = canExpire || dropsWithoutConsumers(queue);
         if (needsConsumers && (queue.exclusive || (await source.count(queue.name)).consumers > 0))
           return `its dead letters would miss the consumers of ${labelOf(queue)}, which are connected there: move the consumers`;
-        if (Number.isFinite(expiryOf(queue))) await target.keepAlive(queue);
       }
+      const difference = await compareReached(there, reached, routes, owns);
+      if (difference !== null) return `this cluster could drop its dead letters if they reach ${difference}`;
+      for (const queue of reached.queues) if (Number.isFinite(expiryOf(queue))) await target.keepAlive(queue);
       for (const { name } of canExpire ? reached.queues : []) {
         const own = owns.queues.get(name);
         if (own !== undefined && name !== start.name && dropsBursts(own))

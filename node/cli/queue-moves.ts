@@ -15,15 +15,8 @@ import {
   type SourceAddress,
   SourceRefusal,
 } from '../migration/amqp-source.ts';
-import { hasMark, moveQueue, type Store } from '../migration/mover.ts';
-import {
-  deliveryLimitOf,
-  hasDeadLetters,
-  labelOf,
-  type Mark,
-  type QueueRow,
-  triesMaxOf,
-} from '../migration/queue-rules.ts';
+import { hasMark, type Mark, moveQueue, type Store } from '../migration/mover.ts';
+import { deliveryLimitOf, hasDeadLetters, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
 import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
 
@@ -68,6 +61,7 @@ export class QueueMoves {
   /** When a move last failed in the background. */
   failedAt = 0;
   readonly #options: MoveOptions;
+  /** By the queue's label. */
   readonly #marks = new Map<string, Set<Mark>>();
   #moved = 0;
 
@@ -78,11 +72,6 @@ export class QueueMoves {
   /** Number of stored messages. */
   get moved(): number {
     return this.#moved;
-  }
-
-  /** Returns the marks of the messages that the queue gave. */
-  marksOf(queue: QueueRow): ReadonlySet<Mark> {
-    return this.#marks.get(labelOf(queue)) ?? new Set();
   }
 
   /** Asks each queue for its count. */
@@ -104,7 +93,7 @@ export class QueueMoves {
       if (isStopped()) return false;
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
       await target.store(queue, Buffer.alloc(0));
-      const canExpire = () => this.marksOf(queue).has('expiration');
+      const canExpire = () => this.#marks.get(labelOf(queue))?.has('expiration') === true;
       const hadExpirations = canExpire();
       await checkLimits(queue, source, hadExpirations);
       // The first expiration calls for another look at the dead letters.
@@ -150,7 +139,7 @@ export class QueueMoves {
     }
     // The try counts as failed until it ends, because a killed command cannot count it afterwards.
     if (isLimited) await target.writeTries(queue, failedTries + 1);
-    const marks = new Set(this.marksOf(queue));
+    const marks = this.#marks.get(label) ?? new Set();
     this.#marks.set(label, marks);
     const store: Store = async (body, messages) => {
       await target.store(queue, body, onFull);
@@ -162,7 +151,7 @@ export class QueueMoves {
         note(`${label}: moved messages ${meaning}`);
       }
     };
-    await moveQueue(source, queue, store, isStopped, marks);
+    await moveQueue(source, queue, store, isStopped);
     if (isLimited) await target.writeTries(queue, failedTries);
   }
 

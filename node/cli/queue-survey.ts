@@ -4,7 +4,7 @@
 // seconds late. Invariant: a queue is empty only if both say so.
 
 import { type PolicyRow, withPolicies } from '../migration/policies.ts';
-import { isPolicyKnown, labelOf, obstacleOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
+import { isPolicyKnown, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Api, pathOf } from './api.ts';
 import { countOf } from './format.ts';
 import type { QueueMoves } from './queue-moves.ts';
@@ -67,6 +67,8 @@ export async function surveyExchanges(
   return delaying.map((one) => `exchange ${labelOf(one)}: may hold delayed messages: the cluster has ${delayed}`);
 }
 
+const served = 'it has consumers there: its messages move when the last one has gone';
+const hiddenPolicy = 'the management API does not show its policy';
 const uncounted = 'the management API has no count for it: check that the queue is running';
 
 const isListedWithMessages = ({ messages = 0 }: QueueRow): boolean => messages > 0;
@@ -82,9 +84,7 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
     if (blocked !== undefined) survey.pending.push(`${label}: ${blocked.reason}`);
     else if (count.ready > 0) {
       const left = moves.left.get(label);
-      const obstacle = isPolicyKnown(queue)
-        ? obstacleOf(queue, count, moves.marksOf(queue))
-        : 'the management API does not show its policy';
+      const obstacle = count.consumers > 0 ? served : isPolicyKnown(queue) ? null : hiddenPolicy;
       if (left !== undefined) survey.left.push(`${label}: ${countOf(count.ready, 'message')}: ${left}`);
       else if (obstacle !== null) survey.pending.push(`${label}: ${countOf(count.ready, 'message')}: ${obstacle}`);
       else survey.waiting.set(queue, count.ready);

@@ -83,17 +83,23 @@ const shown = (value: unknown): string => (typeof value === 'object' ? JSON.stri
 /** Returns the imported definitions without the queues and exchanges that this cluster's virtual hosts no longer have, and without their bindings. */
 export function withoutVanished(imported: Definitions, here: Definitions): Definitions {
   const lacking = missingDefinitions(imported, here, undefined);
-  const gone = { queues: byName(lacking, 'queues'), exchanges: byName(lacking, 'exchanges') };
   const vhosts = new Set(itemsOf(here, 'vhosts').map(({ name }) => name));
+  const gone = (section: string) => itemsOf(lacking, section).filter(({ vhost }) => vhosts.has(vhost));
+  return without(imported, { queues: gone('queues'), exchanges: gone('exchanges') });
+}
+
+/** Returns the definitions without the queues and exchanges of `unwanted`, and without their bindings. */
+export function without(definitions: Definitions, unwanted: Definitions): Definitions {
+  const gone = { queues: byName(unwanted, 'queues'), exchanges: byName(unwanted, 'exchanges') };
   const isGone = (section: keyof typeof gone, vhost: unknown, name: unknown) =>
-    vhosts.has(vhost) && gone[section].has(nameOf(section, { vhost, name }));
+    gone[section].has(nameOf(section, { vhost, name }));
   const kept = (section: keyof typeof gone) =>
-    itemsOf(imported, section).filter(({ vhost, name }) => !isGone(section, vhost, name));
-  const bindings = itemsOf(imported, 'bindings').filter(
+    itemsOf(definitions, section).filter(({ vhost, name }) => !isGone(section, vhost, name));
+  const bindings = itemsOf(definitions, 'bindings').filter(
     ({ vhost, source, destination, destination_type: type }) =>
       !isGone('exchanges', vhost, source) && !isGone(type === 'queue' ? 'queues' : 'exchanges', vhost, destination),
   );
-  return { ...imported, queues: kept('queues'), exchanges: kept('exchanges'), bindings };
+  return { ...definitions, queues: kept('queues'), exchanges: kept('exchanges'), bindings };
 }
 
 export const hasItems = (definitions: Definitions): boolean =>

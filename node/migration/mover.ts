@@ -3,11 +3,13 @@
 //   count ──► request a window of messages ──► take a batch ──► store it ──► settle it ──► … until the broker has answered the request ──► count …
 //
 // Invariant: the mover stops only between two windows, when it holds no message. So only a failure returns messages to their queue.
+// Invariant: it requests no window while the queue has a consumer. That consumer would get newer messages before those that were moved.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeMoved } from '../message/moved.ts';
 import { PropertyScan, withoutExpiration } from '../message/properties.ts';
-import type { AmqpSource, Delivery } from './amqp-source.ts';
-import { allowsConsumer, type Mark, needsConsumer, obstacleOf, type QueueRow } from './queue-rules.ts';
+import type { AmqpSource, Delivery, QueueCount } from './amqp-source.ts';
+import { allowsConsumer, needsConsumer, type QueueRow } from './queue-rules.ts';
 
 /** The most messages in flight. */
 const windowMax = 1_000;
@@ -15,25 +17,26 @@ const windowMax = 1_000;
 const batchBytes = 384 * 1024;
 /** A window that takes longer is halved, so that a stop is quick on a slow link. */
 const windowMilliseconds = 4_000;
+/** A quorum queue counts a cancelled consumer until its last acknowledgement is stored. The count is repeated for at most `most`. */
+const recountMilliseconds = { pause: 2, most: 1_000 };
+
+/** A property of a message that changes how it can be moved. No list of the other broker shows it. */
+export type Mark = 'expiration' | 'reply_to';
 
 /** Resolves when the cluster has stored these messages. `body`: their encoding. */
 export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<void>;
 
-/** Moves messages until the queue has none to give, or `isStopped` returns true. `marks`: those of the stored messages; `store` adds to them. */
+/** Moves messages until the queue has none to give or has a consumer, or `isStopped` returns true. */
 export async function moveQueue(
   source: AmqpSource,
   queue: QueueRow,
   store: Store,
   isStopped: () => boolean,
-  marks: ReadonlySet<Mark>,
 ): Promise<void> {
-  // Only the first count tells of other consumers, because a quorum queue counts a cancelled consumer for a moment longer.
   let count = await source.count(queue.name);
-  const firstCount = count;
-  const isFree = () => obstacleOf(queue, firstCount, marks) === null;
   // A consumer gets no answer for "empty", so it is used only while the counted messages are sure to come.
-  let isCountExact = count.consumers === 0;
-  for (let window = 1; isFree() && count.ready > 0 && !isStopped(); count = await source.count(queue.name)) {
+  let isCountExact = true;
+  for (let window = 1; count.consumers === 0 && count.ready > 0 && !isStopped(); count = await recount(source, queue)) {
     const wanted = Math.min(window, count.ready);
     const startedAt = performance.now();
     if (needsConsumer(queue) || (allowsConsumer(queue) && isCountExact && wanted > 1))
@@ -46,6 +49,14 @@ export async function moveQueue(
     window = isSlow ? Math.ceil(messages / 2) : Math.min(2 * messages, windowMax);
   }
   await source.closeChannel();
+}
+
+/** Counts the queue after a window, when the mover's own consumer has gone. */
+async function recount(source: AmqpSource, queue: QueueRow): Promise<QueueCount> {
+  for (const endAt = performance.now() + recountMilliseconds.most; ; await sleep(recountMilliseconds.pause)) {
+    const count = await source.count(queue.name);
+    if (count.consumers === 0 || count.ready === 0 || performance.now() > endAt) return count;
+  }
 }
 
 const scan = new PropertyScan();

@@ -1,7 +1,5 @@
 // What the other broker's list says about a queue: how its messages can be taken without loss, and how many it still has. PURE.
 
-import type { QueueCount } from './amqp-source.ts';
-
 type Settings = Readonly<Record<string, unknown>>;
 
 /** A queue in the words of the management API. RabbitMQ leaves out the fields for which it has no statistics yet. */
@@ -116,18 +114,3 @@ export const needsConsumer = (queue: QueueRow): boolean =>
 
 /** An auto-delete queue is deleted with its messages when its last consumer goes. */
 export const allowsConsumer = (queue: QueueRow): boolean => queue.auto_delete === false;
-
-/** A property of a message that ties its queue to the consumers of the other broker. No list shows it; only a moved message does. */
-export type Mark = 'expiration' | 'reply_to';
-
-/** Returns why no message may be taken from the queue now, or null. `marks`: those of its moved messages. */
-export function obstacleOf(queue: QueueRow, { consumers }: QueueCount, marks: ReadonlySet<Mark>): string | null {
-  if (consumers === 0) return null;
-  if (hasSingleConsumer(queue)) return 'its single active consumer is connected there: move that consumer';
-  const setting = marks.has('expiration') ? 'expiration' : droppingSettings.find((one) => has(queue, one));
-  if (setting !== undefined)
-    return `its consumers are connected there, and without them ${setting} would drop its messages here: move the consumers`;
-  if (marks.has('reply_to'))
-    return 'its consumers are connected there, and a reply from here would not reach a caller there';
-  return null;
-}

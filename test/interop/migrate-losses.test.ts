@@ -351,8 +351,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       "'held' in 'left': 1 message: unacknowledged",
       "'own' in 'left': only its own client",
       "'large' in 'left': 1 message: this cluster refuses",
-      "'single' in 'left': 2 messages: its single active consumer",
-      "'short' in 'left': 2 messages: its consumers are connected",
+      "'single' in 'left': 2 messages: it has consumers there",
+      "'short' in 'left': 2 messages: it has consumers there",
     ])
       context.expect(out).toContain(`left there: ${line}`);
     context.expect([await textsHere('large'), await countThere('large')]).toEqual([['a'], 1]);
@@ -389,14 +389,19 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       return rows.map(({ value }) => Object(value)).flatMap(({ vhost, tries }) => (vhost === 'half' ? [tries] : []));
     };
     const flags = ['--vhost', 'half', '--from-amqp', halfOpen.listen, '--timeout', '600'];
-    const command = startMigrate(rabbit(), http, flags);
-    await until(() => command.errors().includes("'jobs'"));
+    const failing = startMigrate(rabbit(), http, flags);
+    context.onTestFinished(() => void failing.kill('SIGKILL'));
+    await until(() => failing.errors().includes("'jobs'"));
+    failing.kill('SIGTERM');
+    await failing.ended;
+    halfOpen.stop();
     await fill('jobs', quorum({ 'x-delivery-limit': 3 }), ['later']);
-    await until(() => command.out().includes('1 message moved'));
+    // Statistics of this age cannot show yet that the queue is empty.
+    const command = migrate('--statistics-age', '60');
+    await until(() => command.out().includes('2 messages moved'));
     command.kill('SIGTERM');
     await command.ended;
     context.expect(await tries()).toEqual([1]);
-    halfOpen.stop();
     context.expect((await migrate().ended).code).toBe(0);
     context.expect([await tries(), (await textsHere('jobs')).length]).toEqual([[], 2]);
   });
@@ -410,30 +415,76 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await migrate().ended).toMatchObject({ code: 1, out });
   });
 
-  test.concurrent('leaves a queue to its consumers once it has seen a message that expires', async (context) => {
-    const { channel, fill, migrate, countThere } = await prepare('expiration', context);
-    await fill('calls', {}, []);
-    for (const body of numbers(10)) channel.sendToQueue('calls', Buffer.from(body), { expiration: 600_000 });
-    await channel.waitForConfirms();
+  test.concurrent('takes nothing from a queue that has a consumer, so that it keeps its order', async (context) => {
+    const { channel, fill, migrate, countThere, textsHere } = await prepare('order', context);
+    const kinds = Object.entries({ classic: {}, quorum: quorum() });
     await channel.prefetch(1);
-    await channel.consume('calls', () => {});
-    const { code, out, errors } = await migrate(...shortTimeout).ended;
-    context.expect([code, await countThere('calls')]).toEqual([1, 8]);
-    context.expect(errors).toContain("'calls' in 'expiration': moved messages have an expiration");
-    context.expect(out).toContain("left there: 'calls' in 'expiration': 8 messages: its consumers are connected");
+    const held: Message[] = [];
+    for (const [queue, options] of kinds) {
+      await fill(queue, options, numbers(10));
+      await channel.consume(queue, (message) => held.push(message!), { consumerTag: queue });
+    }
+    const out = context.expect.stringContaining("left there: 'classic' in 'order': 9 messages: it has consumers there");
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+    for (const [queue] of kinds) {
+      context.expect([queue, await countThere(queue)]).toEqual([queue, 9]);
+      await channel.cancel(queue);
+    }
+    for (const message of held) channel.ack(message);
+    context.expect(await migrate().ended).toMatchObject({ code: 0 });
+    for (const [queue] of kinds) context.expect(await textsHere(queue)).toEqual(numbers(10).slice(1));
   });
 
-  test.concurrent('leaves a queue to its servers once it has seen a request', async (context) => {
-    const { channel, fill, migrate, countThere } = await prepare('requests', context);
-    await fill('calls', {}, []);
-    for (const body of numbers(10)) channel.sendToQueue('calls', Buffer.from(body), { replyTo: 'caller' });
-    await channel.waitForConfirms();
+  test.concurrent.for([
+    ['classic', {}],
+    ['quorum', quorum()],
+  ] as const)('stops reading a %s queue when a consumer comes', async ([kind, options], context) => {
+    const { channel, link, fill, migrate, countThere } = await prepare(`comes-${kind}`, context);
+    await fill('jobs', options, numbers(4_000));
+    // Each window takes long enough that the consumer comes during one of the first.
+    link.addToxic(toxicOf('latency', { latency: 250, jitter: 0 }));
+    const command = migrate(...shortTimeout);
+    await until(async () => ![0, 4_000].includes(await countThere('jobs')), 60_000);
     await channel.prefetch(1);
-    await channel.consume('calls', () => {});
-    const { code, out, errors } = await migrate(...shortTimeout).ended;
-    context.expect([code, await countThere('calls')]).toEqual([1, 8]);
-    context.expect(errors).toContain("'calls' in 'requests': moved messages want a reply");
-    context.expect(out).toContain('a reply from here would not reach a caller there');
+    await channel.consume('jobs', () => {});
+    const out = context.expect.stringMatching(/left there: 'jobs'.*: 3,\d{3} messages: it has consumers there/);
+    context.expect(await command.ended).toMatchObject({ code: 1, out });
+  });
+
+  test.concurrent('neither reads nor copies the auto-delete queue of a subscriber', async (context) => {
+    const { channel, http, fill, migrate, countThere } = await prepare('subscriber', context);
+    await fill('own', { autoDelete: true }, numbers(10));
+    await channel.bindQueue('own', 'amq.fanout', '');
+    await channel.prefetch(1);
+    await channel.consume('own', () => {});
+    const { code, out } = await migrate(...shortTimeout).ended;
+    context.expect([code, await countThere('own'), out.match(/left there/g)?.length]).toEqual([1, 9, 1]);
+    context.expect((await askApi(http, 'GET', 'queues/subscriber/own')).status).toBe(404);
+  });
+
+  test.concurrent('says when moved messages expire, or want a reply', async (context) => {
+    const { channel, fill, migrate } = await prepare('marks', context);
+    await fill('calls', {}, []);
+    for (const properties of [{ expiration: 600_000 }, { replyTo: 'caller' }])
+      channel.sendToQueue('calls', Buffer.from('a'), properties);
+    await channel.waitForConfirms();
+    const { code, errors } = await migrate().ended;
+    context.expect(code).toBe(0);
+    for (const note of ['have an expiration', 'want a reply'])
+      context.expect(errors).toContain(`'calls' in 'marks': moved messages ${note}`);
+  });
+
+  test.concurrent('waits only for the clients of its virtual host, and says when all is empty', async (context) => {
+    const { http } = await prepare('beside', context);
+    await askApi(rabbit(), 'PUT', 'vhosts/alone', {});
+    await askApi(rabbit(), 'PUT', 'permissions/alone/guest', { configure: '.*', write: '.*', read: '.*' });
+    const isListed = (rows: object) => Object.values(rows).length > 0;
+    await until(async () => isListed((await askApi(rabbit(), 'GET', 'vhosts/beside/connections')).value));
+    const command = startMigrate(rabbit(), http, ['--vhost', 'alone']);
+    context.onTestFinished(() => void command.kill('SIGKILL'));
+    await until(() => command.hasEnded(), 60_000);
+    const out = context.expect.stringContaining('0 messages moved, all queues are empty\n');
+    context.expect(await command.ended).toMatchObject({ code: 0, out });
   });
 
   test.concurrent('moves other queues while one is full here, and returns its message only at the end', async (context) => {

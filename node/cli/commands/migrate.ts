@@ -12,6 +12,7 @@ import {
   differentDefinitions,
   hasItems,
   missingDefinitions,
+  without,
   withoutVanished,
 } from '../../migration/definitions.ts';
 import { labelOf, type QueueRow } from '../../migration/queue-rules.ts';
@@ -37,6 +38,8 @@ const silenceMilliseconds = 60_000;
 
 interface ConnectionRow {
   readonly name: string;
+  /** Missing until the client has named it. */
+  readonly vhost?: string | null;
   readonly client_properties?: { readonly connection_name?: string };
 }
 
@@ -222,7 +225,7 @@ class Migration {
     const run = async () => {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
-      const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
+      const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
       await this.#target.watchQueues((missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[]);
       const missingBut = (known: Definitions) =>
         missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
@@ -241,23 +244,36 @@ class Migration {
     return importing;
   }
 
-  /** Returns RabbitMQ's clients, without this command. */
+  /** Returns the definitions there, without the auto-delete queues of subscribers: a copy that gets no consumer would collect messages for ever. */
+  async #readThere(): Promise<Definitions> {
+    const there = await readDefinitions(this.#there);
+    const queues = (missingDefinitions(there, {}, this.#call.given.text('vhost')).queues ?? []) as QueueRow[];
+    const { counts } = await this.#moves.count(queues.filter((queue) => queue.auto_delete));
+    // A count that was stopped found fewer subscribers than there are.
+    this.#options.stopping.throwIfAborted();
+    return without(there, { queues: [...counts].flatMap(([queue, { consumers }]) => (consumers > 0 ? [queue] : [])) });
+  }
+
+  /** Returns RabbitMQ's clients in the wanted virtual hosts, without this command. */
   async #clients(): Promise<readonly string[]> {
-    const columns = 'name,client_properties.connection_name';
+    const columns = 'name,vhost,client_properties.connection_name';
+    const wanted = this.#call.given.text('vhost');
     const rows = await this.#there.read<readonly ConnectionRow[]>('/api/connections', { columns });
     return rows
+      .filter(({ vhost }) => wanted === undefined || (vhost ?? wanted) === wanted)
       .filter(({ client_properties: properties }) => properties?.connection_name !== this.#moves.name)
       .map(({ name, client_properties: properties }) => properties?.connection_name ?? name);
   }
 
   /** Prints the progress. `clients` null: unknown. */
-  #tell({ waiting, pending, streams, ready }: Survey, clients: readonly string[] | null): void {
+  #tell({ waiting, pending, left, streams, ready }: Survey, clients: readonly string[] | null): void {
     const { printer, isJson } = this.#call;
     const messages = this.#moves.moved;
-    const left = [...waiting.values()].reduce((sum, ready) => sum + ready, 0);
+    const movable = [...waiting.values()].reduce((sum, ready) => sum + ready, 0);
     const parts = [`${countOf(messages, 'message')} moved`];
     if (clients !== null) {
-      if (left > 0) parts.push(`${counted(left)} wait in ${countOf(waiting.size, 'queue')}`);
+      if (waiting.size + pending.length + left.length === 0) parts.push('all queues are empty');
+      if (movable > 0) parts.push(`${counted(movable)} wait in ${countOf(waiting.size, 'queue')}`);
       if (pending.length > 0) parts.push(`${countOf(pending.length, 'queue')} pending (${pending[0]})`);
       if (streams.length > 0) parts.push(`the records of ${countOf(streams.length, 'stream')} stay there`);
       if (clients.length > 0)
@@ -283,7 +299,7 @@ class Migration {
   async #finish({ left, streams, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {
     const { given, printer, isJson } = this.#call;
     const refusal = await this.#tryImport('needed');
-    const [there, here] = await Promise.all([readDefinitions(this.#there), readWithVolatile(this.#here)]);
+    const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
     const { name: login } = await this.#here.read<{ readonly name: string }>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
     const all = [...left, ...pending, ...streams, ...different];
