@@ -4,7 +4,7 @@
 // State owned: the clients. All write to one history, so that it has one order of events.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { History, QueueTraits } from '../test/history.ts';
+import { checkHistory, type History, type QueueTraits, type Violation } from '../test/history.ts';
 import { openConnection } from './client.ts';
 import { Consumer, type ConsumerOptions } from './consumer.ts';
 import { HttpConsumer } from './http-consumer.ts';
@@ -68,6 +68,8 @@ const drainMillisecondsMax = 60_000;
 /** A queue counts as empty after this time without a message; the longer time applies while a confirmed message is missing. */
 const quietMilliseconds = 1500;
 const quietMillisecondsMissing = 10_000;
+
+const isLoss = ({ kind }: Violation): boolean => kind === 'lost';
 
 /** The queues in the order of their declaration, dead-letter queues first. */
 function planQueues({ queues, run, features: wanted = [] }: WorkloadOptions): QueuePlan[] {
@@ -165,7 +167,11 @@ export class Workload implements Load {
   async finish(signal?: AbortSignal): Promise<DrainReport> {
     const unanswered = await this.stopPublishing();
     await this.stopConsuming();
-    const [drained, stream] = await Promise.all([this.#drain(signal), this.#stream?.finish(signal)]);
+    const isAwaited = () => this.#history.awaited > 0;
+    const [first, stream] = await Promise.all([this.#drain('drain', isAwaited, signal), this.#stream?.finish(signal)]);
+    // A message that was delivered once can be missing too, such as a dead letter. The check may take seconds, so no client is connected meanwhile.
+    const isMissing = first === null && !isAwaited() && checkHistory(this.#history.events).violations.some(isLoss);
+    const drained = isMissing ? await this.#drain('second-drain', () => true, signal) : first;
     const leftovers = await this.#countLeft();
     const incomplete = drained ?? stream?.incomplete ?? null;
     return { unanswered, leftovers, incomplete, violations: stream?.violations ?? [] };
@@ -249,12 +255,12 @@ export class Workload implements Load {
     return new Consumer({ name, url, node, queue, heartbeatSeconds, ...how }, this.#history);
   }
 
-  /** Returns null, or the reason why the queues may not be empty. */
-  async #drain(signal: AbortSignal | undefined): Promise<string | null> {
+  /** Returns null, or the reason why the queues may not be empty. `prefix` names the consumers. */
+  async #drain(prefix: string, isMissing: () => boolean, signal: AbortSignal | undefined): Promise<string | null> {
     const { events } = this.#history;
     const plain = { requeueEvery: 0, rejectEvery: 0, discardEvery: 0, prefetch: prefetchMax };
     const consumers = this.#options.urls.flatMap((_, i) =>
-      this.#queues.map(({ name }, queue) => this.#consumer(`drain-${i + 1}-${queue}`, i + 1, name, plain)),
+      this.#queues.map(({ name }, queue) => this.#consumer(`${prefix}-${i + 1}-${queue}`, i + 1, name, plain)),
     );
     const deadline = performance.now() + drainMillisecondsMax;
     let seen = -1;
@@ -265,7 +271,7 @@ export class Workload implements Load {
       if (events.length !== seen || !isOpen) quietSince = performance.now();
       seen = events.length;
       const quiet = performance.now() - quietSince;
-      if (quiet > (this.#history.awaited === 0 ? quietMilliseconds : quietMillisecondsMissing)) break;
+      if (quiet > (isMissing() ? quietMillisecondsMissing : quietMilliseconds)) break;
       if (performance.now() > deadline)
         incomplete = isOpen ? 'deliveries did not end' : 'a queue could not be consumed through every node';
       else if (signal?.aborted === true) incomplete = 'the drain was interrupted';
