@@ -1,6 +1,6 @@
 // Which tests run when. `npm test` runs the projects whose names begin with "quick", and the style test: about five minutes on two cores, including
-// real nodes and a `kill -9`. `npm run test:all` adds the "full" ones: all rounds of tests with seeds, clients in ten languages, chaos, containers, the
-// installed package. CI runs these two kinds; "long" and "random" are for longer searches.
+// real nodes and a `kill -9`. `npm run test:all` adds the simulator and the "full" ones: all rounds of tests with seeds, clients in ten languages, chaos,
+// containers, the installed package. CI runs these; "long" and "random" are for longer searches.
 // A new test file is quick unless it, or its folder, is listed below "full".
 
 import { fileURLToPath } from 'node:url';
@@ -11,8 +11,6 @@ import { filesWith, seededFiles } from './support/test-files.ts';
 
 /** Single slow files, with what they repeat. Each has quick neighbours that test the same rules with fewer cases. */
 const thorough = [
-  // The whole cluster with a few dozen seeds: minutes of one core.
-  'test/sim/sim.test.ts',
   'test/soak/failed-seeds.test.ts',
   // Known bugs that are put into the code, and the seeds that find them.
   'test/sim/museum.test.ts',
@@ -86,6 +84,8 @@ export default defineConfig({
       ),
       project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough }),
       project('quick processes', quickProcesses, alone),
+      // The whole cluster with a few dozen seeds: minutes of one core. The limit allows for CI, where it gets only spare processor time.
+      project('simulator', ['test/sim/sim.test.ts'], { testTimeout: 1_800_000 }),
       project('full', [...thorough, ...shortened], { testTimeout: 90_000, env: { TEST_ROUNDS: 'all' } }),
       // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,processes,generated,package}/**/*.test.ts'], {

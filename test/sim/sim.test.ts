@@ -38,7 +38,6 @@ const tasks: readonly SeedTask[] = [
 describe('the whole cluster', () => {
   it.each(tasks.map((task) => [replayOf(planOf(task), task.twice), task] as const))(
     'keeps every promise: %s',
-    { timeout: 600_000 },
     async (_, task) => {
       const { violation, lines } = await runTask(task);
       if (violation === null) return;
@@ -81,7 +80,7 @@ describe('a run', () => {
 });
 
 describe('a series', () => {
-  it('gives the same result in several processes', { timeout: 120_000 }, async () => {
+  it('gives the same result in several processes', async () => {
     const run = promisify(execFile);
     const main = fileURLToPath(new URL('../../dist/test/sim/main.js', import.meta.url));
     const args = [main, '--seeds', '3', '--first', '11', '--profile', 'network', '--nodes', '1'];
