@@ -16,14 +16,21 @@ import {
   SourceRefusal,
 } from '../migration/amqp-source.ts';
 import { hasMark, type Mark, moveQueue, type Store } from '../migration/mover.ts';
-import { deliveryLimitOf, hasDeadLetters, labelOf, type QueueRow, triesMaxOf } from '../migration/queue-rules.ts';
+import {
+  deliveryLimitOf,
+  hasDeadLetters,
+  isUrgent,
+  labelOf,
+  type QueueRow,
+  triesMaxOf,
+} from '../migration/queue-rules.ts';
 import { countOf } from './format.ts';
 import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
 
 /** Queues that are moved at the same time. */
 const workers = 4;
-/** Moving pauses after this time, so that new queues, policies and bindings are noticed during a long backlog. */
-const moveMillisecondsMax = 30_000;
+/** Moving pauses after this time, so that new queues, policies and bindings are noticed during a long backlog; sooner if a queue is urgent. */
+const moveMillisecondsMax = { usual: 30_000, urgent: 3_000 };
 /** The most moves that wait for room. Each keeps a connection and its messages in flight. */
 const blockedMax = 32;
 /** What the first moved message with a mark means for the operator. */
@@ -84,11 +91,17 @@ export class QueueMoves {
     return { counts, problems };
   }
 
-  /** Moves ready messages of these queues, for a limited time. */
-  move(queues: readonly QueueRow[], checkLimits: LimitCheck): Promise<Problems> {
+  /** Moves ready messages of these queues, for a limited time. `hasUrgent`: an urgent queue may get messages meanwhile. */
+  move(queues: readonly QueueRow[], hasUrgent: boolean, checkLimits: LimitCheck): Promise<Problems> {
     const { target, stopping, aborting } = this.#options;
-    const endAt = performance.now() + moveMillisecondsMax;
-    const isStopped = () => stopping.aborted || performance.now() > endAt;
+    const movedBefore = this.#moved;
+    let endAt = performance.now() + moveMillisecondsMax.usual;
+    const isStopped = () => {
+      // The short time begins with the first stored batch, so that a slow link makes progress too.
+      if (hasUrgent && this.#moved > movedBefore)
+        endAt = Math.min(endAt, performance.now() + moveMillisecondsMax.urgent);
+      return stopping.aborted || performance.now() > endAt;
+    };
     return this.#each(queues, workers, aborting, async (source, queue) => {
       if (isStopped()) return false;
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
@@ -155,7 +168,7 @@ export class QueueMoves {
     if (isLimited) await target.writeTries(queue, failedTries);
   }
 
-  /** Runs through the queues with one connection for each worker and virtual host. `signal` destroys the connections. `run` resolves with true if it keeps its connection. */
+  /** Runs through the queues, urgent ones first, with one connection for each worker and virtual host. `signal` destroys the connections. `run` resolves with true if it keeps its connection. */
   async #each(
     queues: readonly QueueRow[],
     count: number,
@@ -164,7 +177,8 @@ export class QueueMoves {
   ): Promise<Problems> {
     const { address, stopping } = this.#options;
     const problems = new Map<QueueRow, string>();
-    const waiting = [...queues].sort((a, b) => (a.vhost < b.vhost ? -1 : a.vhost > b.vhost ? 1 : 0));
+    const sorted = [...queues].sort((a, b) => (a.vhost < b.vhost ? -1 : a.vhost > b.vhost ? 1 : 0));
+    const waiting = [...sorted.filter(isUrgent), ...sorted.filter((queue) => !isUrgent(queue))];
     const work = async () => {
       // A connection that could not be opened fails all queues of its virtual host, so that each does not wait for the timeout.
       let opening: Promise<AmqpSource> | null = null;

@@ -4,7 +4,7 @@
 // seconds late. Invariant: a queue is empty only if both say so.
 
 import { type PolicyRow, withPolicies } from '../migration/policies.ts';
-import { isPolicyKnown, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
+import { isUrgent, labelOf, obstacleOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Api, pathOf } from './api.ts';
 import { countOf } from './format.ts';
 import type { QueueMoves } from './queue-moves.ts';
@@ -22,6 +22,8 @@ export interface Survey {
   readonly idle: QueueRow[];
   /** The ready messages of all counted queues, also of those that cannot be moved. */
   ready: number;
+  /** Some queue, even an empty one, loses messages that wait too long. */
+  hasUrgent: boolean;
 }
 
 /** `staleSince`: the list may still count ready messages that were moved after this time. Infinite: all that it counts must be gone. */
@@ -31,7 +33,15 @@ export async function surveyQueues(
   vhost: string | undefined,
   staleSince: number,
 ): Promise<Survey> {
-  const survey: Survey = { waiting: new Map(), pending: [], left: [], streams: [], idle: [], ready: 0 };
+  const survey: Survey = {
+    waiting: new Map(),
+    pending: [],
+    left: [],
+    streams: [],
+    idle: [],
+    ready: 0,
+    hasUrgent: false,
+  };
   const queues: QueueRow[] = [];
   for (const row of await listQueues(there, vhost)) {
     const { type, exclusive, messages } = row;
@@ -44,6 +54,7 @@ export async function surveyQueues(
     } else if (messages === undefined) survey.pending.push(`${labelOf(row)}: ${uncounted}`);
     else survey.pending.push(`${labelOf(row)}: only its own client can read the messages of an exclusive queue`);
   }
+  survey.hasUrgent = queues.some(isUrgent);
   // With many queues it is faster to ask the others only when these have nothing to move.
   await countQueues(survey, moves, queues.filter(isListedWithMessages), staleSince);
   const others = queues.filter((queue) => !isListedWithMessages(queue));
@@ -67,8 +78,6 @@ export async function surveyExchanges(
   return delaying.map((one) => `exchange ${labelOf(one)}: may hold delayed messages: the cluster has ${delayed}`);
 }
 
-const served = 'it has consumers there: its messages move when the last one has gone';
-const hiddenPolicy = 'the management API does not show its policy';
 const uncounted = 'the management API has no count for it: check that the queue is running';
 
 const isListedWithMessages = ({ messages = 0 }: QueueRow): boolean => messages > 0;
@@ -84,7 +93,7 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
     if (blocked !== undefined) survey.pending.push(`${label}: ${blocked.reason}`);
     else if (count.ready > 0) {
       const left = moves.left.get(label);
-      const obstacle = count.consumers > 0 ? served : isPolicyKnown(queue) ? null : hiddenPolicy;
+      const obstacle = obstacleOf(queue, count.consumers);
       if (left !== undefined) survey.left.push(`${label}: ${countOf(count.ready, 'message')}: ${left}`);
       else if (obstacle !== null) survey.pending.push(`${label}: ${countOf(count.ready, 'message')}: ${obstacle}`);
       else survey.waiting.set(queue, count.ready);

@@ -17,10 +17,11 @@ export interface QueueRow {
   readonly certainDefinition?: Settings;
   readonly messages?: number;
   readonly messages_ready?: number;
+  readonly messages_unacknowledged?: number;
 }
 
 export const queueColumns =
-  'name,vhost,type,exclusive,auto_delete,arguments,policy,operator_policy,effective_policy_definition,messages,messages_ready';
+  'name,vhost,type,exclusive,auto_delete,arguments,policy,operator_policy,effective_policy_definition,messages,messages_ready,messages_unacknowledged';
 
 /** The limit of RabbitMQ 4 for quorum queues that name none. Other brokers are treated alike. */
 const defaultDeliveryLimit = 20;
@@ -60,6 +61,9 @@ export const dropsWithoutConsumers = (queue: QueueRow): boolean =>
 /** Whether the queue can lose messages that come faster than its consumers take them. */
 export const dropsBursts = (queue: QueueRow): boolean =>
   lengthSettings.some((one) => has(queue, one)) || hasTimeToLive(queue);
+
+/** Whether the queue loses messages that wait too long for their move. */
+export const isUrgent = (queue: QueueRow): boolean => dropsBursts(queue) && !hasDeadLetters(queue);
 
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
@@ -104,6 +108,15 @@ export function deliveryLimitOf(queue: QueueRow): number {
 
 /** Returns after how many milliseconds without use the queue deletes itself. Infinite: never. */
 export const expiryOf = (queue: QueueRow): number => Math.min(...valuesOf(queue, 'expires').map(Number));
+
+/** Returns why no message may be taken from the queue now, or null. */
+export function obstacleOf(queue: QueueRow, consumers: number): string | null {
+  if (consumers > 0) return 'it has consumers there: its messages move when the last one has gone';
+  // A cancelled consumer may still return older messages. A quorum queue counts it as a consumer until then, and the list has late numbers for that type.
+  if (queue.type !== 'quorum' && (queue.messages_unacknowledged ?? 0) > 0)
+    return 'a client there holds older messages: these move when it has settled them';
+  return isPolicyKnown(queue) ? null : 'the management API does not show its policy';
+}
 
 /** Returns how many failures the migration may cause for one message. The rest of the limit is for failures that the message had before. */
 export const triesMaxOf = (limit: number): number => Math.ceil(limit / 2);

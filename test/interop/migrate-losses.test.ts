@@ -419,10 +419,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { channel, fill, migrate, countThere, textsHere } = await prepare('order', context);
     const kinds = Object.entries({ classic: {}, quorum: quorum() });
     await channel.prefetch(1);
-    const held: Message[] = [];
     for (const [queue, options] of kinds) {
       await fill(queue, options, numbers(10));
-      await channel.consume(queue, (message) => held.push(message!), { consumerTag: queue });
+      await channel.consume(queue, () => {}, { consumerTag: queue });
     }
     const out = context.expect.stringContaining("left there: 'classic' in 'order': 9 messages: it has consumers there");
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
@@ -430,9 +429,12 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect([queue, await countThere(queue)]).toEqual([queue, 9]);
       await channel.cancel(queue);
     }
-    for (const message of held) channel.ack(message);
+    // A cancelled consumer still holds its messages, and may return them.
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1 });
+    for (const [queue] of kinds) context.expect([queue, await countThere(queue)]).toEqual([queue, 9]);
+    channel.nackAll();
     context.expect(await migrate().ended).toMatchObject({ code: 0 });
-    for (const [queue] of kinds) context.expect(await textsHere(queue)).toEqual(numbers(10).slice(1));
+    for (const [queue] of kinds) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(10)]);
   });
 
   test.concurrent.for([
@@ -452,14 +454,34 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
   });
 
   test.concurrent('neither reads nor copies the auto-delete queue of a subscriber', async (context) => {
-    const { channel, http, fill, migrate, countThere } = await prepare('subscriber', context);
+    const { channel, link, http, fill, migrate, countThere } = await prepare('subscriber', context);
     await fill('own', { autoDelete: true }, numbers(10));
     await channel.bindQueue('own', 'amq.fanout', '');
     await channel.prefetch(1);
     await channel.consume('own', () => {});
     const { code, out } = await migrate(...shortTimeout).ended;
     context.expect([code, await countThere('own'), out.match(/left there/g)?.length]).toEqual([1, 9, 1]);
+    // Without a count it may have a subscriber too.
+    await link.stop();
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1 });
     context.expect((await askApi(http, 'GET', 'queues/subscriber/own')).status).toBe(404);
+  });
+
+  test.concurrent('empties a queue with a time to live again and again while long backlogs move', async (context) => {
+    const { link, fill, migrate, countThere } = await prepare('backlog', context);
+    const backlogs = numbers(4);
+    for (const queue of backlogs) await fill(queue, {}, new Array(400).fill(Buffer.alloc(5_000)));
+    const limited = { messageTtl: 600_000 };
+    await fill('work', limited, []);
+    // A backlog takes 100 seconds.
+    link.addToxic(toxicOf('bandwidth', { rate: 20 }));
+    migrate();
+    await until(async () => (await countThere('0')) < 400, 60_000);
+    for (const body of ['a', 'b']) {
+      await fill('work', limited, [body]);
+      await until(async () => (await countThere('work')) === 0, 25_000);
+    }
+    for (const queue of backlogs) context.expect(await countThere(queue)).toBeGreaterThan(0);
   });
 
   test.concurrent('says when moved messages expire, or want a reply', async (context) => {

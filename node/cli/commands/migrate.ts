@@ -194,7 +194,7 @@ class Migration {
     const timer = setInterval(() => this.#tell(survey, null), progressMilliseconds);
     const checkLimits = createLimitCheck(this.#here, this.#there, this.#target, this.#noteOnce);
     const problems = await this.#moves
-      .move([...survey.waiting.keys()], checkLimits)
+      .move([...survey.waiting.keys()], survey.hasUrgent, checkLimits)
       .finally(() => clearInterval(timer));
     if (problems.size > 0) this.#unsureAt = performance.now();
     for (const [queue, problem] of problems) this.#noteOnce(`${labelOf(queue)}: ${problem}`);
@@ -244,14 +244,13 @@ class Migration {
     return importing;
   }
 
-  /** Returns the definitions there, without the auto-delete queues of subscribers: a copy that gets no consumer would collect messages for ever. */
+  /** Returns the definitions there, without the auto-delete queues that may have a subscriber: a copy that gets no consumer would collect messages for ever. */
   async #readThere(): Promise<Definitions> {
     const there = await readDefinitions(this.#there);
     const queues = (missingDefinitions(there, {}, this.#call.given.text('vhost')).queues ?? []) as QueueRow[];
-    const { counts } = await this.#moves.count(queues.filter((queue) => queue.auto_delete));
-    // A count that was stopped found fewer subscribers than there are.
-    this.#options.stopping.throwIfAborted();
-    return without(there, { queues: [...counts].flatMap(([queue, { consumers }]) => (consumers > 0 ? [queue] : [])) });
+    const brief = queues.filter((queue) => queue.auto_delete);
+    const { counts } = await this.#moves.count(brief);
+    return without(there, { queues: brief.filter((queue) => counts.get(queue)?.consumers !== 0) });
   }
 
   /** Returns RabbitMQ's clients in the wanted virtual hosts, without this command. */
