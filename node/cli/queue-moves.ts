@@ -18,12 +18,13 @@ import {
 import { hasMark, type Mark, moveQueue, type Store } from '../migration/mover.ts';
 import {
   deliveryLimitOf,
+  dropsBursts,
   hasDeadLetters,
-  isUrgent,
   labelOf,
   type QueueRow,
   triesMaxOf,
 } from '../migration/queue-rules.ts';
+import { Turns } from '../migration/turns.ts';
 import { countOf } from './format.ts';
 import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
 
@@ -36,7 +37,7 @@ const blockedMax = 32;
 /** What the first moved message with a mark means for the operator. */
 const markNotes: ReadonlyMap<Mark, string> = new Map([
   ['reply_to', 'want a reply, which cannot reach a caller there: keep a server there until its callers have moved'],
-  ['expiration', 'have an expiration, and expire here unless a consumer takes them in time'],
+  ['expiration', 'have an expiration, and expire there or here unless a consumer takes them in time'],
 ]);
 
 export interface MoveOptions {
@@ -56,6 +57,10 @@ export type LimitCheck = (queue: QueueRow, source: AmqpSource, hasExpirations: b
 /** Why queues could not be counted or moved. */
 export type Problems = ReadonlyMap<QueueRow, string>;
 
+/** A worker needs a new connection for each change of the virtual host. */
+const byVhost = (queues: readonly QueueRow[]) =>
+  queues.toSorted((a, b) => (a.vhost < b.vhost ? -1 : a.vhost > b.vhost ? 1 : 0));
+
 export class QueueMoves {
   /** The name of this command's connections in the other broker's list. */
   readonly name = `warren migrate ${randomUUID()}`;
@@ -70,6 +75,7 @@ export class QueueMoves {
   readonly #options: MoveOptions;
   /** By the queue's label. */
   readonly #marks = new Map<string, Set<Mark>>();
+  readonly #turns = new Turns();
   #moved = 0;
 
   constructor(options: MoveOptions) {
@@ -81,10 +87,18 @@ export class QueueMoves {
     return this.#moved;
   }
 
+  /** Whether the queue loses messages that wait too long for their move. */
+  readonly isUrgent = (queue: QueueRow): boolean =>
+    (dropsBursts(queue) || this.#canExpire(queue)) && !hasDeadLetters(queue);
+
+  #canExpire(queue: QueueRow): boolean {
+    return this.#marks.get(labelOf(queue))?.has('expiration') === true;
+  }
+
   /** Asks each queue for its count. */
   async count(queues: readonly QueueRow[]): Promise<{ counts: ReadonlyMap<QueueRow, QueueCount>; problems: Problems }> {
     const counts = new Map<QueueRow, QueueCount>();
-    const problems = await this.#each(queues, 1, this.#options.stopping, async (source, queue) => {
+    const problems = await this.#each(byVhost(queues), 1, this.#options.stopping, async (source, queue) => {
       counts.set(queue, await source.count(queue.name));
       return false;
     });
@@ -102,15 +116,15 @@ export class QueueMoves {
         endAt = Math.min(endAt, performance.now() + moveMillisecondsMax.urgent);
       return stopping.aborted || performance.now() > endAt;
     };
-    return this.#each(queues, workers, aborting, async (source, queue) => {
+    return this.#each(this.#turns.begin(byVhost(queues), this.isUrgent), workers, aborting, async (source, queue) => {
       if (isStopped()) return false;
+      this.#turns.take(queue);
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
       await target.store(queue, Buffer.alloc(0));
-      const canExpire = () => this.#marks.get(labelOf(queue))?.has('expiration') === true;
-      const hadExpirations = canExpire();
+      const hadExpirations = this.#canExpire(queue);
       await checkLimits(queue, source, hadExpirations);
       // The first expiration calls for another look at the dead letters.
-      const isCheckStale = () => hasDeadLetters(queue) && canExpire() !== hadExpirations;
+      const isCheckStale = () => hasDeadLetters(queue) && this.#canExpire(queue) !== hadExpirations;
       return this.#moveUntilBlocked(source, queue, () => isStopped() || isCheckStale());
     });
   }
@@ -168,7 +182,7 @@ export class QueueMoves {
     if (isLimited) await target.writeTries(queue, failedTries);
   }
 
-  /** Runs through the queues, urgent ones first, with one connection for each worker and virtual host. `signal` destroys the connections. `run` resolves with true if it keeps its connection. */
+  /** Runs through the queues in order, with one connection for each worker. `signal` destroys the connections. `run` resolves with true if it keeps its connection. */
   async #each(
     queues: readonly QueueRow[],
     count: number,
@@ -177,8 +191,7 @@ export class QueueMoves {
   ): Promise<Problems> {
     const { address, stopping } = this.#options;
     const problems = new Map<QueueRow, string>();
-    const sorted = [...queues].sort((a, b) => (a.vhost < b.vhost ? -1 : a.vhost > b.vhost ? 1 : 0));
-    const waiting = [...sorted.filter(isUrgent), ...sorted.filter((queue) => !isUrgent(queue))];
+    const waiting = [...queues];
     const work = async () => {
       // A connection that could not be opened fails all queues of its virtual host, so that each does not wait for the timeout.
       let opening: Promise<AmqpSource> | null = null;

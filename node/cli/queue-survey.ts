@@ -4,7 +4,7 @@
 // seconds late. Invariant: a queue is empty only if both say so.
 
 import { type PolicyRow, withPolicies } from '../migration/policies.ts';
-import { isUrgent, labelOf, obstacleOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
+import { labelOf, obstacleOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Api, pathOf } from './api.ts';
 import { countOf } from './format.ts';
 import type { QueueMoves } from './queue-moves.ts';
@@ -54,7 +54,7 @@ export async function surveyQueues(
     } else if (messages === undefined) survey.pending.push(`${labelOf(row)}: ${uncounted}`);
     else survey.pending.push(`${labelOf(row)}: only its own client can read the messages of an exclusive queue`);
   }
-  survey.hasUrgent = queues.some(isUrgent);
+  survey.hasUrgent = queues.some(moves.isUrgent);
   // With many queues it is faster to ask the others only when these have nothing to move.
   await countQueues(survey, moves, queues.filter(isListedWithMessages), staleSince);
   const others = queues.filter((queue) => !isListedWithMessages(queue));

@@ -26,7 +26,7 @@ export type Mark = 'expiration' | 'reply_to';
 /** Resolves when the cluster has stored these messages. `body`: their encoding. */
 export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<void>;
 
-/** Moves messages until the queue has none to give or has a consumer, or `isStopped` returns true. */
+/** Moves as many messages as the queue has now, so that a steady publisher cannot prolong its turn. Ends sooner if it gets a consumer, or `isStopped` returns true. */
 export async function moveQueue(
   source: AmqpSource,
   queue: QueueRow,
@@ -36,17 +36,19 @@ export async function moveQueue(
   let count = await source.count(queue.name);
   // A consumer gets no answer for "empty", so it is used only while the counted messages are sure to come.
   let isCountExact = true;
-  for (let window = 1; count.consumers === 0 && count.ready > 0 && !isStopped(); count = await recount(source, queue)) {
+  for (let window = 1, left = count.ready; count.consumers === 0 && count.ready > 0 && !isStopped(); ) {
     const wanted = Math.min(window, count.ready);
     const startedAt = performance.now();
     if (needsConsumer(queue) || (allowsConsumer(queue) && isCountExact && wanted > 1))
       await source.consume(queue.name, wanted);
     else source.get(queue.name, wanted);
     const messages = await moveWindow(source, store);
-    if (messages === 0) break;
+    left -= messages;
+    if (messages === 0 || left <= 0) break;
     isCountExact &&= messages === wanted;
     const isSlow = performance.now() - startedAt > windowMilliseconds;
     window = isSlow ? Math.ceil(messages / 2) : Math.min(2 * messages, windowMax);
+    count = await recount(source, queue);
   }
   await source.closeChannel();
 }

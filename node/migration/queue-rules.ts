@@ -62,9 +62,6 @@ export const dropsWithoutConsumers = (queue: QueueRow): boolean =>
 export const dropsBursts = (queue: QueueRow): boolean =>
   lengthSettings.some((one) => has(queue, one)) || hasTimeToLive(queue);
 
-/** Whether the queue loses messages that wait too long for their move. */
-export const isUrgent = (queue: QueueRow): boolean => dropsBursts(queue) && !hasDeadLetters(queue);
-
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
 

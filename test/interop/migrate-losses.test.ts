@@ -417,7 +417,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
 
   test.concurrent('takes nothing from a queue that has a consumer, so that it keeps its order', async (context) => {
     const { channel, fill, migrate, countThere, textsHere } = await prepare('order', context);
-    const kinds = Object.entries({ classic: {}, quorum: quorum() });
+    // Without a delivery limit RabbitMQ 3 returns a message to the end of a quorum queue.
+    const kinds = Object.entries({ classic: {}, quorum: quorum({ 'x-delivery-limit': 20 }) });
     await channel.prefetch(1);
     for (const [queue, options] of kinds) {
       await fill(queue, options, numbers(10));
@@ -482,6 +483,20 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       await until(async () => (await countThere('work')) === 0, 25_000);
     }
     for (const queue of backlogs) context.expect(await countThere(queue)).toBeGreaterThan(0);
+  });
+
+  test.concurrent('gives every queue its turn while others never run empty', async (context) => {
+    const { channel, link, http, fill, migrate } = await prepare('turns', context);
+    const queues = numbers(6);
+    for (const queue of queues) await fill(queue, { messageTtl: 600_000 }, ['a']);
+    // Further messages arrive during each round trip.
+    link.addToxic(toxicOf('latency', { latency: 60, jitter: 0 }));
+    const publish = setInterval(() => queues.map((queue) => channel.sendToQueue(queue, Buffer.from('b'))), 20);
+    context.onTestFinished(() => clearInterval(publish));
+    migrate();
+    const hasMoved = async (queue: string) =>
+      Number((await askApi(http, 'GET', `queues/turns/${queue}`)).value.messages) > 0;
+    await until(async () => (await Promise.all(queues.map(hasMoved))).every(Boolean), 45_000);
   });
 
   test.concurrent('says when moved messages expire, or want a reply', async (context) => {

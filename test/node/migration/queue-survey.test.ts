@@ -20,7 +20,7 @@ it('a survey without statistics finds the policy of a queue, and names a stream 
     counts: new Map(queues.map((queue) => [queue, { ready: 1, consumers: 0 }])),
     problems: new Map(),
   });
-  const moves = { count, left: new Map(), blocked: new Map() };
+  const moves = { count, left: new Map(), blocked: new Map(), isUrgent: () => false };
   const { waiting, pending, streams } = await surveyQueues(there as Api, moves as unknown as QueueMoves, undefined, 0);
   expect([...waiting.keys()]).toMatchObject([{ name: 'jobs', effective_policy_definition: { 'max-length': 5 } }]);
   expect([pending, streams]).toEqual([[], ["stream 'log' in '/': the management API does not count its records"]]);
