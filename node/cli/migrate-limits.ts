@@ -10,8 +10,8 @@ import {
   deliveryLimitOf,
   dropsBursts,
   dropsWithoutConsumers,
-  expiryOf,
   hasDeadLetters,
+  hasExpiry,
   hasTimeToLive,
   labelOf,
   type QueueRow,
@@ -49,7 +49,7 @@ export function createLimitCheck(
       }
       const difference = await compareReached(there, reached, routes, owns);
       if (difference !== null) return `this cluster could drop its dead letters if they reach ${difference}`;
-      for (const queue of reached.queues) if (Number.isFinite(expiryOf(queue))) await target.keepAlive(queue);
+      for (const queue of reached.queues) if (hasExpiry(queue)) await target.keepAlive(queue);
       for (const { name } of canExpire ? reached.queues : []) {
         const own = owns.queues.get(name);
         if (own !== undefined && name !== start.name && dropsBursts(own))

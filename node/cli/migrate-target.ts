@@ -4,7 +4,7 @@
 
 import { createHash, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expiryOf, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
+import { expiryOf, hasExpiry, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from './api.ts';
 import { isTransient, transientStatus } from './errors.ts';
 
@@ -13,7 +13,7 @@ const storeMilliseconds = 60_000;
 /** A batch gets more time for its size, as for a link of 10 kB/s. */
 const storeBytesPerMillisecond = 10;
 /** A queue with `expires` is used this often within that time, and at least once a minute. */
-const usesPerExpiry = 4;
+export const usesPerExpiry = 4;
 const useMillisecondsMax = 60_000;
 const created = 201;
 const notFound = 404;
@@ -60,7 +60,10 @@ export class MigrateTarget {
       await this.#importMissing();
       if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
     }
-    if (body.length > 0) this.#filled.set(labelOf(queue), queue.vhost);
+    if (body.length === 0) return;
+    this.#filled.set(labelOf(queue), queue.vhost);
+    // The time to live of these messages begins now, and a delay queue must outlast it.
+    if (this.#keptAlive.has(labelOf(queue))) await this.#use(queue);
   }
 
   /**
@@ -76,7 +79,7 @@ export class MigrateTarget {
       if (!moved.has(label) || row.messages === 0) continue;
       // A queue that is not counted yet may be empty.
       if (row.messages !== undefined) this.#filled.set(label, row.vhost);
-      if (Number.isFinite(expiryOf(row))) await this.keepAlive(row);
+      if (hasExpiry(row)) await this.keepAlive(row);
     }
     for (const label of missing) this.deleted.add(label);
   }

@@ -19,14 +19,17 @@ import { hasMark, type Mark, moveQueue, type Store } from '../migration/mover.ts
 import {
   deliveryLimitOf,
   dropsBursts,
+  expiryOf,
   hasDeadLetters,
+  hasExpiry,
   labelOf,
+  needsRequests,
   type QueueRow,
   triesMaxOf,
 } from '../migration/queue-rules.ts';
 import { Turns } from '../migration/turns.ts';
 import { countOf } from './format.ts';
-import { type MigrateTarget, type OnFull, QueueLeft } from './migrate-target.ts';
+import { type MigrateTarget, type OnFull, QueueLeft, usesPerExpiry } from './migrate-target.ts';
 
 /** Queues that are moved at the same time. */
 const workers = 4;
@@ -89,7 +92,11 @@ export class QueueMoves {
 
   /** Whether the queue loses messages that wait too long for their move. */
   readonly isUrgent = (queue: QueueRow): boolean =>
-    (dropsBursts(queue) || this.#canExpire(queue)) && !hasDeadLetters(queue);
+    hasExpiry(queue) || ((dropsBursts(queue) || this.#canExpire(queue)) && !hasDeadLetters(queue));
+
+  /** Whether an empty queue needs a turn now, so that it does not expire there. */
+  readonly needsTurn = (queue: QueueRow): boolean =>
+    needsRequests(queue) && performance.now() - this.#turns.lastOf(queue) > expiryOf(queue) / usesPerExpiry;
 
   #canExpire(queue: QueueRow): boolean {
     return this.#marks.get(labelOf(queue))?.has('expiration') === true;
@@ -118,7 +125,7 @@ export class QueueMoves {
     };
     return this.#each(this.#turns.begin(byVhost(queues), this.isUrgent), workers, aborting, async (source, queue) => {
       if (isStopped()) return false;
-      this.#turns.take(queue);
+      this.#turns.take(queue, performance.now());
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
       await target.store(queue, Buffer.alloc(0));
       const hadExpirations = this.#canExpire(queue);

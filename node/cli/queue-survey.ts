@@ -4,7 +4,7 @@
 // seconds late. Invariant: a queue is empty only if both say so.
 
 import { type PolicyRow, withPolicies } from '../migration/policies.ts';
-import { labelOf, obstacleOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
+import { hasExpiry, labelOf, obstacleOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Api, pathOf } from './api.ts';
 import { countOf } from './format.ts';
 import type { QueueMoves } from './queue-moves.ts';
@@ -24,6 +24,10 @@ export interface Survey {
   ready: number;
   /** Some queue, even an empty one, loses messages that wait too long. */
   hasUrgent: boolean;
+  /** Queues without consumers and without ready messages. */
+  readonly unused: QueueRow[];
+  /** The listed messages of the queues that only their `expires` deletes, by the queue's label. */
+  readonly expiring: Map<string, number>;
 }
 
 /** `staleSince`: the list may still count ready messages that were moved after this time. Infinite: all that it counts must be gone. */
@@ -41,6 +45,8 @@ export async function surveyQueues(
     idle: [],
     ready: 0,
     hasUrgent: false,
+    unused: [],
+    expiring: new Map(),
   };
   const queues: QueueRow[] = [];
   for (const row of await listQueues(there, vhost)) {
@@ -55,9 +61,11 @@ export async function surveyQueues(
     else survey.pending.push(`${labelOf(row)}: only its own client can read the messages of an exclusive queue`);
   }
   survey.hasUrgent = queues.some(moves.isUrgent);
+  for (const queue of queues)
+    if (hasExpiry(queue) && !queue.auto_delete) survey.expiring.set(labelOf(queue), queue.messages ?? 0);
   // With many queues it is faster to ask the others only when these have nothing to move.
-  await countQueues(survey, moves, queues.filter(isListedWithMessages), staleSince);
-  const others = queues.filter((queue) => !isListedWithMessages(queue));
+  await countQueues(survey, moves, queues.filter(isAlwaysCounted), staleSince);
+  const others = queues.filter((queue) => !isAlwaysCounted(queue));
   if (survey.waiting.size === 0) await countQueues(survey, moves, others, staleSince);
   return survey;
 }
@@ -80,7 +88,8 @@ export async function surveyExchanges(
 
 const uncounted = 'the management API has no count for it: check that the queue is running';
 
-const isListedWithMessages = ({ messages = 0 }: QueueRow): boolean => messages > 0;
+/** A queue with `expires` would delete itself without that. */
+const isAlwaysCounted = (queue: QueueRow): boolean => (queue.messages ?? 0) > 0 || hasExpiry(queue);
 
 async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly QueueRow[], staleSince: number) {
   const { counts, problems } = await moves.count(queues);
@@ -90,6 +99,7 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
     const { messages, messages_ready: listedReady = 0 } = queue;
     survey.ready += count.ready;
     const blocked = moves.blocked.get(label);
+    if (blocked === undefined && count.ready + count.consumers === 0) survey.unused.push(queue);
     if (blocked !== undefined) survey.pending.push(`${label}: ${blocked.reason}`);
     else if (count.ready > 0) {
       const left = moves.left.get(label);

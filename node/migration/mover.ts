@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeMoved } from '../message/moved.ts';
 import { PropertyScan, withoutExpiration } from '../message/properties.ts';
 import type { AmqpSource, Delivery, QueueCount } from './amqp-source.ts';
-import { allowsConsumer, needsConsumer, type QueueRow } from './queue-rules.ts';
+import { allowsConsumer, needsConsumer, needsRequests, type QueueRow } from './queue-rules.ts';
 
 /** The most messages in flight. */
 const windowMax = 1_000;
@@ -34,6 +34,7 @@ export async function moveQueue(
   isStopped: () => boolean,
 ): Promise<void> {
   let count = await source.count(queue.name);
+  if (needsRequests(queue)) count = { ...count, ready: Math.max(1, count.ready) };
   // A consumer gets no answer for "empty", so it is used only while the counted messages are sure to come.
   let isCountExact = true;
   for (let window = 1, left = count.ready; count.consumers === 0 && count.ready > 0 && !isStopped(); ) {

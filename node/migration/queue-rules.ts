@@ -106,6 +106,11 @@ export function deliveryLimitOf(queue: QueueRow): number {
 /** Returns after how many milliseconds without use the queue deletes itself. Infinite: never. */
 export const expiryOf = (queue: QueueRow): number => Math.min(...valuesOf(queue, 'expires').map(Number));
 
+export const hasExpiry = (queue: QueueRow): boolean => Number.isFinite(expiryOf(queue));
+
+/** A count keeps a classic queue from expiring. A quorum queue needs a request for a message, also while it is empty. */
+export const needsRequests = (queue: QueueRow): boolean => queue.type === 'quorum' && hasExpiry(queue);
+
 /** Returns why no message may be taken from the queue now, or null. */
 export function obstacleOf(queue: QueueRow, consumers: number): string | null {
   if (consumers > 0) return 'it has consumers there: its messages move when the last one has gone';

@@ -565,6 +565,54 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
   });
 
+  test.concurrent('keeps empty queues from expiring there, also beside a busy one', async (context) => {
+    const { channel, http, fill } = await prepare('alive', context);
+    await fill('busy', {}, ['a']);
+    const publish = setInterval(() => channel.sendToQueue('busy', Buffer.from('b')), 20);
+    context.onTestFinished(() => clearInterval(publish));
+    const command = startMigrate(rabbit(), http, ['--vhost', 'alive', '--timeout', '12']);
+    context.onTestFinished(() => void command.kill('SIGKILL'));
+    await until(() => /[1-9]\d* messages? moved/.test(command.out()), 60_000);
+    const expires = { 'x-expires': 24_000 };
+    await fill('classic', { arguments: expires }, []);
+    await fill('quorum', quorum(expires), []);
+    await fill('single', quorum({ ...expires, 'x-single-active-consumer': true }), []);
+    await sleep(32_000);
+    const rows = Object.values((await askApi(rabbit(), 'GET', 'queues/alive')).value) as { name: string }[];
+    context.expect(rows.map(({ name }) => name).sort()).toEqual(['busy', 'classic', 'quorum', 'single']);
+  });
+
+  test.concurrent('ends with 1 if a queue that expires is gone there with its messages', async (context) => {
+    const { channel, fill, migrate } = await prepare('vanished', context);
+    await fill('jobs', { expires: 600_000 }, numbers(5));
+    await channel.prefetch(1);
+    await channel.consume('jobs', () => {});
+    const command = migrate('--timeout', '120');
+    await until(() => command.out().includes('it has consumers there'), 60_000);
+    await channel.deleteQueue('jobs');
+    const errors = context.expect.stringContaining("not done: expired or deleted there with messages: 'jobs'");
+    context.expect(await command.ended).toMatchObject({ code: 1, errors });
+  });
+
+  test.concurrent('lets a moved delay queue last until its newest messages are due', async (context) => {
+    const { channel, http, fill, migrate, urlHere } = await prepare('due', context);
+    const delay = { messageTtl: 20_000, expires: 22_000, deadLetterExchange: '', deadLetterRoutingKey: 'work' };
+    await fill('work', {}, []);
+    await fill('held', {}, ['a']);
+    // The command runs until it is stopped.
+    await channel.get('held');
+    await fill('delay', delay, ['a']);
+    const command = migrate('--timeout', '120');
+    await until(() => command.errors().includes('expires here'), 60_000);
+    // Less than the time between two regular uses of the queue.
+    await sleep(3_000);
+    await fill('delay', delay, ['b']);
+    await until(() => command.out().includes('2 messages moved'), 60_000);
+    command.kill('SIGKILL');
+    await until(async () => (await askApi(http, 'GET', 'queues/due/delay')).status === 404, 60_000);
+    context.expect((await drain(urlHere, 'work')).map(String)).toEqual(['a', 'b']);
+  });
+
   test.concurrent('watches the queues that an earlier run has filled', async (context) => {
     const { channel, http, fill, migrate } = await prepare('restart', context);
     await fill('brief', { expires: 600_000 }, ['a']);

@@ -105,6 +105,10 @@ class Migration {
   #unsureAt = 0;
   /** The number of moved messages at the end of the last round. */
   #movedBefore = 0;
+  /** `Survey.expiring` of the last round. */
+  #expiring: ReadonlyMap<string, number> = new Map();
+  /** The labels of those that went with messages. */
+  readonly #expired = new Set<string>();
   #told = '';
   #toldAt = 0;
 
@@ -167,6 +171,7 @@ class Migration {
     const delayed = await surveyExchanges(this.#there, (this.#imported.exchanges ?? []) as QueueRow[], vhost);
     const survey = await surveyQueues(this.#there, this.#moves, vhost, staleSince);
     survey.pending.push(...delayed);
+    this.#noticeExpired(survey);
     const clients = await this.#clients();
     // A count that was stopped found fewer messages than there are.
     stopping.throwIfAborted();
@@ -189,12 +194,21 @@ class Migration {
     return isEnd;
   }
 
+  #noticeExpired({ expiring }: Survey): void {
+    for (const [label, messages] of this.#expiring) {
+      if (expiring.has(label)) continue;
+      this.#noteOnce(`${label} has expired or was deleted there: what is published for it there is dropped`);
+      if (messages > 0) this.#expired.add(label);
+    }
+    this.#expiring = expiring;
+  }
+
   /** Returns a line for each queue that had messages to move: it is not known to be empty before its next count. */
   async #move(survey: Survey): Promise<readonly string[]> {
     const timer = setInterval(() => this.#tell(survey, null), progressMilliseconds);
     const checkLimits = createLimitCheck(this.#here, this.#there, this.#target, this.#noteOnce);
     const problems = await this.#moves
-      .move([...survey.waiting.keys()], survey.hasUrgent, checkLimits)
+      .move([...survey.waiting.keys(), ...survey.unused.filter(this.#moves.needsTurn)], survey.hasUrgent, checkLimits)
       .finally(() => clearInterval(timer));
     if (problems.size > 0) this.#unsureAt = performance.now();
     for (const [queue, problem] of problems) this.#noteOnce(`${labelOf(queue)}: ${problem}`);
@@ -307,6 +321,7 @@ class Migration {
     const deleted = [...this.#target.deleted];
     const reasons = [
       deleted.length > 0 && `deleted here after messages were moved: ${deleted.join(', ')}`,
+      this.#expired.size > 0 && `expired or deleted there with messages: ${[...this.#expired].join(', ')}`,
       left.length + pending.length > 0 && `${countOf(left.length + pending.length, 'queue')} may still have messages`,
       streams.length > 0 &&
         !given.has('leave-streams') &&

@@ -9,7 +9,7 @@ function firstsOf(names: string, rounds: number): string {
   const queues = [...names].map((name) => ({ vhost: '/', name }));
   return Array.from({ length: rounds }, () => {
     const [first] = turns.begin(queues, ({ name }) => name === name.toUpperCase());
-    turns.take(first!);
+    turns.take(first!, 0);
     return first!.name;
   }).join('');
 }
