@@ -67,8 +67,8 @@ export class MigrateTarget {
   }
 
   /**
-   * Updates `deleted`, and watches and keeps alive those of the other broker's queues that have messages here: an earlier run may have moved them. Call it
-   * before each import, which could make a deleted queue again.
+   * Updates `deleted`, keeps the copies of the other broker's queues alive, and watches those that have messages: an earlier run may have moved them. Call it
+   * before each import, which could make a deleted queue again, and after one that made queues.
    */
   async watchQueues(there: readonly QueueRow[]): Promise<void> {
     const missing = new Set(this.#filled.keys());
@@ -76,9 +76,10 @@ export class MigrateTarget {
     for (const row of await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: queueColumns })) {
       const label = labelOf(row);
       missing.delete(label);
-      if (!moved.has(label) || row.messages === 0) continue;
+      if (!moved.has(label)) continue;
       // A queue that is not counted yet may be empty.
-      if (row.messages !== undefined) this.#filled.set(label, row.vhost);
+      if ((row.messages ?? 0) > 0) this.#filled.set(label, row.vhost);
+      // Also an empty one: it would take its bindings with it before its consumer has moved.
       if (hasExpiry(row)) await this.keepAlive(row);
     }
     for (const label of missing) this.deleted.add(label);

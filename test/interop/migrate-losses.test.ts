@@ -565,7 +565,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
   });
 
-  test.concurrent('keeps empty queues from expiring there, also beside a busy one', async (context) => {
+  test.concurrent('keeps empty queues from expiring on both brokers, also beside a busy one', async (context) => {
     const { channel, http, fill } = await prepare('alive', context);
     await fill('busy', {}, ['a']);
     const publish = setInterval(() => channel.sendToQueue('busy', Buffer.from('b')), 20);
@@ -577,9 +577,12 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('classic', { arguments: expires }, []);
     await fill('quorum', quorum(expires), []);
     await fill('single', quorum({ ...expires, 'x-single-active-consumer': true }), []);
+    await until(async () => (await askApi(http, 'GET', 'queues/alive/single')).status === 200, 60_000);
     await sleep(32_000);
-    const rows = Object.values((await askApi(rabbit(), 'GET', 'queues/alive')).value) as { name: string }[];
-    context.expect(rows.map(({ name }) => name).sort()).toEqual(['busy', 'classic', 'quorum', 'single']);
+    for (const at of [rabbit(), http]) {
+      const rows = Object.values((await askApi(at, 'GET', 'queues/alive')).value) as { name: string }[];
+      context.expect(rows.map(({ name }) => name).sort(), at).toEqual(['busy', 'classic', 'quorum', 'single']);
+    }
   });
 
   test.concurrent('ends with 1 if a queue that expires is gone there with its messages', async (context) => {

@@ -62,7 +62,7 @@ describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
     command.kill('SIGINT');
     expect(await command.ended).toMatchObject({
       code: 1,
-      errors: expect.stringContaining('start the same command again'),
+      errors: expect.stringMatching(/ moved in this run\n.*start the same command again/),
     });
 
     const { code, out: said, errors } = await migrate('--once').ended;

@@ -132,8 +132,10 @@ class Migration {
     try {
       await this.#runRounds();
     } finally {
-      if (this.#options.stopping.aborted)
+      if (this.#options.stopping.aborted) {
         await Promise.all([...this.#moves.blocked.values()].map(({ ended }) => ended));
+        this.#call.printer.note(`${countOf(this.#moves.moved, 'message')} moved in this run`);
+      }
     }
   }
 
@@ -240,7 +242,8 @@ class Migration {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
       const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
-      await this.#target.watchQueues((missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[]);
+      const queues = (missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[];
+      await this.#target.watchQueues(queues);
       const missingBut = (known: Definitions) =>
         missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
       const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
@@ -249,6 +252,7 @@ class Migration {
         const taken = await importDefinitions(this.#here, '/api/definitions', safe, given.has('skip-unsupported'));
         if (isJson) printer.json(taken);
         else printImported(taken, printer);
+        await this.#target.watchQueues(queues);
       }
       this.#imported = there;
       this.#importedAt = performance.now();
