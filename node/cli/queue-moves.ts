@@ -1,6 +1,6 @@
 // Counts and moves the messages of many queues of another broker, a few queues at a time.
 //
-// State owned: the number of moved messages, when each queue last gave some, the marks of its messages, the moves that wait for room, and the queues that are left for good.
+// State owned: the number of moved messages, when each queue last gave some, the marks of its messages, its turns, the moves that wait for room, and the queues that are left for good.
 // Invariant: a queue that could not be counted or moved is returned with its problem, never as empty.
 //
 // A queue with a delivery limit counts a failure for each message in flight when a connection breaks, and drops the message at the limit. AMQP cannot avoid
@@ -96,7 +96,12 @@ export class QueueMoves {
 
   /** Whether an empty queue needs a turn now, so that it does not expire there. */
   readonly needsTurn = (queue: QueueRow): boolean =>
-    needsRequests(queue) && performance.now() - this.#turns.lastOf(queue) > expiryOf(queue) / usesPerExpiry;
+    needsRequests(queue) && !this.hadTurn(queue, performance.now() - expiryOf(queue) / usesPerExpiry);
+
+  /** Whether the queue had a turn after this time. */
+  hadTurn(queue: QueueRow, since: number): boolean {
+    return this.#turns.lastOf(queue) > since;
+  }
 
   #canExpire(queue: QueueRow): boolean {
     return this.#marks.get(labelOf(queue))?.has('expiration') === true;
@@ -113,7 +118,7 @@ export class QueueMoves {
   }
 
   /** Moves ready messages of these queues, for a limited time. `hasUrgent`: an urgent queue may get messages meanwhile. */
-  move(queues: readonly QueueRow[], hasUrgent: boolean, checkLimits: LimitCheck): Promise<Problems> {
+  async move(queues: readonly QueueRow[], hasUrgent: boolean, checkLimits: LimitCheck): Promise<Problems> {
     const { target, stopping, aborting } = this.#options;
     const movedBefore = this.#moved;
     let endAt = performance.now() + moveMillisecondsMax.usual;
@@ -123,7 +128,8 @@ export class QueueMoves {
         endAt = Math.min(endAt, performance.now() + moveMillisecondsMax.urgent);
       return stopping.aborted || performance.now() > endAt;
     };
-    return this.#each(this.#turns.begin(byVhost(queues), this.isUrgent), workers, aborting, async (source, queue) => {
+    const order = this.#turns.begin(byVhost(queues), this.isUrgent);
+    const problems = await this.#each(order, workers, aborting, async (source, queue) => {
       if (isStopped()) return false;
       this.#turns.take(queue, performance.now());
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
@@ -134,6 +140,9 @@ export class QueueMoves {
       const isCheckStale = () => hasDeadLetters(queue) && this.#canExpire(queue) !== hadExpirations;
       return this.#moveUntilBlocked(source, queue, () => isStopped() || isCheckStale());
     });
+    // A connection that could not be opened counts as a turn too.
+    for (const queue of problems.keys()) this.#turns.take(queue, performance.now());
+    return problems;
   }
 
   /** Resolves with true if the queue is full here. The move then keeps the connection, because returning its messages would count as a failure. */

@@ -111,6 +111,19 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);
   });
 
+  test.concurrent('gives up no queue before its turn, however long those before it take', {
+    timeout: 300_000,
+  }, async (context) => {
+    const { fill, migrate, textsHere } = await prepare('late', context);
+    // Each of these is asked for a message for ten seconds, so they fill three rounds.
+    const slow = quorum({ 'x-single-active-consumer': true, 'x-expires': 3_600_000 });
+    for (const queue of numbers(37)) await fill(queue, slow, []);
+    await fill('work', {}, ['a']);
+    const errors = context.expect.not.stringContaining('Warning');
+    context.expect(await migrate('--timeout', '60').ended).toMatchObject({ code: 0, errors });
+    context.expect(await textsHere('work')).toEqual(['a']);
+  });
+
   test.concurrent('moves nothing into a queue that has stricter limits here, until they are equal', async (context) => {
     const { fill, migrate, countThere, textsHere, http } = await prepare('stricter', context);
     const policy = (pattern: string, definition: object) => ({ pattern, 'apply-to': 'queues', definition });

@@ -4,6 +4,7 @@
 // Messages that have arrived are deleted from RabbitMQ, so the command can be stopped and started again at any time.
 // Invariant: it ends with 0 only after it found every queue empty and all definitions here. It names all that it leaves.
 
+import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../../exit-codes.ts';
 import type { SourceAddress } from '../../migration/amqp-source.ts';
@@ -50,6 +51,8 @@ export const migrate: Programs = {
     const here = await call.api();
     const { api: there, address } = await openOther(words[0]!, given, here);
     const [stopping, aborting] = [new AbortController(), new AbortController()];
+    // Each queue that is kept alive listens, and each connection.
+    setMaxListeners(0, aborting.signal);
     const abort = () => {
       aborting.abort();
       for (const api of [here, there]) api.close();
@@ -188,10 +191,12 @@ class Migration {
     this.#movedBefore = this.#moves.moved;
     const quietMilliseconds = startedAt - Math.max(this.#unsureAt, isOnce ? 0 : this.#activeAt);
     const idleMilliseconds = startedAt - this.#activeAt;
+    // A round can end before a queue's turn, which says nothing about that queue.
+    const wereTried = [...survey.waiting.keys()].every((queue) => this.#moves.hadTurn(queue, this.#activeAt));
     const isEnd =
       pending.length === 0
         ? quietMilliseconds >= ageMilliseconds
-        : idleMilliseconds >= Math.max(ageMilliseconds, address.timeoutMilliseconds);
+        : wereTried && idleMilliseconds >= Math.max(ageMilliseconds, address.timeoutMilliseconds);
     if (isEnd) await this.#finish(survey, pending, clients.length);
     return isEnd;
   }
