@@ -34,6 +34,9 @@ const contents: Readonly<Record<string, readonly string[]>> = {
   exchanges: ['type', 'durable', 'auto_delete', 'internal', 'arguments'],
 };
 
+/** Each broker has its own hash function for these types of exchanges. */
+const hashingTypes: readonly unknown[] = ['x-consistent-hash', 'x-modulus-hash'];
+
 /** Global parameters that describe one cluster. An import ignores them. */
 const ownParameters: readonly unknown[] = ['internal_cluster_id', 'cluster_name'];
 
@@ -76,6 +79,23 @@ export function differentDefinitions(
       return different.length === 0 ? [] : [`${section}, ${name}: this cluster has other ${different.join(', ')}`];
     });
   });
+}
+
+/** Describes what the operator must know before clients move. */
+export function warningsOf(there: Definitions, here: Definitions, vhost: string | undefined): readonly string[] {
+  const wanted = missingDefinitions(there, {}, vhost);
+  const hashing = itemsOf(wanted, 'exchanges').filter(({ type }) => hashingTypes.includes(type));
+  const known = byName(here, 'vhosts');
+  const vhosts = itemsOf(wanted, 'vhosts').filter((item) => known.has(nameOf('vhosts', item)));
+  return [
+    ...hashing.map(
+      (one) =>
+        `exchange '${one.name}' in '${one.vhost}' sends most keys to other queues here: to keep the order of a key, start its publishers here only when the moved messages are consumed`,
+    ),
+    ...differentDefinitions({ vhosts }, here, vhost, '').map(
+      (line) => `${line}: make it equal now, or clients that declare a queue without a type are refused here`,
+    ),
+  ];
 }
 
 const shown = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : `'${value}'`);

@@ -725,6 +725,19 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
+  test.concurrent('warns at its start of keys that change their queue, and of another default type', async (context) => {
+    const [there, here] = [other().nodes[0]!.http, cluster().nodes[0]!.http];
+    await askApi(there, 'PUT', 'vhosts/warned', { default_queue_type: 'quorum' });
+    await askApi(there, 'PUT', 'permissions/warned/guest', { configure: '.*', write: '.*', read: '.*' });
+    await askApi(there, 'PUT', 'exchanges/warned/spread', { type: 'x-consistent-hash', durable: true });
+    await askApi(here, 'PUT', 'vhosts/warned', {});
+    const command = startMigrate(there, here, ['--vhost', 'warned', '--statistics-age', '600']);
+    context.onTestFinished(() => void command.kill('SIGKILL'));
+    await until(() => command.out().includes('messages moved'), 60_000);
+    await context.expect.poll(command.errors).toMatch(/'spread' in 'warned' sends most keys to other queues here/);
+    await context.expect.poll(command.errors).toMatch(/'warned': this cluster has other default_queue_type/);
+  });
+
   // Every migration compares all users, so no other runs beside this one.
   test('names what is lost and left although its last import fails', async (context) => {
     const { channel, http, fill, migrate } = await prepare('refused', context);

@@ -13,6 +13,7 @@ import {
   differentDefinitions,
   hasItems,
   missingDefinitions,
+  warningsOf,
   without,
   withoutVanished,
 } from '../../migration/definitions.ts';
@@ -249,6 +250,7 @@ class Migration {
       const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
       const queues = (missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[];
       await this.#target.watchQueues(queues);
+      for (const warning of warningsOf(there, here, vhost)) this.#noteOnce(warning);
       const missingBut = (known: Definitions) =>
         missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
       const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
