@@ -68,6 +68,10 @@ export function createLimitCheck(
     const canExpire = hasExpirations || hasTimeToLive(queue);
     const route = hasDeadLetters(queue) ? await checkRoute({ start: queue, source, canExpire }) : null;
     if (route !== null) throw new Error(route);
+    if (canExpire && hasDeadLetters(queue))
+      note(
+        `${labelOf(queue)}: the dead letters of moved messages can arrive in another order than there, also before a backlog that is still moving`,
+      );
     if (deliveryLimitOf(own) < deliveryLimitOf(queue))
       note(
         `${labelOf(queue)} has a stricter delivery-limit here: a message goes after ${deliveryLimitOf(own)} failed deliveries`,

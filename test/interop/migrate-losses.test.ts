@@ -235,7 +235,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     for (const { consumerTag } of consumers) await channel.cancel(consumerTag);
     await channel.deleteQueue('own');
     await channel.bindQueue('short', 'amq.fanout', '');
-    const errors = context.expect.stringContaining("expire together, and 'short' in 'retry' may drop");
+    const errors = context.expect.stringMatching(
+      /^(?=.*expire together, and 'short' in 'retry' may drop)(?=.*'retry' in 'retry': the dead letters .* another order)/s,
+    );
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(5)]);
   });
