@@ -238,7 +238,7 @@ export class QueueMoves {
     if (error instanceof QueueLeft) this.left.set(labelOf(queue), error.message);
     const { message, code } = error as NodeJS.ErrnoException;
     const { user } = this.#options.address;
-    if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode))
+    if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode) && !message.includes('connection limit'))
       return `${message}. Over there: rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`;
     return `${message || code}${code === undefined ? '' : '. --from-amqp names another address for AMQP'}`;
   }

@@ -26,8 +26,8 @@ export interface Survey {
   hasUrgent: boolean;
   /** Queues without consumers and without ready messages. */
   readonly unused: QueueRow[];
-  /** The listed messages of the queues that only their `expires` deletes, by the queue's label. */
-  readonly expiring: Map<string, number>;
+  /** The listed queues, without streams and those that go with their consumers. */
+  readonly lasting: QueueRow[];
 }
 
 /** `staleSince`: the list may still count ready messages that were moved after this time. Infinite: all that it counts must be gone. */
@@ -46,7 +46,7 @@ export async function surveyQueues(
     ready: 0,
     hasUrgent: false,
     unused: [],
-    expiring: new Map(),
+    lasting: [],
   };
   const queues: QueueRow[] = [];
   for (const row of await listQueues(there, vhost)) {
@@ -61,8 +61,7 @@ export async function surveyQueues(
     else survey.pending.push(`${labelOf(row)}: only its own client can read the messages of an exclusive queue`);
   }
   survey.hasUrgent = queues.some(moves.isUrgent);
-  for (const queue of queues)
-    if (hasExpiry(queue) && !queue.auto_delete) survey.expiring.set(labelOf(queue), queue.messages ?? 0);
+  for (const queue of queues) if (!queue.auto_delete) survey.lasting.push(queue);
   // With many queues it is faster to ask the others only when these have nothing to move.
   await countQueues(survey, moves, queues.filter(isAlwaysCounted), staleSince);
   const others = queues.filter((queue) => !isAlwaysCounted(queue));

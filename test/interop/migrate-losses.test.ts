@@ -41,15 +41,16 @@ async function openHalfOpenLink(upstream: string, bytesMax: number) {
   return { listen: `127.0.0.1:${(server.address() as AddressInfo).port}`, stop };
 }
 
-/** Starts a proxy to an HTTP API that answers the second and third request for each of these paths with status 500. */
-async function openFailingApi(upstream: string, paths: readonly string[]) {
+/** Starts a proxy to an HTTP API that answers the second and third request for each of these paths with this status and an empty list. */
+async function openFailingApi(upstream: string, paths: readonly string[], status = 500) {
   const seen: string[] = [];
   const server = createHttpServer((question, answer) => {
     const { method, headers } = question;
     const url = new URL(question.url!, upstream);
     seen.push(url.pathname);
     const count = seen.filter((path) => path === url.pathname).length;
-    if (paths.includes(url.pathname) && [2, 3].includes(count)) return void answer.writeHead(500).end();
+    if (paths.includes(url.pathname) && [2, 3].includes(count))
+      return void answer.writeHead(status, { 'content-type': 'application/json' }).end('[]');
     const passed = request(url, { method, headers }, (got) => got.pipe(answer.writeHead(got.statusCode!, got.headers)));
     question.pipe(passed.on('error', () => answer.destroy()));
   });
@@ -346,6 +347,24 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const errors = context.expect.stringContaining('answers with status 500; it is asked again');
     context.expect(await startMigrate(api.url, http, flags).ended).toMatchObject({ code: 0, errors });
     context.expect(await textsHere('jobs')).toEqual(numbers(5));
+  });
+
+  test.concurrent('does not believe the empty list of a broker that is starting', async (context) => {
+    const { channel, http, flags, fill } = await prepare('starting', context);
+    await fill('jobs', { expires: 600_000 }, numbers(5));
+    await channel.prefetch(1);
+    await channel.consume('jobs', () => {});
+    const api = await openFailingApi(rabbit(), ['/api/queues/starting'], 200);
+    context.onTestFinished(api.stop);
+    const { code, out, errors } = await startMigrate(api.url, http, [
+      ...flags,
+      '--timeout',
+      '15',
+      '--statistics-age',
+      '10',
+    ]).ended;
+    context.expect(code).toBe(1);
+    context.expect(out + errors).not.toMatch(/all queues are empty|expired/);
   });
 
   test.concurrent('ends with 1 and names each queue that still has messages', async (context) => {

@@ -7,6 +7,7 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../../exit-codes.ts';
+import { Absences } from '../../migration/absences.ts';
 import type { SourceAddress } from '../../migration/amqp-source.ts';
 import {
   type Definitions,
@@ -17,7 +18,7 @@ import {
   without,
   withoutVanished,
 } from '../../migration/definitions.ts';
-import { labelOf, type QueueRow } from '../../migration/queue-rules.ts';
+import { hasExpiry, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, isTransient } from '../errors.ts';
@@ -109,9 +110,8 @@ class Migration {
   #unsureAt = 0;
   /** The number of moved messages at the end of the last round. */
   #movedBefore = 0;
-  /** `Survey.expiring` of the last round. */
-  #expiring: ReadonlyMap<string, number> = new Map();
-  /** The labels of those that went with messages. */
+  readonly #absences: Absences;
+  /** The labels of the queues with `expires` that are gone there, and had messages. */
   readonly #expired = new Set<string>();
   #told = '';
   #toldAt = 0;
@@ -121,6 +121,7 @@ class Migration {
     this.#here = here;
     this.#there = there;
     this.#options = options;
+    this.#absences = new Absences(options.ageMilliseconds);
     const note = this.#noteOnce;
     this.#target = new MigrateTarget(here, options.aborting, note, () => this.#import('needed'));
     const ignoresDeliveryLimits = call.given.has('ignore-delivery-limits');
@@ -176,8 +177,8 @@ class Migration {
     // Exchanges come first, because a message that becomes due moves from its exchange to a queue.
     const delayed = await surveyExchanges(this.#there, (this.#imported.exchanges ?? []) as QueueRow[], vhost);
     const survey = await surveyQueues(this.#there, this.#moves, vhost, staleSince);
-    survey.pending.push(...delayed);
-    this.#noticeExpired(survey);
+    const absent = this.#noticeAbsent(survey);
+    survey.pending.push(...delayed, ...absent);
     const clients = await this.#clients();
     // A count that was stopped found fewer messages than there are.
     stopping.throwIfAborted();
@@ -194,21 +195,25 @@ class Migration {
     const idleMilliseconds = startedAt - this.#activeAt;
     // A round can end before a queue's turn, which says nothing about that queue.
     const wereTried = [...survey.waiting.keys()].every((queue) => this.#moves.hadTurn(queue, this.#activeAt));
-    const isEnd =
+    const isDue =
       pending.length === 0
         ? quietMilliseconds >= ageMilliseconds
         : wereTried && idleMilliseconds >= Math.max(ageMilliseconds, address.timeoutMilliseconds);
+    const isEnd = isDue && absent.length === 0;
     if (isEnd) await this.#finish(survey, pending, clients.length);
     return isEnd;
   }
 
-  #noticeExpired({ expiring }: Survey): void {
-    for (const [label, messages] of this.#expiring) {
-      if (expiring.has(label)) continue;
-      this.#noteOnce(`${label} has expired or was deleted there: what is published for it there is dropped`);
-      if (messages > 0) this.#expired.add(label);
+  /** Returns a line for each queue that the list lacks but may still exist, and names those that may have expired. */
+  #noticeAbsent({ lasting }: Survey): readonly string[] {
+    const { doubtful, gone } = this.#absences.update(lasting, performance.now());
+    for (const queue of gone.filter(hasExpiry)) {
+      this.#noteOnce(`${labelOf(queue)} has expired or was deleted there: what is published for it there is dropped`);
+      if ((queue.messages ?? 0) > 0) this.#expired.add(labelOf(queue));
     }
-    this.#expiring = expiring;
+    // Clients that make and delete empty queues must not hold up the end.
+    const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
+    return missed.map((queue) => `${labelOf(queue)}: the management API listed it until a moment ago`);
   }
 
   /** Returns a line for each queue that had messages to move: it is not known to be empty before its next count. */
