@@ -53,6 +53,8 @@ export class LogFolder {
   #sealedFiles = 0;
   /** Files that are obsolete but still being read. */
   readonly #leaving = new Set<LogFile>();
+  /** All obsolete files that are still on the disk, also those whose removal has begun. */
+  readonly #discarded = new Set<LogFile>();
   #collecting: Promise<void> = Promise.resolve();
   #isTight = false;
   #setAside: string[] = [];
@@ -161,7 +163,7 @@ export class LogFolder {
 
   /** The number of files on the disk from before encryption was turned on, or off. */
   get outdatedFiles(): number {
-    return [...this.#files, ...this.#leaving].filter((file) => this.#isOutdated(file)).length;
+    return [...this.#files, ...this.#discarded].filter((file) => this.#isOutdated(file)).length;
   }
 
   #isOutdated({ cipher }: LogFile): boolean {
@@ -210,6 +212,7 @@ export class LogFolder {
         if (isPartOf(group, part, file) && !group.isVolatile) applied.set(group, live.applied(part.group));
       }
     for (const file of files) file.doomed = true;
+    for (const file of files) this.#discarded.add(file);
     for (const group of groups.values()) group.forget((file) => file.doomed);
     this.#files = this.#files.filter((file) => !file.doomed);
     if (files.some((file) => file.kind !== FileKind.volatile)) {
@@ -233,6 +236,7 @@ export class LogFolder {
     await this.openFiles.close(file);
     if (file.isDamaged) await this.moveAside(file.path);
     else if (!(await this.#reusable.keep(file))) await removeIfPresent(this.#context.disk, file.path);
+    this.#discarded.delete(file);
   }
 
   /** Damaged files are not deleted, so that they can be examined. */

@@ -15,6 +15,8 @@ export class SnapshotPins {
   readonly #damaged = new Set<string>();
   readonly #moveAside: (path: string) => Promise<void>;
   readonly #removing = new Map<string, Promise<void>>();
+  /** Replaced files from before encryption was turned on, or off, until they are removed. */
+  readonly outdated = new Set<string>();
   #closed = false;
 
   constructor(disk: Disk, moveAside: (path: string) => Promise<void>) {
@@ -53,13 +55,16 @@ export class SnapshotPins {
     if (this.#pins.has(path)) return void this.#unwanted.add(path);
     const removal = (this.#damaged.delete(path) ? this.#moveAside(path) : removeIfPresent(this.#disk, path))
       .catch(() => {})
-      .finally(() => this.#removing.delete(path));
+      .finally(() => {
+        this.#removing.delete(path);
+        this.outdated.delete(path);
+      });
     this.#removing.set(path, removal);
   }
 
   /** Frees this name for a new file. Readers of the old file have it open. */
   async claim(path: string): Promise<void> {
-    this.#unwanted.delete(path);
+    if (this.#unwanted.delete(path)) this.outdated.delete(path);
     await this.#removing.get(path);
     if (this.#damaged.delete(path)) await this.#moveAside(path);
   }

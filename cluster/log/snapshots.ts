@@ -95,6 +95,7 @@ export class Snapshots {
     if (group.durableIndex < meta.index) await life.flushed(records.writer);
     if (group.hasEnded) return removeIfPresent(disk, path);
     const old = group.snapshotStored ? group.snapshot : null;
+    this.#noteReplaced(group);
     group.snapshot = meta;
     group.snapshotStored = true;
     group.isSnapshotOutdated = false;
@@ -107,6 +108,7 @@ export class Snapshots {
   /** The group was reset. Resolves once earlier snapshot tasks of the group have ended and the reset is durable. */
   afterReset(before: GroupLog): Promise<void> {
     const { life, manifest, records } = this.#context;
+    this.#noteReplaced(before);
     const forget = async () => {
       const { group, snapshot, snapshotStored } = before;
       await life.flushed(records.writer);
@@ -114,6 +116,16 @@ export class Snapshots {
       if (snapshotStored) this.#removeSnapshot(group, snapshot);
     };
     return life.track(this.#inTurn(before.group, forget));
+  }
+
+  /** The number of replaced snapshots from before encryption was turned on, or off, that are still on the disk. */
+  get outdatedLeaving(): number {
+    return this.#pins.outdated.size;
+  }
+
+  #noteReplaced({ group, snapshot, snapshotStored, isSnapshotOutdated }: GroupLog): void {
+    if (snapshotStored && isSnapshotOutdated)
+      this.#pins.outdated.add(snapshotPath(group, snapshot.index, snapshot.term));
   }
 
   #removeSnapshot(group: number, { index, term }: SnapshotMeta): void {
@@ -285,6 +297,7 @@ export class Snapshots {
     const id = group.group;
     const old = group.snapshotStored ? group.snapshot : null;
     const truncateFrom = group.termAt(meta.index) === meta.term ? 0 : liveAbove + 1;
+    this.#noteReplaced(group);
     group.installing = true;
     records.install(group, meta, truncateFrom, kept.files);
     group.isSnapshotOutdated = false;

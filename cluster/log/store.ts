@@ -354,7 +354,7 @@ export class Store implements Log {
 
   #outdatedFiles(): number {
     if (this.#options.encryption === undefined) return 0;
-    let files = this.#folder.outdatedFiles;
+    let files = this.#folder.outdatedFiles + this.#snapshots.outdatedLeaving;
     for (const { snapshotStored, isSnapshotOutdated } of this.#groups.values())
       if (snapshotStored && isSnapshotOutdated) files++;
     return files;

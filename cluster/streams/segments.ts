@@ -90,6 +90,8 @@ export class Segments {
   readonly #aside = new Map<string, SegmentId>();
   /** Running writes, by path. */
   readonly #writing = new Map<string, Promise<void>>();
+  /** Segments that are being removed, and may be from before encryption was turned on, or off. */
+  readonly #outdatedLeaving = new Set<Segment>();
   #isThere = false;
   readonly #turns: Turns;
 
@@ -237,7 +239,7 @@ export class Segments {
   /** The number of files from before encryption was turned on, or off. Null: not all were looked at yet. */
   get outdatedFiles(): number | null {
     if (this.#context.encryption === undefined) return 0;
-    let files = 0;
+    let files = this.#outdatedLeaving.size;
     for (const ranges of this.#groups.values())
       for (const { isOutdated } of ranges.values()) {
         if (isOutdated === null) return null;
@@ -402,7 +404,8 @@ export class Segments {
     ranges.delete(id.range);
     if (ranges.size === 0) this.#groups.delete(id.group);
     this.#leave(segment);
-    await removeIfPresent(this.#context.disk, segment.path);
+    if (segment.isOutdated !== false) this.#outdatedLeaving.add(segment);
+    await removeIfPresent(this.#context.disk, segment.path).finally(() => this.#outdatedLeaving.delete(segment));
   }
 
   async #setAside(segment: Segment, error: SegmentError): Promise<void> {

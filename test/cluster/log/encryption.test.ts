@@ -22,7 +22,15 @@ const readable = (disk: MemoryDisk) =>
 
 /** Opens the log, and does the host's periodic work until no file is left from before. */
 async function rewritten(disk: MemoryDisk, live: LiveMessages, changes: Partial<LogOptions>) {
-  const { log, groups } = await openLog(disk.mount(), createRestlessClock(), options({ ...limits, ...changes }));
+  const mounted = disk.mount();
+  const { log, groups } = await openLog(mounted, createRestlessClock(), options({ ...limits, ...changes }));
+  // A file counts as left until it is deleted.
+  const uncounted: string[] = [];
+  const remove = mounted.remove.bind(mounted);
+  mounted.remove = (path) => {
+    if (changes.encryption?.isOn && log.status().outdatedFiles < readable(disk).length) uncounted.push(path);
+    return remove(path);
+  };
   log.onFatal = (error) => expect.fail(error.message);
   const last = new Map(groups.map(({ group, entries, compacted }) => [group, compacted.index + entries.length]));
   const pressed = new Set<number>();
@@ -39,6 +47,7 @@ async function rewritten(disk: MemoryDisk, live: LiveMessages, changes: Partial<
     await log.collect(live);
     await log.compact(live);
   }
+  expect(uncounted).toEqual([]);
   await verifyLive(log, live);
   return { log, atFirst };
 }
@@ -56,6 +65,7 @@ it('leaves no readable file, and the way back leaves no encrypted one', async ()
   // Group 2 has a snapshot of its last entry, and writes nothing any more.
   const meta = { index: 40, term: 1, configuration };
   await log.saveSnapshot(2, meta, piecesOf([Buffer.from('state of 2')]));
+  await log.saveSnapshot(1, { ...meta, index: 1 }, piecesOf([Buffer.from('state of 1')]));
   for (const { group, index, ordinal } of [...live.messages()])
     if (ordinal % 3 === 0) live.settle(group, index, ordinal);
   disk.kill();
