@@ -331,6 +331,12 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect((await drain(urlHere, queue)).map(({ length }) => length)).toContain(megabyte);
   });
 
+  test.concurrent('imports nothing for a virtual host that the other broker lacks', async ({ expect }) => {
+    const errors = expect.stringContaining("has no virtual host 'typo'");
+    const command = startMigrate(rabbit(), cluster().nodes[0]!.http, ['--vhost', 'typo']);
+    expect(await command.ended).toMatchObject({ code: 1, out: '', errors });
+  });
+
   test.concurrent('ends with 1 if the broker does not answer a count', async (context) => {
     const { link, fill, migrate } = await prepare('silent', context);
     await fill('orders', {}, []);

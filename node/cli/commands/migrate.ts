@@ -277,7 +277,10 @@ class Migration {
   /** Returns the definitions there, without the auto-delete queues that may have a subscriber: a copy that gets no consumer would collect messages for ever. */
   async #readThere(): Promise<Definitions> {
     const there = await readDefinitions(this.#there);
-    const queues = (missingDefinitions(there, {}, this.#call.given.text('vhost')).queues ?? []) as QueueRow[];
+    const vhost = this.#call.given.text('vhost');
+    const { vhosts = [], queues = [] } = missingDefinitions(there, {}, vhost) as Record<string, QueueRow[]>;
+    if (vhost !== undefined && vhosts.length === 0)
+      throw new CommandError(`${this.#there.name} has no virtual host '${vhost}': check --vhost`);
     const brief = queues.filter((queue) => queue.auto_delete);
     const { counts } = await this.#moves.count(brief);
     return without(there, { queues: brief.filter((queue) => counts.get(queue)?.consumers !== 0) });
