@@ -66,7 +66,20 @@ export async function surveyQueues(
   await countQueues(survey, moves, queues.filter(isAlwaysCounted), staleSince);
   const others = queues.filter((queue) => !isAlwaysCounted(queue));
   if (survey.waiting.size === 0) await countQueues(survey, moves, others, staleSince);
+  if ([...survey.waiting.keys()].some(({ type }) => type !== 'quorum'))
+    holdBack(survey, await listQueues(there, vhost));
   return survey;
+}
+
+/** A consumer may have taken a message and been cancelled between the list and the count. `later`: a list from after the count. */
+function holdBack(survey: Survey, later: readonly QueueRow[]): void {
+  const rows = new Map(later.map((row) => [labelOf(row), row]));
+  for (const [queue, ready] of survey.waiting) {
+    const obstacle = obstacleOf(rows.get(labelOf(queue)) ?? queue, 0);
+    if (obstacle === null) continue;
+    survey.waiting.delete(queue);
+    survey.pending.push(`${labelOf(queue)}: ${countOf(ready, 'message')}: ${obstacle}`);
+  }
 }
 
 /** Returns a line for each of these exchanges that may hold delayed messages. Only Warren counts those, and only for the whole cluster. */
