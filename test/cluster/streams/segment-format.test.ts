@@ -1,6 +1,7 @@
 // Format 1 of segments, byte for byte: files of released versions must be read for ever. And segments on a disk that fails, is damaged or loses power.
 
 import { expect, it, vi } from 'vitest';
+import { Encryption } from '../../../cluster/encryption/encryption.ts';
 import type { StreamRecord } from '../../../cluster/index.ts';
 import { BlockWriter, encodeEnd, encodeHeader, readBlock } from '../../../cluster/streams/segment-format.ts';
 import { Segments, segmentsFolder } from '../../../cluster/streams/segments.ts';
@@ -110,6 +111,22 @@ it('is removed only once the search for damage has read it', async () => {
   expect([isThere, disk.paths().length]).toEqual([true, 1]);
   await segments.remove(id);
   expect([segments.has(id), disk.paths().length]).toEqual([false, 0]);
+});
+
+it('counts as not encrypted until its file is deleted', async () => {
+  const { disk, clock, id } = await oneSegment();
+  const encryption = new Encryption(Buffer.alloc(32, 7), true, createMemoryRandom(7));
+  const segments = new Segments({ disk, clock, encryption, readsMax: 2, damaged: () => {} });
+  await segments.start();
+  expect(await segments.findOutdated(() => true)).toMatchObject(id);
+  const counts: (number | null)[] = [];
+  const remove = disk.remove.bind(disk);
+  disk.remove = (path) => {
+    counts.push(segments.outdatedFiles);
+    return remove(path);
+  };
+  await segments.remove(id);
+  expect([...counts, segments.outdatedFiles]).toEqual([1, 0]);
 });
 
 it('counts as damaged if it cannot be opened past the cache, because its first block is unreadable', async () => {
