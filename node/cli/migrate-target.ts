@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expiryOf, hasExpiry, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from './api.ts';
 import { isTransient, transientStatus } from './errors.ts';
+import { countOf } from './format.ts';
 
 const retryMilliseconds = { first: 100, most: 3_000 };
 const storeMilliseconds = 60_000;
@@ -27,6 +28,9 @@ export class QueueLeft extends Error {}
 
 /** Called each time the cluster has no room for a batch. */
 export type OnFull = (reason: string) => void;
+
+/** Called before a request is repeated. `answer` null: there was none. */
+type OnRetry = (answer: Answer | null) => void;
 
 export class MigrateTarget {
   /** The labels of the queues that were deleted here after they got messages. */
@@ -49,18 +53,30 @@ export class MigrateTarget {
     this.#importMissing = importMissing;
   }
 
-  /** Resolves when the cluster has stored the messages. A repeated request stores nothing twice, because the batch has a name. `onFull` may throw to end the retries. */
+  /** Resolves when the cluster has stored the messages. The batch has a name, so a repeated request stores nothing twice while the queue remembers that. `onFull` may throw to end the retries. */
   async store(queue: QueueRow, body: Buffer, onFull?: OnFull): Promise<void> {
     const path = `${pathOf('queues', queue.vhost, queue.name)}/restore`;
     const query = { batch: `${this.#id} ${++this.#batches}` };
     const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
-    const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onFull);
+    const startedAt = performance.now();
+    let mayBeStored = false;
+    const onRetry: OnRetry = (answer) => {
+      if (answer?.status === tooMany) onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
+      else mayBeStored = true;
+    };
+    const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onRetry);
     if ((await send()).status === notFound) {
       // The queue was declared there after the last import, or was deleted here.
       await this.#importMissing();
       if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
     }
     if (body.length === 0) return;
+    if (mayBeStored) {
+      const time = countOf(Math.ceil((performance.now() - startedAt) / 1000), 'second');
+      this.#note(
+        `${labelOf(queue)}: a batch was sent again, and confirmed after ${time}. If that exceeds the queue's deduplication window, its messages may be here twice`,
+      );
+    }
     this.#filled.set(labelOf(queue), queue.vhost);
     // The time to live of these messages begins now, and a delay queue must outlast it.
     if (this.#keptAlive.has(labelOf(queue))) await this.#use(queue);
@@ -127,7 +143,7 @@ export class MigrateTarget {
     const path = pathOf('queues', queue.vhost, queue.name);
     const { status, value } = await this.#ask(queue, path, {});
     if (status === notFound) return null;
-    const own = value as QueueRow & { readonly durable: boolean };
+    const own = value as QueueRow;
     const expiry = expiryOf(own);
     if (!Number.isFinite(expiry)) return expiry;
     const body = { durable: own.durable, auto_delete: own.auto_delete, arguments: own.arguments };
@@ -159,7 +175,7 @@ export class MigrateTarget {
   }
 
   /** Returns a success or "not found". Throws `QueueLeft` for a refusal. */
-  async #ask(queue: QueueRow, path: string, question: Question, onFull?: OnFull): Promise<Answer> {
+  async #ask(queue: QueueRow, path: string, question: Question, onRetry?: OnRetry): Promise<Answer> {
     for (let wait = retryMilliseconds.first; ; wait = Math.min(2 * wait, retryMilliseconds.most)) {
       this.#signal.throwIfAborted();
       const answer = await this.#here.answer(path, question).catch((error: unknown) => {
@@ -171,7 +187,7 @@ export class MigrateTarget {
       else if (laterStatus.includes(answer.status))
         this.#note(`${labelOf(queue)} waits: ${this.#here.refusalOf(answer)}`);
       else throw new QueueLeft(`this cluster refuses its next message: ${this.#here.refusalOf(answer)}`);
-      if (answer?.status === tooMany) onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
+      onRetry?.(answer);
       await sleep(wait, undefined, { signal: this.#signal });
     }
   }
