@@ -9,11 +9,13 @@ import {
   deadLetterTargetOf,
   deliveryLimitOf,
   dropsBursts,
+  dropsHead,
   dropsWithoutConsumers,
   hasDeadLetters,
   hasExpiry,
   hasTimeToLive,
   labelOf,
+  lesserKindOf,
   type QueueRow,
   queueColumns,
   stricterSettingOf,
@@ -72,6 +74,10 @@ export function createLimitCheck(
       note(
         `${labelOf(queue)}: the dead letters of moved messages can arrive in another order than there, also before a backlog that is still moving`,
       );
+    if (dropsHead(own))
+      note(
+        `${labelOf(queue)} drops its oldest messages here if the moved ones exceed its maximum length: consume it here, or lift that limit on both brokers`,
+      );
     if (deliveryLimitOf(own) < deliveryLimitOf(queue))
       note(
         `${labelOf(queue)} has a stricter delivery-limit here: a message goes after ${deliveryLimitOf(own)} failed deliveries`,
@@ -124,6 +130,9 @@ async function compareQueue(
   own: QueueRow,
   getsDeadLetters: boolean,
 ): Promise<string | null> {
+  const lesser = lesserKindOf(listed, own);
+  if (lesser !== null)
+    return `${lesser}. Delete it here when nobody needs it: the command then declares it as it is there`;
   const compare = (row: QueueRow) => stricterSettingOf(row, own, getsDeadLetters);
   const { certainDefinition: certain } = listed;
   let queue = listed;

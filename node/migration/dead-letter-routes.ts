@@ -2,12 +2,14 @@
 
 import { missingDefinitions } from './definitions.ts';
 import type { PolicyRow } from './policies.ts';
-import { deadLetterTargetOf, type QueueRow, shownSetting } from './queue-rules.ts';
+import { deadLetterTargetOf, lesserKindOf, type QueueRow, shownSetting } from './queue-rules.ts';
 
 export interface ExchangeRow {
   readonly vhost: string;
   readonly name: string;
   readonly type: string;
+  readonly durable?: boolean;
+  readonly auto_delete?: boolean;
   readonly arguments?: Readonly<Record<string, unknown>>;
   readonly policy?: string | null;
 }
@@ -83,6 +85,8 @@ export class DeadLetterRoutes {
     const own = here.#exchanges.get(name);
     if (own === undefined) return 'this cluster lacks it';
     if (own.type !== type) return `its type is '${own.type}' here, and '${type}' there`;
+    const lesser = lesserKindOf(exchange, own);
+    if (lesser !== null) return lesser;
     const [ownAlternate, alternate] = [here.#alternateOf(own), this.#alternateOf(exchange)];
     if (alternate !== undefined && ownAlternate !== alternate)
       return `alternate-exchange is ${shownSetting(ownAlternate)} here, and '${alternate}' there. Its policy is ${shownSetting(own.policy || undefined)} here`;

@@ -7,6 +7,7 @@ export interface QueueRow {
   readonly name: string;
   readonly vhost: string;
   readonly type?: string;
+  readonly durable?: boolean;
   readonly exclusive?: boolean | null;
   readonly auto_delete?: boolean;
   readonly arguments?: Settings;
@@ -21,7 +22,7 @@ export interface QueueRow {
 }
 
 export const queueColumns =
-  'name,vhost,type,exclusive,auto_delete,arguments,policy,operator_policy,effective_policy_definition,messages,messages_ready,messages_unacknowledged';
+  'name,vhost,type,durable,exclusive,auto_delete,arguments,policy,operator_policy,effective_policy_definition,messages,messages_ready,messages_unacknowledged';
 
 /** The limit of RabbitMQ 4 for quorum queues that name none. Other brokers are treated alike. */
 const defaultDeliveryLimit = 20;
@@ -62,6 +63,26 @@ export const dropsWithoutConsumers = (queue: QueueRow): boolean =>
 export const dropsBursts = (queue: QueueRow): boolean =>
   lengthSettings.some((one) => has(queue, one)) || hasTimeToLive(queue);
 
+const refusesWhenFull = (queue: QueueRow): boolean => `${textOf(queue, 'overflow')}`.startsWith('reject-publish');
+
+/** Whether the queue makes room for a new message by dropping its oldest. */
+export const dropsHead = (queue: QueueRow): boolean =>
+  lengthSettings.some((one) => has(queue, one)) && !refusesWhenFull(queue);
+
+/** Kinds of queues that go with a client or a node. Consumers of a stream do not get the records from before their start. */
+const lesserKinds: Readonly<Record<string, (queue: QueueRow) => boolean>> = {
+  exclusive: ({ exclusive }) => exclusive === true,
+  'not durable': ({ durable }) => durable === false,
+  'auto-delete': ({ auto_delete }) => auto_delete === true,
+  'a stream': ({ type }) => type === 'stream',
+};
+
+/** Describes a kind that a queue or exchange has only in this cluster, and by which consumers could miss messages; or returns null. */
+export function lesserKindOf(there: QueueRow, here: QueueRow): string | null {
+  const [kind] = Object.entries(lesserKinds).find(([, is]) => is(here) && !is(there)) ?? [];
+  return kind === undefined ? null : `only here it is ${kind}`;
+}
+
 export const isPolicyKnown = (queue: QueueRow): boolean =>
   queue.effective_policy_definition !== undefined || !(queue.policy || queue.operator_policy);
 
@@ -71,7 +92,7 @@ export const isPolicyKnown = (queue: QueueRow): boolean =>
  */
 export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLetters = false): string | null {
   const limitOf = (queue: QueueRow, setting: string) => Math.min(...valuesOf(queue, setting).map(Number));
-  const isLengthSafe = !getsDeadLetters && `${textOf(here, 'overflow')}`.startsWith('reject-publish');
+  const isLengthSafe = !getsDeadLetters && refusesWhenFull(here);
   for (const setting of droppingSettings) {
     const [own, other] = [limitOf(here, setting), limitOf(there, setting)];
     if (own < other && !(isLengthSafe && lengthSettings.includes(setting)))

@@ -159,6 +159,34 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(20)]);
   });
 
+  test.concurrent('moves nothing into a queue that does not last here, until it is deleted', async (context) => {
+    const { fill, migrate, countThere, textsHere, http, urlHere } = await prepare('lesser', context);
+    await askApi(http, 'PUT', 'vhosts/lesser', {});
+    await askApi(http, 'PUT', 'permissions/lesser/guest', { configure: '.*', write: '.*', read: '.*' });
+    const owner = await connect(urlHere);
+    context.onTestFinished(() => owner.close());
+    const channel = await owner.createChannel();
+    const kinds = {
+      'not durable': { durable: false },
+      'auto-delete': { autoDelete: true },
+      exclusive: { exclusive: true },
+      'a stream': { arguments: { 'x-queue-type': 'stream' } },
+    };
+    const names = Object.keys(kinds);
+    for (const [name, options] of Object.entries(kinds)) await channel.assertQueue(name, options);
+    for (const name of names) await fill(name, {}, numbers(5));
+    await fill('letters', { deadLetterExchange: '', deadLetterRoutingKey: 'not durable' }, numbers(5));
+    const { code, out } = await migrate(...shortTimeout, '--skip-unsupported').ended;
+    for (const name of [...names, 'letters']) context.expect([name, await countThere(name)]).toEqual([name, 5]);
+    for (const name of names)
+      context.expect(out).toMatch(new RegExp(`left there: '${name}'.* only here it is ${name}`));
+    context.expect(code).toBe(1);
+
+    for (const name of names) await channel.deleteQueue(name);
+    context.expect(await migrate().ended).toMatchObject({ code: 0 });
+    for (const name of [...names, 'letters']) context.expect([name, await textsHere(name)]).toEqual([name, numbers(5)]);
+  });
+
   test.concurrent('moves nothing whose dead letters this cluster could drop, and keeps their policy', async (context) => {
     const { fill, migrate, countThere, http } = await prepare('letters', context);
     const put = (at: string, name: string, pattern: string, priority: number, definition: object) =>
@@ -549,6 +577,14 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(code).toBe(0);
     for (const note of ['have an expiration', 'want a reply'])
       context.expect(errors).toContain(`'calls' in 'marks': moved messages ${note}`);
+  });
+
+  test.concurrent('names a queue whose length can drop messages here', async (context) => {
+    const { fill, migrate } = await prepare('lengths', context);
+    await fill('dropping', { maxLength: 5 }, ['a']);
+    await fill('refusing', { maxLength: 5, overflow: 'reject-publish' }, ['a']);
+    const errors = context.expect.stringMatching(/^'dropping' in 'lengths' drops its oldest messages here .*\n$/);
+    context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
   });
 
   test.concurrent('waits only for the clients of its virtual host, and says when all is empty', async (context) => {

@@ -62,6 +62,8 @@ describe('dead letters', () => {
     [{ exchanges: [exchange('dead', { arguments: { 'alternate-exchange': 'spare' } })] }, null],
     [{ exchanges: [] }, 'this cluster lacks it'],
     [{ exchanges: [{ ...dead, type: 'topic' }] }, "its type is 'topic' here, and 'direct' there"],
+    [{ exchanges: [{ ...dead, durable: false }] }, 'only here it is not durable'],
+    [{ exchanges: [{ ...dead, auto_delete: true }] }, 'only here it is auto-delete'],
     [
       { exchanges: [exchange('dead')] },
       "alternate-exchange is not set here, and 'spare' there. Its policy is not set here",
