@@ -4,6 +4,7 @@
 // State owned: nothing. The broker knows the open *tickets*: a transaction has one until its relayed messages have arrived.
 
 import {
+  type Cluster,
   type ConfirmTarget,
   isInForce,
   isStream,
@@ -38,19 +39,30 @@ export function homeOf(
   settlementShards: ReadonlySet<number>,
 ): number | null {
   const { cluster } = broker;
-  if (!isInForce('workFeatures', cluster.metadata.machineVersion) || settlementShards.size > 1) return null;
+  if (settlementShards.size > 1) return null;
   // A group of streams keeps no messages for others, but others keep messages for it.
   const mayKeep = ({ shards }: RoutedPublish) =>
     shards[0] !== undefined && !isStream(cluster.metadata, shards[0].shard);
   const [home = publishes.find(mayKeep)?.shards[0]?.shard] = settlementShards;
-  if (home === undefined || isVolatileGroup(home)) return null;
-  if (settlements.reduce((sum, { count }) => sum + count, 0) > settlementsMax) return null;
+  const held = publishes.map(({ held }) => held);
+  return home !== undefined && takesWhole(cluster, home, held, settlements) ? home : null;
+}
+
+/** Whether this shard can apply these operations in one entry. */
+export function takesWhole(
+  cluster: Cluster,
+  shard: number,
+  publishes: readonly PublishRequest[],
+  settlements: readonly HeldSettlement[],
+): boolean {
+  if (!isInForce('workFeatures', cluster.metadata.machineVersion) || isVolatileGroup(shard)) return false;
+  if (settlements.reduce((sum, { count }) => sum + count, 0) > settlementsMax) return false;
   let bytes = settlementBytes * settlements.length;
-  for (const { held } of publishes) {
-    if (held.bodyBytes > partBytesMax) return null;
-    bytes += held.bodyBytes + held.properties.length + held.publication.key.length + publishBytes;
+  for (const { bodyBytes, properties, publication } of publishes) {
+    if (bodyBytes > partBytesMax) return false;
+    bytes += bodyBytes + properties.length + publication.key.length + publishBytes;
   }
-  return cluster.pipe(home).takesWhole(bytes, publishes.length) ? home : null;
+  return cluster.pipe(shard).takesWhole(bytes, publishes.length);
 }
 
 /** What to commit in the shard `home`. `flags`: `CommitFlag`. `settle`: makes the settlements. */

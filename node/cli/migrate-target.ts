@@ -18,6 +18,7 @@ export const usesPerExpiry = 4;
 const useMillisecondsMax = 60_000;
 const created = 201;
 const notFound = 404;
+const tooLarge = 413;
 /** The status for a full queue. */
 const tooMany = 429;
 /** Statuses that mean: try again later. */
@@ -25,6 +26,9 @@ const laterStatus = [tooMany, ...transientStatus];
 
 /** Further tries cannot empty a queue. The message says why. */
 export class QueueLeft extends Error {}
+
+/** The cluster stored nothing of a batch, but may take smaller ones. */
+export class TooLarge extends QueueLeft {}
 
 /** Called each time the cluster has no room for a batch. */
 export type OnFull = (reason: string) => void;
@@ -56,13 +60,18 @@ export class MigrateTarget {
   /** Resolves when the cluster has stored the messages. The batch has a name, so a repeated request stores nothing twice while the queue remembers that. `onFull` may throw to end the retries. */
   async store(queue: QueueRow, body: Buffer, onFull?: OnFull): Promise<void> {
     const path = `${pathOf('queues', queue.vhost, queue.name)}/restore`;
-    const query = { batch: `${this.#id} ${++this.#batches}` };
+    const query = { batch: `${this.#id} ${++this.#batches}`, whole: 'true' };
     const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
     const startedAt = performance.now();
     let mayBeStored = false;
     const onRetry: OnRetry = (answer) => {
-      if (answer?.status === tooMany) onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
-      else mayBeStored = true;
+      if (answer?.status !== tooMany) return void (mayBeStored = true);
+      // A full queue refuses a transaction before it looks for repeats.
+      if (mayBeStored && body.length > 0)
+        this.#note(
+          `${labelOf(queue)}: a batch that waits for room may be here already, because an answer was lost. If the command ends before there is room, the next run can store it twice`,
+        );
+      onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
     };
     const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onRetry);
     if ((await send()).status === notFound) {
@@ -186,7 +195,10 @@ export class MigrateTarget {
       else if (answer.status < 300 || answer.status === notFound) return answer;
       else if (laterStatus.includes(answer.status))
         this.#note(`${labelOf(queue)} waits: ${this.#here.refusalOf(answer)}`);
-      else throw new QueueLeft(`this cluster refuses its next message: ${this.#here.refusalOf(answer)}`);
+      else {
+        const Refusal = answer.status === tooLarge ? TooLarge : QueueLeft;
+        throw new Refusal(`this cluster refuses its next message: ${this.#here.refusalOf(answer)}`);
+      }
       onRetry?.(answer);
       await sleep(wait, undefined, { signal: this.#signal });
     }

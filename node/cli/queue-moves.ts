@@ -29,7 +29,7 @@ import {
 } from '../migration/queue-rules.ts';
 import { Turns } from '../migration/turns.ts';
 import { countOf } from './format.ts';
-import { type MigrateTarget, type OnFull, QueueLeft, usesPerExpiry } from './migrate-target.ts';
+import { type MigrateTarget, type OnFull, QueueLeft, TooLarge, usesPerExpiry } from './migrate-target.ts';
 
 /** Queues that are moved at the same time. */
 const workers = 4;
@@ -185,7 +185,12 @@ export class QueueMoves {
     const marks = this.#marks.get(label) ?? new Set();
     this.#marks.set(label, marks);
     const store: Store = async (body, messages) => {
-      await target.store(queue, body, onFull);
+      try {
+        await target.store(queue, body, onFull);
+      } catch (error) {
+        if (error instanceof TooLarge && messages.length > 1) return false;
+        throw error;
+      }
       this.#moved += messages.length;
       this.movedAt.set(label, performance.now());
       for (const [mark, meaning] of markNotes) {
@@ -193,6 +198,7 @@ export class QueueMoves {
         marks.add(mark);
         note(`${label}: moved messages ${meaning}`);
       }
+      return true;
     };
     await moveQueue(source, queue, store, isStopped);
     if (isLimited) await target.writeTries(queue, failedTries);

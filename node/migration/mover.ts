@@ -13,7 +13,7 @@ import { allowsConsumer, needsConsumer, needsRequests, type QueueRow } from './q
 
 /** The most messages in flight. */
 const windowMax = 1_000;
-/** A batch of at most this size is stored as one transaction. */
+/** A batch of at most this size mostly fits into one transaction. */
 const batchBytes = 384 * 1024;
 /** A window that takes longer is halved, so that a stop is quick on a slow link. */
 const windowMilliseconds = 4_000;
@@ -23,8 +23,8 @@ const recountMilliseconds = { pause: 2, most: 1_000 };
 /** A property of a message that changes how it can be moved. No list of the other broker shows it. */
 export type Mark = 'expiration' | 'reply_to';
 
-/** Resolves when the cluster has stored these messages. `body`: their encoding. */
-export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<void>;
+/** Resolves with true when the cluster has stored these messages. False: it stored none, and wants fewer at a time. `body`: their encoding. */
+export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<boolean>;
 
 /** Moves as many messages as the queue has now, so that a steady publisher cannot prolong its turn. Ends sooner if it gets a consumer, or `isStopped` returns true. */
 export async function moveQueue(
@@ -73,12 +73,16 @@ export function hasMark({ properties }: Delivery, mark: Mark): boolean {
 async function moveWindow(source: AmqpSource, store: Store): Promise<number> {
   for (let messages = 0; ; ) {
     const taken = await source.take(windowMax, batchBytes);
-    const last = taken.at(-1);
-    if (last === undefined) return messages;
-    await store(encodeBatch(taken), taken);
-    source.settle(last.tag);
+    if (taken.length === 0) return messages;
+    await moveBatch(source, store, taken);
     messages += taken.length;
   }
+}
+
+async function moveBatch(source: AmqpSource, store: Store, batch: readonly Delivery[]): Promise<void> {
+  if (await store(encodeBatch(batch), batch)) return source.settle(batch.at(-1)!.tag);
+  const half = Math.ceil(batch.length / 2);
+  for (const part of [batch.slice(0, half), batch.slice(half)]) await moveBatch(source, store, part);
 }
 
 const encodeBatch = (taken: readonly Delivery[]): Buffer =>

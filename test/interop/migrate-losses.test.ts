@@ -621,6 +621,35 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await textsHere('jobs')).toEqual(['c']);
   });
 
+  test.concurrent.for([
+    ['parts', true, 'reject-publish'],
+    ['parts-letters', true, 'reject-publish-dlx'],
+    ['fleeting', false, 'reject-publish'],
+    ['fleeting-letters', false, 'reject-publish-dlx'],
+  ] as const)('lets no message pass one that waits for room, and makes no dead letter: %s', async (row, context) => {
+    const [vhost, durable, overflow] = row;
+    const { http, fill, migrate, textsHere } = await prepare(vhost, context);
+    const size = durable ? 300_000 : 300;
+    const limit = { arguments: { 'x-max-length-bytes': 1.5 * size }, overflow };
+    const options = { durable, ...limit, deadLetterExchange: '', deadLetterRoutingKey: 'dead' };
+    await fill('dead', {}, []);
+    await fill('jobs', options, ['old'.padEnd(size)]);
+    context.expect((await migrate().ended).code).toBe(0);
+    // The large one is in the middle of the third window.
+    const bodies = numbers(7).map((text) => (text === '4' ? text.padEnd(size) : text));
+    await fill('jobs', options, bodies);
+    const command = migrate();
+    await until(() => command.errors().includes('waits'));
+    await askApi(http, 'POST', `queues/${vhost}/jobs/get`, {
+      count: 1,
+      ackmode: 'ack_requeue_false',
+      encoding: 'auto',
+    });
+    context.expect((await command.ended).code).toBe(0);
+    const texts = (await textsHere('jobs')).map((text) => text.trim());
+    context.expect([texts, await textsHere('dead')]).toEqual([numbers(7), []]);
+  });
+
   test.concurrent('keeps a filled queue from expiring, and ends with 1 if one is deleted here', async (context) => {
     const { channel, http, fill, migrate, countThere, textsHere } = await prepare('expires', context);
     await askApi(rabbit(), 'PUT', 'policies/expires/brief', { pattern: '^brief', definition: { expires: 6_000 } });

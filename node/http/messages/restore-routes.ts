@@ -1,14 +1,18 @@
 // Stores messages that `warren migrate` brings from another broker, unchanged. Each request is one transaction: its batch is stored in order, and as a whole
-// or not at all.
+// or not at all. But a large batch, or one for a queue that is not durable, is offered message by message, and a full queue can refuse any of them.
 //
 // State owned: the number of bytes that bodies of running requests take.
 
+import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
+import type { PublishRequest } from '../../broker/api.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
-import { alarmed } from '../../broker/unavailable.ts';
+import { alarmed, metadataUnavailable } from '../../broker/unavailable.ts';
+import { takesWhole } from '../../broker/whole-commits.ts';
 import { BrokerError } from '../../errors.ts';
 import { hasMoreBesideBodies, readMoved } from '../../message/moved.ts';
 import { BodyMemory } from '../management/body.ts';
 import type { Context } from '../management/context.ts';
+import { statusOf } from '../management/objects.ts';
 import { ok, type Route, route } from '../management/routes.ts';
 import { badRequest, shortText } from '../management/values.ts';
 import type { PublishLimits } from './publish-routes.ts';
@@ -21,11 +25,12 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
     route(
       'POST',
       'queues/:vhost/:queue/restore',
-      'stores messages of another broker as they were there, in order and all or none; `batch` names them, so that a repeated request stores nothing twice. For [`warren migrate`](rabbitmq.md)',
+      'stores messages of another broker as they were there, in order; `batch` names them, so that a repeated request stores nothing twice. `whole=true`: 413 if a full queue could take a part of them. For [`warren migrate`](rabbitmq.md)',
       async ({ principal, query, bytes }, { vhost, queue }) => {
         const batch = shortText(query.get('batch') ?? '', 'batch');
         if (batch === '') throw badRequest('batch is missing: a name for these messages');
-        const { name, uid } = context.queue(vhost, queue);
+        const record = context.queue(vhost, queue);
+        const { name, uid } = record;
         const { alarm } = context.cluster;
         if (alarm !== null) throw alarmed(alarm);
         const body = await bytes(memory, bytesMax);
@@ -40,6 +45,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
             bodyBytes: content.length,
             traits,
           }));
+          if (query.get('whole') === 'true') await checkWhole(context.cluster, record, publishes);
           // The other broker checked permissions when the messages were published, so they are not checked again.
           await clients
             .use({ ...principal, uid: null, isImporting: true }, vhost, name, (client) =>
@@ -65,6 +71,24 @@ function checkProperties(batch: Buffer, bytesMax: number): void {
       'content-too-large',
       `the messages have more than ${bytesMax} bytes beside their bodies (http.restore.properties.bytes.max): send smaller batches`,
     );
+}
+
+/** Throws if the queue could refuse only some of these messages, or would refuse one and make it a dead letter. */
+async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: readonly PublishRequest[]): Promise<void> {
+  const terms = cluster.metadata.effectiveArguments(queue.uid) ?? queue.arguments;
+  const { 'x-overflow': overflow = 'drop-head', 'x-max-length': lengthMax, 'x-max-length-bytes': bytesMax } = terms;
+  const [first, second] = publishes;
+  if (first === undefined || overflow === 'drop-head' || (lengthMax ?? bytesMax) === undefined) return;
+  if (takesWhole(cluster, queue.shard, publishes, [])) return;
+  if (second !== undefined)
+    throw new BrokerError('content-too-large', 'a full queue could take a part of this batch: send smaller batches');
+  if (overflow !== 'reject-publish-dlx') return;
+  const status = await statusOf(cluster, queue);
+  if (status === undefined) throw metadataUnavailable();
+  // Unacknowledged messages count, because they may return meanwhile.
+  const messages = status.ready + status.unsettled + (status.delayed ?? 0);
+  if (messages >= Number(lengthMax ?? Infinity) || status.bytes + first.bodyBytes > Number(bytesMax ?? Infinity))
+    throw new BrokerError('too-many-requests', `queue '${queue.name}' is full`);
 }
 
 /** Changes the error for a full queue to one that says to try again later. */

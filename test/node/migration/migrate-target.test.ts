@@ -7,12 +7,13 @@ import { MigrateTarget } from '../../../node/cli/migrate-target.ts';
 import { CommandExit } from '../../../node/exit-codes.ts';
 
 it.each([
-  ['no answer', 'batch', true],
-  [503, 'batch', true],
-  [429, 'batch', false],
-  ['no answer', '', false],
-])("after %s for the body '%s', it warns of a second copy: %s", async (first, body, warns) => {
-  const answers = [first, 200];
+  [['no answer'], 'batch', ['sent again']],
+  [[503], 'batch', ['sent again']],
+  [[429], 'batch', []],
+  [['no answer', 429], 'batch', ['waits for room', 'sent again']],
+  [['no answer'], '', []],
+])("after %j for the body '%s', it warns of a second copy: %j", async (failures, body, warnings) => {
+  const answers = [...failures, 200];
   const answer = async () => {
     const status = answers.shift();
     if (status === 'no answer') throw new CommandError(status, CommandExit.noAnswer);
@@ -24,5 +25,5 @@ it.each([
   const target = new MigrateTarget(here, new AbortController().signal, note, async () => {});
   await target.store({ vhost: '/', name: 'jobs' }, Buffer.from(body));
   expect(answers).toEqual([]);
-  expect(notes.some((text) => /^'jobs' in '\/': .* after \d+ seconds?.* twice/.test(text))).toBe(warns);
+  expect(notes.filter((text) => text.includes('twice'))).toEqual(warnings.map((one) => expect.stringContaining(one)));
 });
