@@ -14,6 +14,7 @@ import {
   seventhStoreBounds,
   storeBounds,
   thirdStoreBounds,
+  thirteenthStoreBounds,
   twelfthStoreBounds,
 } from './queue/bounds.ts';
 import type { StreamBounds } from './streams/bounds.ts';
@@ -61,6 +62,7 @@ export const shardVersions: readonly StoreBounds[] = [
   eighthStoreBounds,
   eighthStoreBounds,
   twelfthStoreBounds,
+  thirteenthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -84,6 +86,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighthMetadataRules,
   ninthMetadataRules,
   tenthMetadataRules,
+  eleventhMetadataRules,
   eleventhMetadataRules,
   eleventhMetadataRules,
 ];

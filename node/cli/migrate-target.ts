@@ -66,7 +66,7 @@ export class MigrateTarget {
     let mayBeStored = false;
     const onRetry: OnRetry = (answer) => {
       if (answer?.status !== tooMany) return void (mayBeStored = true);
-      // A full queue refuses a transaction before it looks for repeats.
+      // The route looks at the room for a large message before the queue can see that it is a repeat.
       if (mayBeStored && body.length > 0)
         this.#note(
           `${labelOf(queue)}: a batch that waits for room may be here already, because an answer was lost. If the command ends before there is room, the next run can store it twice`,

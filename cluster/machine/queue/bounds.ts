@@ -40,6 +40,10 @@ export interface StoreBounds {
   readonly hidesReserves?: boolean;
   /** `PurgeFlag.received` also drops the deduplication ids. */
   readonly purgesRepeats?: boolean;
+  /** A transaction fails if a queue has no room for its deduplication ids, and its repeats need no room. Absent: it succeeds without the former, and fails for the latter. */
+  readonly commitsHeedRepeats?: boolean;
+  /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
+  readonly repeatsMax?: number;
 }
 
 export const storeBounds: StoreBounds = {
@@ -69,3 +73,4 @@ export const eighthStoreBounds: StoreBounds = {
   fillsReserves: true,
 };
 export const twelfthStoreBounds: StoreBounds = { ...eighthStoreBounds, hidesReserves: true, purgesRepeats: true };
+export const thirteenthStoreBounds: StoreBounds = { ...twelfthStoreBounds, commitsHeedRepeats: true };

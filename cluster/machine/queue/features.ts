@@ -28,6 +28,8 @@ export interface Arrival {
 /** Ids of one queue that can count at the same time. More publishes are refused: to forget one early would let its repeat in. */
 export const repeatsMax = 4 * 1024 * 1024;
 
+export const repeatsMaxOf = ({ bounds }: QueueStore): number => bounds.repeatsMax ?? repeatsMax;
+
 /** `repeat`: `queue.repeats` names the earlier message. */
 export function enqueueWithExtras(store: QueueStore, queue: Queue, arrival: Arrival): 'taken' | 'refused' | 'repeat' {
   const { index, ordinal, bytes, expiration, priority, extras } = arrival;
@@ -41,7 +43,7 @@ export function enqueueWithExtras(store: QueueStore, queue: Queue, arrival: Arri
     store.fold(queue.uid);
     return 'repeat';
   }
-  if ((queue.repeats?.length ?? 0) >= repeatsMax || !enqueue()) return 'refused';
+  if ((queue.repeats?.length ?? 0) >= repeatsMaxOf(store) || !enqueue()) return 'refused';
   const isFirst = queue.repeats === null;
   queue.repeats ??= new Repeats();
   queue.repeats.add(key, index, ordinal, store.now);

@@ -60,8 +60,19 @@ export class Repeats {
     return this.#seconds[this.#seconds.length - 1]! * 1000 + window;
   }
 
-  /** True if a message with this hash arrived within the window: sets `index` and `ordinal`. */
-  has(key: Buffer): boolean {
+  /** The number of ids that `forget` would drop. */
+  countExpired(now: number, window: number): number {
+    return this.#counts.slice(0, this.#expiredSeconds(now, window)).reduce((sum, count) => sum + count, 0);
+  }
+
+  #expiredSeconds(now: number, window: number): number {
+    let gone = 0;
+    while (gone < this.#seconds.length && this.#seconds[gone]! * 1000 + window <= now) gone++;
+    return gone;
+  }
+
+  /** True if a message with this hash arrived within the window: sets `index` and `ordinal`. `expired`: this many of the oldest ids do not count. */
+  has(key: Buffer, expired = 0): boolean {
     const places = this.#places;
     for (let place = places.first(readU32(key, 0)); place >= 0; place = places.next()) {
       const chunk = this.#chunkAt(place);
@@ -69,7 +80,7 @@ export class Repeats {
       const at = row * wordsPerRow;
       const { words } = chunk;
       if (words[at + 1] !== readU32(key, 4) || words[at + 2] !== readU32(key, 8)) continue;
-      if (words[at + 3] !== readU32(key, 12) || chunk.serial + row < this.#first) continue;
+      if (words[at + 3] !== readU32(key, 12) || chunk.serial + row < this.#first + expired) continue;
       const high = words[at + 5]!;
       this.index = words[at + 4]! + (high >>> 16) * 0x1_0000_0000;
       this.ordinal = high & 0xffff;
@@ -101,12 +112,10 @@ export class Repeats {
 
   /** Drops the ids that are older than the window. */
   forget(now: number, window: number): void {
-    let gone = 0;
-    while (gone < this.#seconds.length && this.#seconds[gone]! * 1000 + window <= now)
-      this.#first += this.#counts[gone++]!;
+    const gone = this.#expiredSeconds(now, window);
     if (gone === 0) return;
     this.#seconds.splice(0, gone);
-    this.#counts.splice(0, gone);
+    for (const count of this.#counts.splice(0, gone)) this.#first += count;
   }
 
   /** Writes the ids that count. The bytes do not depend on how they are stored. */

@@ -23,9 +23,13 @@ import {
   settleFailed,
   settleRecordBytes,
 } from '../commands.ts';
+import { readExtras } from '../extras.ts';
+import { viewPublish } from '../message-view.ts';
 import { Policy } from '../messages/letters.ts';
 import { letterVhostOf } from '../metadata/graph.ts';
+import { repeatsMaxOf } from '../queue/features.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
+import type { QueueStore } from '../queue/store.ts';
 import type { NodeCommand } from './node-commands.ts';
 
 /** What a `commit` means for the commands after it. */
@@ -109,23 +113,49 @@ function isWellFormed({ header, payload, view, ordinal }: NodeCommand, commit: C
  * together: all of them count for each queue, since the node can move them one by one instead.
  */
 function refusalOf(
-  { store, header, view, ordinal }: NodeCommand,
+  { store, header, payload, view, ordinal }: NodeCommand,
   { relayed, following }: CommitCommand,
   isMove: boolean,
 ): ResultCode | null {
   let [messages, bytes] = [0, 0];
+  const ids = new IdRoom(store);
   for (let i = ordinal + 1 + relayed; i <= ordinal + following; i++) {
     const at = view.getUint32(header.tableOffset + 4 * i, true);
     const size = view.getUint32(at + publishLayout.bodyBytes, true);
     [messages, bytes] = isMove ? [messages + 1, bytes + size] : [1, size];
+    const extras = store.bounds.commitsHeedRepeats ? view.getUint8(at + publishLayout.extras) : 0;
+    const key = extras === 0 ? null : readExtras(payload, viewPublish(payload, at).bodyEnd, extras).repeatKey;
     const count = view.getUint16(at + publishLayout.queueCount, true);
     for (let q = 0; q < count; q++) {
       const queue = store.openQueue(view.getUint32(at + publishLayout.queues + 4 * q, true));
       if (queue === undefined && isMove) return ResultCode.noQueue;
-      if (queue?.refuses(bytes, messages)) return ResultCode.rejected;
+      if (queue === undefined) continue;
+      const id = key === null ? 'fits' : ids.offer(queue, key);
+      if (id === 'too many' || (id === 'fits' && queue.refuses(bytes, messages))) return ResultCode.rejected;
     }
   }
   return null;
+}
+
+/** Counts the deduplication ids that one transaction would add to its queues. Changes no queue. */
+class IdRoom {
+  readonly #store: QueueStore;
+  readonly #rooms = new Map<Queue, { readonly expired: number; free: number }>();
+
+  constructor(store: QueueStore) {
+    this.#store = store;
+  }
+
+  offer(queue: Queue, key: Buffer): 'fits' | 'repeat' | 'too many' {
+    const { repeats, terms } = queue;
+    let room = this.#rooms.get(queue);
+    if (room === undefined) {
+      const expired = repeats?.countExpired(this.#store.now, terms.repeatWindow) ?? 0;
+      this.#rooms.set(queue, (room = { expired, free: repeatsMaxOf(this.#store) - (repeats?.length ?? 0) + expired }));
+    }
+    if (repeats?.has(key, room.expired)) return 'repeat';
+    return room.free-- > 0 ? 'fits' : 'too many';
+  }
 }
 
 /** Keeps a message of a transaction until its queues in other groups have it. */

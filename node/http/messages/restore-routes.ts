@@ -51,7 +51,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
             .use({ ...principal, uid: null, isImporting: true }, vhost, name, (client) =>
               client.ask<void>((channel, reply) => channel.commit(publishes, [], reply)),
             )
-            .catch(later);
+            .catch((error: unknown) => later(error, name));
           // A commit drops messages that have no queue, and the caller would then delete their only copies.
           if (context.queue(vhost, name).uid !== uid)
             throw new BrokerError('not-found', `queue '${name}' in vhost '${vhost}' was deleted meanwhile`);
@@ -91,9 +91,12 @@ async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: reado
     throw new BrokerError('too-many-requests', `queue '${queue.name}' is full`);
 }
 
-/** Changes the error for a full queue to one that says to try again later. */
-function later(error: unknown): never {
+/** Changes the error for a refused message to one that says to try again later. */
+function later(error: unknown, queue: string): never {
   if (error instanceof BrokerError && error.code === 'precondition-failed')
-    throw new BrokerError('too-many-requests', error.detail);
+    throw new BrokerError(
+      'too-many-requests',
+      `queue '${queue}' is full, is too small for a message, or has taken the most messages that it can within its deduplication window`,
+    );
   throw error;
 }

@@ -3,8 +3,10 @@
 import { describe, expect, it } from 'vitest';
 import { BatchBuilder, type Commit } from '../../../cluster/machine/batch-builder.ts';
 import { CommitFlag, ResultCode, SettleOperation } from '../../../cluster/machine/commands.ts';
+import { noExtras } from '../../../cluster/machine/extras.ts';
 import type { Destination } from '../../../cluster/machine/messages/outbox.ts';
 import { shardVersions } from '../../../cluster/machine/versions.ts';
+import { repeatKeyOf } from '../../../node/broker/extras.ts';
 import { newMessage } from '../../support/new-message.ts';
 import { consume, create, nodeOrigin, Script } from './shard-support.ts';
 
@@ -47,6 +49,61 @@ const counts = (script: Script, uid: number) => {
   const { ready, unsettled } = script.machine.queueStatus(uid)!;
   return [ready, unsettled];
 };
+
+describe('a transaction with deduplication ids', () => {
+  /** Queue 8 remembers three ids for a second. `send` commits messages with these ids for it, settles the next message of queue 7, and returns whether that succeeded. */
+  function withIds(version: number, further = {}) {
+    const script = new Script(undefined, ...shardVersions.map((bounds) => ({ ...bounds, repeatsMax: 3 })));
+    script.version = version;
+    script.stamp = 1_000;
+    script.changes(1, create(1, 7), create(1, 8, false, { 'x-deduplication-window': 1_000, ...further }));
+    script.publish(7, 9);
+    script.send(me, [consume(1, 7)]);
+    let [sequence, settled] = [1, 0];
+    const send = (...ids: readonly number[]) => {
+      const builder = new BatchBuilder();
+      const settles = [accepted(1, settled + 1)];
+      builder.addCommit({ flags: 0, ticket: 0, vhost: 1, settles, following: ids.length, relayed: 0 });
+      for (const id of ids)
+        builder.addPublish([8], { ...newMessage([]), extras: { ...noExtras, repeatKey: repeatKeyOf(`${id}`) } });
+      script.applyPayload(builder.seal(me, ++sequence, 0, 0));
+      const isCommitted = !script.sink.take().includes(`result ${sequence}/0: ${ResultCode.rejected} 0 0`);
+      if (isCommitted) settled++;
+      expect(counts(script, 7)).toEqual([0, 9 - settled]);
+      return isCommitted;
+    };
+    return { script, send, ready: () => counts(script, 8)[0] };
+  }
+
+  it.each([
+    [13, false, 2],
+    [12, true, 3],
+  ])(
+    'that are more than its queue has room for, in version %i: commits %s, and leaves %i',
+    (version, commits, left) => {
+      const { send, ready } = withIds(version);
+      expect([send(1, 2), send(3, 4), ready()]).toEqual([true, commits, left]);
+    },
+  );
+
+  it('fills the last place, needs none for repeats, and takes those of expired ids', () => {
+    const { script, send, ready } = withIds(13);
+    expect([send(1, 2), ready()]).toEqual([true, 2]);
+    script.stamp = 1_500;
+    expect([send(1, 2, 3), send(4), send(3), ready()]).toEqual([true, false, true, 3]);
+    // Ids 1 and 2 have expired, and 3 has not.
+    script.stamp = 2_000;
+    expect([send(1, 4, 5), send(1, 3, 4), ready()]).toEqual([false, true, 5]);
+  });
+
+  it.each([
+    [13, true],
+    [12, false],
+  ])('that is repeated when its queue is full, in version %i: commits %s', (version, commits) => {
+    const { send, ready } = withIds(version, { 'x-max-length': 2, 'x-overflow': 'reject-publish' });
+    expect([send(1, 2), send(1, 2), send(2, 3), ready()]).toEqual([true, commits, false, 2]);
+  });
+});
 
 describe('a transaction', () => {
   it('settles and publishes together', () => {

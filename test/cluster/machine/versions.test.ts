@@ -214,7 +214,9 @@ describe('a closed version', () => {
   const fourth = { ...third, heedsDeliveryTerms: true, tellsReturning: true };
   const fifth = { ...fourth, keepsRanks: true, keepsLetters: true };
   const seventh = { ...fifth, hasWorkFeatures: true };
-  const closed = [first, second, third, fourth, fifth, fifth, seventh];
+  const eighth = { ...seventh, fillsFromOneGroup: true, postpones: true, movesMessages: true, fillsReserves: true };
+  const twelfth = { ...eighth, hidesReserves: true, purgesRepeats: true };
+  const closed = [first, second, third, fourth, fifth, fifth, seventh, ...Array(4).fill(eighth), twelfth];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
   const closedMetadata = [...Array(5).fill(metadata), sixthMetadata, { ...sixthMetadata, delaysRetries: true }];
@@ -223,7 +225,7 @@ describe('a closed version', () => {
 
   it('never changes: replicas that replay its entries must get the same results', () => {
     expect(machineVersions.shard.slice(0, closed.length)).toEqual(closed);
-    expect(machineVersions.metadata.slice(0, closed.length)).toEqual(closedMetadata);
+    expect(machineVersions.metadata.slice(0, closedMetadata.length)).toEqual(closedMetadata);
   });
 
   it('is sent no later feature', () => {
