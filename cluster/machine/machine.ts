@@ -171,6 +171,8 @@ export interface QueueStatus {
   readonly redrive?: RedriveStatus;
   /** The consumer that gets all messages of a queue with a single active consumer. Absent: another kind of queue, or no consumers. */
   readonly active?: { readonly node: number; readonly consumer: number };
+  /** The queue remembers so many deduplication ids that it may refuse some of those in the next entry. */
+  readonly isShortOfIds?: boolean;
   /** The queue is empty, takes no more messages, and waits for its deletion from the metadata. */
   readonly isSealed?: boolean;
 }

@@ -12,7 +12,14 @@
 // of an entry never makes it throw: a malformed batch is counted and has no effect. It throws if one of its own invariants is broken, or if an entry
 // requires an unknown machine version: then this replica must halt rather than diverge.
 
-import { type BatchHeader, checkBatch, commandOffset, OriginKind, readBatchHeader } from '../batch.ts';
+import {
+  type BatchHeader,
+  checkBatch,
+  commandOffset,
+  commandsPerBatchMax,
+  OriginKind,
+  readBatchHeader,
+} from '../batch.ts';
 import { ByteReader, ByteWriter, dataViewOf, foldHash, type Steps } from '../bytes.ts';
 import {
   CommandKind,
@@ -40,6 +47,7 @@ import type { OutboxView } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
 import { PipeTable } from '../pipes.ts';
 import type { StoreBounds } from '../queue/bounds.ts';
+import { repeatsMaxOf } from '../queue/features.ts';
 import type { WaitingMessage } from '../queue/fifo.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
 import type { Redrive, RedriveStatus } from '../queue/redrive.ts';
@@ -185,12 +193,11 @@ export class ShardMachine implements Machine {
 
   queueStatus(uid: number): QueueStatus | undefined {
     const queue = this.#store.queues.get(uid);
-    return queue === undefined ? undefined : statusOf(queue, this.#store.messages.letters);
+    return queue === undefined ? undefined : statusOf(queue, this.#store);
   }
 
   *queues(): Generator<QueueStatus> {
-    const { letters } = this.#store.messages;
-    for (const queue of this.#store.queues.values()) yield statusOf(queue, letters);
+    for (const queue of this.#store.queues.values()) yield statusOf(queue, this.#store);
   }
 
   /** The sums of all queues' numbers. Costs as much as queues have changed since the last call. */
@@ -523,7 +530,8 @@ const isPlainPublish = (view: DataView, at: number): boolean =>
 const pipesOf = (store: QueueStore): PipeTable =>
   new PipeTable((origin) => store.endPipe(origin.id, origin.incarnation));
 
-function statusOf(queue: Queue, letters: Letters): QueueStatus {
+function statusOf(queue: Queue, store: QueueStore): QueueStatus {
+  const { letters } = store.messages;
   const { uid, ready, unsettled, reserved, returning, delays, redrive, consumers, bytes, sealed } = queue;
   const delayed = delays?.waiting ?? 0;
   const departing = letters.departing === 0 ? 0 : letters.departingFrom(uid);
@@ -539,6 +547,8 @@ function statusOf(queue: Queue, letters: Letters): QueueStatus {
   if (delayed > 0) status.delayed = delayed;
   if (departing > 0) status.departing = departing;
   if (redrive !== null) status.redrive = statusOfRedrive(redrive, letters);
+  if (queue.repeats !== null && queue.repeats.length > repeatsMaxOf(store) - commandsPerBatchMax)
+    status.isShortOfIds = true;
   if (sealed) status.isSealed = true;
   const active = queue.terms.singleActive ? (queue.single ?? queue.nextWaiting() ?? queue.attached[0]) : undefined;
   if (active !== undefined) status.active = { node: active.owner.node, consumer: active.number };

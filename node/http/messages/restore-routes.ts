@@ -51,7 +51,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
             .use({ ...principal, uid: null, isImporting: true }, vhost, name, (client) =>
               client.ask<void>((channel, reply) => channel.commit(publishes, [], reply)),
             )
-            .catch((error: unknown) => later(error, name));
+            .catch((error: unknown) => later(error, context.cluster, record));
           // A commit drops messages that have no queue, and the caller would then delete their only copies.
           if (context.queue(vhost, name).uid !== uid)
             throw new BrokerError('not-found', `queue '${name}' in vhost '${vhost}' was deleted meanwhile`);
@@ -75,28 +75,34 @@ function checkProperties(batch: Buffer, bytesMax: number): void {
 
 /** Throws if the queue could refuse only some of these messages, or would refuse one and make it a dead letter. */
 async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: readonly PublishRequest[]): Promise<void> {
+  const [first, second] = publishes;
+  if (first === undefined || takesWhole(cluster, queue.shard, publishes, [])) return;
   const terms = cluster.metadata.effectiveArguments(queue.uid) ?? queue.arguments;
   const { 'x-overflow': overflow = 'drop-head', 'x-max-length': lengthMax, 'x-max-length-bytes': bytesMax } = terms;
-  const [first, second] = publishes;
-  if (first === undefined || overflow === 'drop-head' || (lengthMax ?? bytesMax) === undefined) return;
-  if (takesWhole(cluster, queue.shard, publishes, [])) return;
-  if (second !== undefined)
-    throw new BrokerError('content-too-large', 'a full queue could take a part of this batch: send smaller batches');
-  if (overflow !== 'reject-publish-dlx') return;
-  const status = await statusOf(cluster, queue);
-  if (status === undefined) throw metadataUnavailable();
-  // Unacknowledged messages count, because they may return meanwhile.
-  const messages = status.ready + status.unsettled + (status.delayed ?? 0);
-  if (messages >= Number(lengthMax ?? Infinity) || status.bytes + first.bodyBytes > Number(bytesMax ?? Infinity))
-    throw new BrokerError('too-many-requests', `queue '${queue.name}' is full`);
+  const isLimited = overflow !== 'drop-head' && (lengthMax ?? bytesMax) !== undefined;
+  if (second !== undefined) {
+    if (isLimited || (await statusOf(cluster, queue))?.isShortOfIds)
+      throw new BrokerError('content-too-large', 'the queue could take only a part of this batch: send smaller ones');
+  } else if (isLimited && overflow === 'reject-publish-dlx') {
+    const status = await statusOf(cluster, queue);
+    if (status === undefined) throw metadataUnavailable();
+    // Unacknowledged messages count, because they may return meanwhile.
+    const messages = status.ready + status.unsettled + (status.delayed ?? 0);
+    if (messages >= Number(lengthMax ?? Infinity) || status.bytes + first.bodyBytes > Number(bytesMax ?? Infinity))
+      throw noRoom(queue, false);
+  }
 }
 
 /** Changes the error for a refused message to one that says to try again later. */
-function later(error: unknown, queue: string): never {
-  if (error instanceof BrokerError && error.code === 'precondition-failed')
-    throw new BrokerError(
-      'too-many-requests',
-      `queue '${queue}' is full, is too small for a message, or has taken the most messages that it can within its deduplication window`,
-    );
-  throw error;
+async function later(error: unknown, cluster: Cluster, queue: QueueRecord): Promise<never> {
+  if (!(error instanceof BrokerError) || error.code !== 'precondition-failed') throw error;
+  throw noRoom(queue, (await statusOf(cluster, queue))?.isShortOfIds === true);
 }
+
+const noRoom = ({ name }: QueueRecord, isShortOfIds: boolean) =>
+  new BrokerError(
+    'too-many-requests',
+    isShortOfIds
+      ? `queue '${name}' has taken as many messages as it can within its deduplication window: wait until that has passed`
+      : `queue '${name}' is full, or too small for the next message: consume it, or raise its limit`,
+  );

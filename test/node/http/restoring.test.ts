@@ -2,7 +2,8 @@
 
 import { once } from 'node:events';
 import { request } from 'node:http';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { machineVersions } from '../../../cluster/machine/versions.ts';
 import { encodeProperties, type MessageProperties } from '../../../node/message/fields.ts';
 import { encodeMoved } from '../../../node/message/moved.ts';
 import { readStored } from '../../../node/message/stored.ts';
@@ -126,3 +127,20 @@ describe('messages of another broker', () => {
     expect((await world.ask('POST', 'small/restore?batch=h', messageOf('10'))).status).toBe(200);
   });
 });
+
+it.each([true, false])(
+  'a queue with few deduplication ids left takes no part of a batch (durable: %s)',
+  async (durable) => {
+    const shard = machineVersions.shard.map((bounds) => ({ ...bounds, repeatsMax: 2 }));
+    const own = await HttpWorld.start(1, 32, {}, 5, { ...machineVersions, shard });
+    onTestFinished(() => own.close());
+    await own.ask('PUT', 'jobs', { durable });
+    const restore = (batch: string, ...bodies: readonly (string | Buffer)[]) =>
+      own.ask('POST', `jobs/restore?whole=true&batch=${batch}`, Buffer.concat(bodies.map((body) => messageOf(body))));
+    const large = Buffer.alloc(300_000);
+    const answers = [await restore('a', '1'), await restore('b', large, '3'), await restore('c', large)];
+    expect(answers.map(({ status }) => status)).toEqual([200, 413, 200]);
+    const { status, body } = await restore('d', '3');
+    expect([status, body.reason]).toEqual([429, expect.stringContaining('deduplication window')]);
+  },
+);
