@@ -7,7 +7,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expiryOf, hasExpiry, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from './api.ts';
 import { isTransient, transientStatus } from './errors.ts';
-import { countOf } from './format.ts';
 
 const retryMilliseconds = { first: 100, most: 3_000 };
 const storeMilliseconds = 60_000;
@@ -27,11 +26,17 @@ const laterStatus = [tooMany, ...transientStatus];
 /** Further tries cannot empty a queue. The message says why. */
 export class QueueLeft extends Error {}
 
-/** The cluster stored nothing of a batch, but may take smaller ones. */
+/** The cluster refuses a batch, but may take smaller ones. */
 export class TooLarge extends QueueLeft {}
 
 /** Called each time the cluster has no room for a batch. */
 export type OnFull = (reason: string) => void;
+
+/** Names the messages of a batch by numbers from `first` on, which they keep if the batch is split. */
+interface Place {
+  readonly series: string;
+  readonly first: number;
+}
 
 /** Called before a request is repeated. `answer` null: there was none. */
 type OnRetry = (answer: Answer | null) => void;
@@ -57,21 +62,18 @@ export class MigrateTarget {
     this.#importMissing = importMissing;
   }
 
-  /** Resolves when the cluster has stored the messages. The batch has a name, so a repeated request stores nothing twice while the queue remembers that. `onFull` may throw to end the retries. */
-  async store(queue: QueueRow, body: Buffer, onFull?: OnFull): Promise<void> {
+  /** Resolves when the cluster has stored the messages. They have names, so none is stored twice while the queue remembers these. `onFull` may throw to end the retries. */
+  async store(queue: QueueRow, body: Buffer, place?: Place, onFull?: OnFull): Promise<void> {
     const path = `${pathOf('queues', queue.vhost, queue.name)}/restore`;
-    const query = { batch: `${this.#id} ${++this.#batches}`, whole: 'true' };
+    // Nodes of earlier releases know only `batch`, so each batch needs a name of its own.
+    const query = { batch: `${this.#id} ${++this.#batches}`, whole: 'true', ...place };
     const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
-    const startedAt = performance.now();
-    let mayBeStored = false;
     const onRetry: OnRetry = (answer) => {
-      if (answer?.status !== tooMany) return void (mayBeStored = true);
-      // The route looks at the room for a large message before the queue can see that it is a repeat.
-      if (mayBeStored && body.length > 0)
+      if (answer?.status === tooMany) onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
+      else if (body.length > 0)
         this.#note(
-          `${labelOf(queue)}: a batch that waits for room may be here already, because an answer was lost. If the command ends before there is room, the next run can store it twice`,
+          `${labelOf(queue)}: a batch is sent again. It can arrive twice if the command ends, or the queue's deduplication window passes, before it is confirmed`,
         );
-      onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
     };
     const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onRetry);
     if ((await send()).status === notFound) {
@@ -80,12 +82,6 @@ export class MigrateTarget {
       if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
     }
     if (body.length === 0) return;
-    if (mayBeStored) {
-      const time = countOf(Math.ceil((performance.now() - startedAt) / 1000), 'second');
-      this.#note(
-        `${labelOf(queue)}: a batch was sent again, and confirmed after ${time}. If that exceeds the queue's deduplication window, its messages may be here twice`,
-      );
-    }
     this.#filled.set(labelOf(queue), queue.vhost);
     // The time to live of these messages begins now, and a delay queue must outlast it.
     if (this.#keptAlive.has(labelOf(queue))) await this.#use(queue);

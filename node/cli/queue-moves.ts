@@ -184,9 +184,11 @@ export class QueueMoves {
     if (isLimited) await target.writeTries(queue, failedTries + 1);
     const marks = this.#marks.get(label) ?? new Set();
     this.#marks.set(label, marks);
+    // A turn has one channel, whose delivery tags count its messages.
+    const series = randomUUID();
     const store: Store = async (body, messages) => {
       try {
-        await target.store(queue, body, onFull);
+        await target.store(queue, body, { series, first: messages[0]!.tag }, onFull);
       } catch (error) {
         if (error instanceof TooLarge && messages.length > 1) return false;
         throw error;

@@ -32,14 +32,14 @@ function lengthOf(bytes: number): Buffer {
   return length;
 }
 
-/** Reads a batch. Null: it is not well formed. `batch`: names the messages, so that a repeated batch is stored once. */
-export function readMoved(bytes: Buffer, batch: string): readonly MovedMessage[] | null {
+/** Reads a batch. Null: it is not well formed. `series` and a number from `first` on name each message, so that a repeated one is stored once. */
+export function readMoved(bytes: Buffer, series: string, first = 0): readonly MovedMessage[] | null {
   const reader = new ByteReader(bytes);
   const messages: MovedMessage[] = [];
   while (reader.at < reader.end) {
     const [key, received, body] = [nextOf(reader), nextOf(reader), nextOf(reader)];
     if (reader.failed || !isKey(key)) return null;
-    const message = readOne(key, received, body, `${batch} ${messages.length}`);
+    const message = readOne(key, received, body, `${series} ${first + messages.length}`);
     if (message === null) return null;
     messages.push(message);
   }

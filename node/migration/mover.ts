@@ -23,7 +23,7 @@ const recountMilliseconds = { pause: 2, most: 1_000 };
 /** A property of a message that changes how it can be moved. No list of the other broker shows it. */
 export type Mark = 'expiration' | 'reply_to';
 
-/** Resolves with true when the cluster has stored these messages. False: it stored none, and wants fewer at a time. `body`: their encoding. */
+/** Resolves with true when the cluster has stored these messages. False: it wants fewer at a time. `body`: their encoding. */
 export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<boolean>;
 
 /** Moves as many messages as the queue has now, so that a steady publisher cannot prolong its turn. Ends sooner if it gets a consumer, or `isStopped` returns true. */

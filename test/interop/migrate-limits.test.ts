@@ -1,5 +1,8 @@
 // `warren migrate` from a real RabbitMQ into queues that could drop or refuse messages: by their limits, their policies or their kind.
 
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { connect, type Message } from 'amqplib';
 import { describe, test } from 'vitest';
 import { until } from './brokers.ts';
@@ -244,6 +247,32 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect((await command.ended).code).toBe(0);
     const texts = (await textsHere('jobs')).map((text) => text.trim());
     context.expect([texts, await textsHere('dead')]).toEqual([numbers(7), []]);
+  });
+
+  test.concurrent('stores a batch once if its answer is lost, and it must then be split', async (context) => {
+    const { http, flags, fill, textsHere } = await prepare('split', context);
+    await fill('jobs', { durable: false }, numbers(20));
+    const limit = { pattern: '.*', definition: { 'max-length': 1_000, overflow: 'reject-publish' } };
+    let batches = 0;
+    const proxy = createServer((question, answer) => {
+      const { method, headers, url } = question;
+      // After an empty batch come windows of 1, 2 and 4 messages.
+      const isLost = url!.includes('/restore') && ++batches === 4;
+      const passed = request(new URL(url!, http), { method, headers }, async (got) => {
+        if (!isLost) return void got.pipe(answer.writeHead(got.statusCode!, got.headers));
+        for (const at of [rabbit(), http]) await askApi(at, 'PUT', 'policies/split/limit', limit);
+        got.resume();
+        answer.destroy();
+      });
+      question.pipe(passed.on('error', () => answer.destroy()));
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    const command = startMigrate(rabbit(), `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, flags);
+    context.onTestFinished(() => void command.kill('SIGKILL'));
+    context.onTestFinished(() => void proxy.close());
+    const { code, errors } = await command.ended;
+    context.expect([code, await textsHere('jobs')]).toEqual([0, numbers(20)]);
+    context.expect(errors).toContain('a batch is sent again');
   });
 
   test.concurrent('acknowledges what it has stored before it leaves a full queue', async (context) => {

@@ -25,10 +25,13 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
     route(
       'POST',
       'queues/:vhost/:queue/restore',
-      'stores messages of another broker as they were there, in order; `batch` names them, so that a repeated request stores nothing twice. `whole=true`: 413 if a full queue could take a part of them. For [`warren migrate`](rabbitmq.md)',
+      'stores messages of another broker as they were there, in order; `batch` names them, so that a repeated request stores nothing twice; with `series` they are numbered from `first` on, and may come again in other batches. `whole=true`: 413 if a full queue could take a part of them. For [`warren migrate`](rabbitmq.md)',
       async ({ principal, query, bytes }, { vhost, queue }) => {
         const batch = shortText(query.get('batch') ?? '', 'batch');
         if (batch === '') throw badRequest('batch is missing: a name for these messages');
+        const series = shortText(query.get('series') ?? batch, 'series');
+        const first = query.get('first') ?? '0';
+        if (!/^\d{1,15}$/.test(first)) throw badRequest('first must be a whole number: that of the first message');
         const record = context.queue(vhost, queue);
         const { name, uid } = record;
         const { alarm } = context.cluster;
@@ -36,7 +39,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
         const body = await bytes(memory, bytesMax);
         try {
           checkProperties(body, restoredPropertiesBytesMax);
-          const messages = readMoved(body, batch);
+          const messages = readMoved(body, series, Number(first));
           if (messages === null) throw badRequest('the body is no batch of messages');
           const publishes = messages.map(({ key, properties, body: content, traits }) => ({
             publication: { exchange: '', routingKey: name, key, mandatory: false, route: null },
@@ -81,7 +84,8 @@ async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: reado
   const { 'x-overflow': overflow = 'drop-head', 'x-max-length': lengthMax, 'x-max-length-bytes': bytesMax } = terms;
   const isLimited = overflow !== 'drop-head' && (lengthMax ?? bytesMax) !== undefined;
   if (second !== undefined) {
-    if (isLimited || (await statusOf(cluster, queue))?.isShortOfIds)
+    const status = isLimited ? undefined : await statusOf(cluster, queue);
+    if (status === undefined || status.isShortOfIds)
       throw new BrokerError('content-too-large', 'the queue could take only a part of this batch: send smaller ones');
   } else if (isLimited && overflow === 'reject-publish-dlx') {
     const status = await statusOf(cluster, queue);

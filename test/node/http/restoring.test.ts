@@ -52,6 +52,18 @@ describe('messages of another broker', () => {
     expect(await next('orders')).toBeNull();
   });
 
+  it('are stored once if they come again in other batches of their series', async () => {
+    const restore = (batch: string, first: number | string, ...bodies: readonly string[]) =>
+      world.ask(
+        'POST',
+        `orders/restore?batch=${batch}&series=s&first=${first}`,
+        Buffer.concat(bodies.map((body) => messageOf(body))),
+      );
+    const answers = [await restore('s1', 1, 'a', 'b'), await restore('s2', 2, 'b', 'c'), await restore('s3', 'x', 'd')];
+    expect(answers.map(({ status }) => status)).toEqual([200, 200, 400]);
+    for (const body of ['a', 'b', 'c', undefined]) expect((await next('orders'))?.body.toString()).toBe(body);
+  });
+
   it('do not act by headers that acted there', async () => {
     const headers = {
       CC: ['copies'],

@@ -10,7 +10,7 @@ it.each([
   [['no answer'], 'batch', ['sent again']],
   [[503], 'batch', ['sent again']],
   [[429], 'batch', []],
-  [['no answer', 429], 'batch', ['waits for room', 'sent again']],
+  [['no answer', 429], 'batch', ['sent again']],
   [['no answer'], '', []],
 ])("after %j for the body '%s', it warns of a second copy: %j", async (failures, body, warnings) => {
   const answers = [...failures, 200];
