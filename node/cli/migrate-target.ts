@@ -1,9 +1,10 @@
 // This cluster as the target of `warren migrate`: stores batches, keeps their queues from expiring, and keeps the count of failed tries of queues with a delivery limit.
 //
-// State owned: the number of batches, and the queues that got messages. The count of tries is a global parameter of the cluster, so that it outlasts a killed command.
+// State owned: the queues that got messages. The count of tries is a global parameter of the cluster, so that it outlasts a killed command.
 
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Place } from '../migration/mover.ts';
 import { expiryOf, hasExpiry, labelOf, type QueueRow, queueColumns } from '../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from './api.ts';
 import { isTransient, transientStatus } from './errors.ts';
@@ -32,12 +33,6 @@ export class TooLarge extends QueueLeft {}
 /** Called each time the cluster has no room for a batch. */
 export type OnFull = (reason: string) => void;
 
-/** Names the messages of a batch by numbers from `first` on, which they keep if the batch is split. */
-interface Place {
-  readonly series: string;
-  readonly first: number;
-}
-
 /** Called before a request is repeated. `answer` null: there was none. */
 type OnRetry = (answer: Answer | null) => void;
 
@@ -48,11 +43,9 @@ export class MigrateTarget {
   readonly #signal: AbortSignal;
   readonly #note: (text: string) => void;
   readonly #importMissing: () => Promise<void>;
-  readonly #id = randomUUID();
   /** The virtual hosts of the queues that got messages, by the queue's label. */
   readonly #filled = new Map<string, string>();
   readonly #keptAlive = new Set<string>();
-  #batches = 0;
 
   /** Requests are repeated until `signal` aborts. `importMissing`: imports the queues that this cluster lacks. */
   constructor(here: Api, signal: AbortSignal, note: (text: string) => void, importMissing: () => Promise<void>) {
@@ -63,10 +56,10 @@ export class MigrateTarget {
   }
 
   /** Resolves when the cluster has stored the messages. They have names, so none is stored twice while the queue remembers these. `onFull` may throw to end the retries. */
-  async store(queue: QueueRow, body: Buffer, place?: Place, onFull?: OnFull): Promise<void> {
+  async store(queue: QueueRow, body: Buffer, { series, first }: Place, onFull?: OnFull): Promise<void> {
     const path = `${pathOf('queues', queue.vhost, queue.name)}/restore`;
-    // Nodes of earlier releases know only `batch`, so each batch needs a name of its own.
-    const query = { batch: `${this.#id} ${++this.#batches}`, whole: 'true', ...place };
+    // Nodes of earlier releases number the messages of `batch` from 0.
+    const query = { batch: first === 0 ? series : `${series}+${first}`, series, first, whole: 'true' };
     const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
     const onRetry: OnRetry = (answer) => {
       if (answer?.status === tooMany) onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);

@@ -133,7 +133,7 @@ export class QueueMoves {
       if (isStopped()) return false;
       this.#turns.take(queue, performance.now());
       // An empty batch shows that the cluster takes messages for this queue, before any is in flight.
-      await target.store(queue, Buffer.alloc(0));
+      await target.store(queue, Buffer.alloc(0), { series: 'empty', first: 0 });
       const hadExpirations = this.#canExpire(queue);
       await checkLimits(queue, source, hadExpirations);
       // The first expiration calls for another look at the dead letters.
@@ -184,11 +184,9 @@ export class QueueMoves {
     if (isLimited) await target.writeTries(queue, failedTries + 1);
     const marks = this.#marks.get(label) ?? new Set();
     this.#marks.set(label, marks);
-    // A turn has one channel, whose delivery tags count its messages.
-    const series = randomUUID();
-    const store: Store = async (body, messages) => {
+    const store: Store = async (body, messages, place) => {
       try {
-        await target.store(queue, body, { series, first: messages[0]!.tag }, onFull);
+        await target.store(queue, body, place, onFull);
       } catch (error) {
         if (error instanceof TooLarge && messages.length > 1) return false;
         throw error;

@@ -5,6 +5,7 @@
 // Invariant: the mover stops only between two windows, when it holds no message. So only a failure returns messages to their queue.
 // Invariant: it requests no window while the queue has a consumer. That consumer would get newer messages before those that were moved.
 
+import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeMoved } from '../message/moved.ts';
 import { PropertyScan, withoutExpiration } from '../message/properties.ts';
@@ -23,8 +24,14 @@ const recountMilliseconds = { pause: 2, most: 1_000 };
 /** A property of a message that changes how it can be moved. No list of the other broker shows it. */
 export type Mark = 'expiration' | 'reply_to';
 
+/** Names the messages of a batch by numbers from `first` on. They keep these names if the batch is split. */
+export interface Place {
+  readonly series: string;
+  readonly first: number;
+}
+
 /** Resolves with true when the cluster has stored these messages. False: it wants fewer at a time. `body`: their encoding. */
-export type Store = (body: Buffer, messages: readonly Delivery[]) => Promise<boolean>;
+export type Store = (body: Buffer, messages: readonly Delivery[], place: Place) => Promise<boolean>;
 
 /** Moves as many messages as the queue has now, so that a steady publisher cannot prolong its turn. Ends sooner if it gets a consumer, or `isStopped` returns true. */
 export async function moveQueue(
@@ -74,15 +81,16 @@ async function moveWindow(source: AmqpSource, store: Store): Promise<number> {
   for (let messages = 0; ; ) {
     const taken = await source.take(windowMax, batchBytes);
     if (taken.length === 0) return messages;
-    await moveBatch(source, store, taken);
+    await moveBatch(source, store, taken, { series: randomUUID(), first: 0 });
     messages += taken.length;
   }
 }
 
-async function moveBatch(source: AmqpSource, store: Store, batch: readonly Delivery[]): Promise<void> {
-  if (await store(encodeBatch(batch), batch)) return source.settle(batch.at(-1)!.tag);
+async function moveBatch(source: AmqpSource, store: Store, batch: readonly Delivery[], place: Place): Promise<void> {
+  if (await store(encodeBatch(batch), batch, place)) return source.settle(batch.at(-1)!.tag);
   const half = Math.ceil(batch.length / 2);
-  for (const part of [batch.slice(0, half), batch.slice(half)]) await moveBatch(source, store, part);
+  await moveBatch(source, store, batch.slice(0, half), place);
+  await moveBatch(source, store, batch.slice(half), { ...place, first: place.first + half });
 }
 
 const encodeBatch = (taken: readonly Delivery[]): Buffer =>

@@ -1,4 +1,4 @@
-// What the command says about a batch that it had to send again.
+// How the command names a batch, and what it says about one that it had to send again.
 
 import { expect, it } from 'vitest';
 import type { Api } from '../../../node/cli/api.ts';
@@ -23,7 +23,21 @@ it.each([
   const here = { answer, name: 'n1', refusalOf: () => 'later' } as unknown as Api;
   const note = (text: string) => void notes.push(text);
   const target = new MigrateTarget(here, new AbortController().signal, note, async () => {});
-  await target.store({ vhost: '/', name: 'jobs' }, Buffer.from(body));
+  await target.store({ vhost: '/', name: 'jobs' }, Buffer.from(body), { series: 's', first: 0 });
   expect(answers).toEqual([]);
   expect(notes.filter((text) => text.includes('twice'))).toEqual(warnings.map((one) => expect.stringContaining(one)));
+});
+
+it('a node that knows no series names the messages of a batch alike, and takes no part for another one', async () => {
+  const asked: { batch: string }[] = [];
+  const answer = async (_path: string, { query }: { query: { batch: string } }) => asked.push(query) && { status: 200 };
+  const target = new MigrateTarget(
+    { answer } as unknown as Api,
+    new AbortController().signal,
+    () => {},
+    async () => {},
+  );
+  for (const first of [0, 4])
+    await target.store({ vhost: '/', name: 'jobs' }, Buffer.from('x'), { series: 's', first });
+  expect(asked.map(({ batch }) => batch === 's')).toEqual([true, false]);
 });
