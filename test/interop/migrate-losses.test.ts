@@ -155,7 +155,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('orders', {}, []);
     link.addToxic(toxicOf('timeout', { timeout: 0 }));
     const out = context.expect.stringContaining("left there: 'orders' in 'silent': not counted: no AMQP answer");
-    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+    const ended = await migrate(...shortTimeout).ended;
+    context.expect(ended, ended.errors).toMatchObject({ code: 1, out });
   });
 
   test.concurrent('asks again when the management API fails for a moment', async (context) => {
