@@ -216,16 +216,25 @@ describe('a closed version', () => {
   const seventh = { ...fifth, hasWorkFeatures: true };
   const eighth = { ...seventh, fillsFromOneGroup: true, postpones: true, movesMessages: true, fillsReserves: true };
   const twelfth = { ...eighth, hidesReserves: true, purgesRepeats: true };
-  const closed = [first, second, third, fourth, fifth, fifth, seventh, ...Array(4).fill(eighth), twelfth];
+  const thirteenth = { ...twelfth, commitsHeedRepeats: true };
+  const closed = [first, second, third, fourth, fifth, fifth, seventh, ...Array(4).fill(eighth), twelfth, thirteenth];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
-  const closedMetadata = [...Array(5).fill(metadata), sixthMetadata, { ...sixthMetadata, delaysRetries: true }];
+  const seventhMetadata = { ...sixthMetadata, delaysRetries: true };
+  const eighthMetadata = { ...seventhMetadata, allowsTwoReplicas: true, dropsScramKeys: true };
+  const ninthMetadata = { ...eighthMetadata, groupKinds: ['queues'], membersMax: 256 };
+  const tenthMetadata = { ...ninthMetadata, groupKinds: ['queues', 'streams'] };
+  const closedMetadata = [
+    ...Array(5).fill(metadata),
+    ...[sixthMetadata, seventhMetadata, eighthMetadata, ninthMetadata, tenthMetadata],
+    ...Array(3).fill({ ...tenthMetadata, hasProcesses: true }),
+  ];
   /** The first version that lists its features (`since`). */
   const firstGated = 5;
 
   it('never changes: replicas that replay its entries must get the same results', () => {
     expect(machineVersions.shard.slice(0, closed.length)).toEqual(closed);
-    expect(machineVersions.metadata.slice(0, closedMetadata.length)).toEqual(closedMetadata);
+    expect(machineVersions.metadata.slice(0, closed.length)).toEqual(closedMetadata);
   });
 
   it('is sent no later feature', () => {
