@@ -1,14 +1,16 @@
-// Creates the golden data folders of `streams-scene.ts`, by a real node of release 41482eb:
+// Creates the golden data folders of `streams-scene.ts`, by a real node of the commit that has closed their machine version:
 //
-//   npx tsc -b && node dist/test/golden/make-streams.js
+//   npx tsc -b && node dist/test/golden/make-streams.js 11     (or 13)
 //
 // The folders are released data: create them again only to add something.
 
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
+import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openConnection } from '../../chaos/client.ts';
+import type { LocalNode } from '../../chaos/local-cluster.ts';
 import { findCoordinator } from '../../node/kafka/messages/connecting.ts';
 import { joinGroup, offsetCommit, syncGroup } from '../../node/kafka/messages/groups.ts';
 import { produce } from '../../node/kafka/messages/records.ts';
@@ -27,7 +29,10 @@ import {
   folderOf,
   idempotent,
   madeAt,
+  producerBatches,
   readTo,
+  silentReader,
+  thirteenthCommit,
   timedRecords,
   type Variant,
   variants,
@@ -85,7 +90,7 @@ async function storeLargeGroup(client: KafkaSpeaker): Promise<void> {
   check('the long name', (await answered)!.readInt16BE((await answered)!.length - 2));
 }
 
-async function make(variant: Variant, script: string): Promise<void> {
+async function makeEleventh(variant: Variant, script: string): Promise<void> {
   const { cluster, node, kafkaPort, environment } = await createGoldenNode(variant, madeAt, {
     node: process.execPath,
     script,
@@ -132,18 +137,44 @@ async function make(variant: Variant, script: string): Promise<void> {
   await sleep(4_000);
   // These stay in the log.
   await fill(client, 'recent', [keyed('in', 'the log')]);
-  await node.stop();
-  writeFolder(
-    folderOf(variant),
-    new Map(listFiles(node.folder).map((path) => [relative(node.folder, path), readFileSync(path)])),
-  );
+  await stopAndKeep(node, folderOf(variant));
   await cluster.stop();
+}
+
+async function makeThirteenth(script: string): Promise<void> {
+  const { cluster, node, kafkaPort } = await createGoldenNode('plain', madeAt, { node: process.execPath, script });
+  node.start();
+  await cluster.waitHealthy();
+  const client = new KafkaSpeaker(kafkaPort);
+  await fill(client, 'brief', [], { 'retention.ms': '1000' });
+  await fill(client, 'busy', producerBatches);
+  const connection = await openConnection(node.url, 10);
+  const channel = await connection.createConfirmChannel();
+  await channel.prefetch(1);
+  await channel.consume('busy-0', () => {}, silentReader);
+  await channel.cancel(silentReader.consumerTag);
+  channel.sendToQueue('busy-0', Buffer.from('missed'));
+  await channel.waitForConfirms();
+  await connection.close();
+  // Enough bytes for a snapshot, which then holds all of this.
+  await fill(client, 'filler', [rawBatch(rawRecord({ value: 'x'.repeat(500_000) }), 1)]);
+  await sleep(4_000);
+  await stopAndKeep(node, folderOf('13'));
+  await cluster.stop();
+}
+
+async function stopAndKeep(node: LocalNode, folder: string): Promise<void> {
+  await node.stop();
+  writeFolder(folder, new Map(listFiles(node.folder).map((path) => [relative(node.folder, path), readFileSync(path)])));
 }
 
 const build = mkdtempSync(join(tmpdir(), 'warren-release-'));
 try {
-  const script = buildReleased(build, streamsCommit);
-  for (const variant of variants) await make(variant, script);
+  if (process.argv[2] === '11') {
+    const script = buildReleased(build, streamsCommit);
+    for (const variant of variants) await makeEleventh(variant, script);
+  } else if (process.argv[2] === '13') await makeThirteenth(buildReleased(build, thirteenthCommit));
+  else throw new Error('name the machine version of the folders: 11 or 13');
 } finally {
   rmSync(build, { recursive: true, force: true });
 }

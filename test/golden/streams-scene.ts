@@ -1,5 +1,6 @@
 // The golden data folders with streams, as release 41482eb has written them by its own doors: `make-streams.ts` creates them,
 // `test/processes/golden-streams.test.ts` opens them. They also hold what that release accepted, and could not read again.
+// A further folder holds what machine versions 12 and 13 have added to the snapshots of streams.
 
 import { join } from 'node:path';
 import { freePorts } from '../../chaos/free-ports.ts';
@@ -13,7 +14,7 @@ import { root } from '../support/root.ts';
 
 export const variants = ['plain', 'encrypted'] as const;
 export type Variant = (typeof variants)[number];
-export const folderOf = (variant: Variant): string => join(root, 'test/golden/streams', variant);
+export const folderOf = (name: Variant | '13'): string => join(root, 'test/golden/streams', name);
 
 /** Topic `orders` has these, then `idempotent`, then a message of AMQP. */
 export const clientBatches = Object.values(batches).map((text) => Buffer.from(text, 'base64'));
@@ -32,6 +33,18 @@ export const timedRecords = [
 
 /** The assignment of group `large`, in the plain folder only: encrypted bytes cannot be compressed. */
 export const assignmentBytes = 3_000_000;
+
+/** The commit that has written folder `13`. */
+export const thirteenthCommit = 'b2f7689ae0d923299b35b0e735ae3c96ed9bbc38';
+/** Topic `busy` of folder `13` has these, each of its own producer: more than a stream remembers without borrowing places. */
+export const producerBatches = Array.from({ length: 1_100 }, (_, number) =>
+  rawBatch(rawRecord({ value: `${number}` }), 1, { producer: BigInt(number) }),
+);
+/** This reader has begun behind `producerBatches`, and has acknowledged nothing. Then the record `missed` came. */
+export const silentReader = {
+  consumerTag: 'silent reader',
+  arguments: { 'x-stream-offset': 'next', 'x-stream-automatic-offset-tracking': true },
+};
 
 export interface GoldenNode {
   readonly cluster: LocalCluster;

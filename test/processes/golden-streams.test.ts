@@ -1,4 +1,4 @@
-// Streams and consumer groups that release 41482eb has stored open whole, also those that it could not read again itself.
+// Streams and consumer groups that earlier versions have stored open whole, also those that release 41482eb could not read again itself.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { describeGroups, listGroups, offsetFetch } from '../../node/kafka/messages/groups.ts';
 import { listOffsets, produce } from '../../node/kafka/messages/records.ts';
-import { readFolder } from '../golden/folders.ts';
+import { type Files, readFolder } from '../golden/folders.ts';
 import {
   assignmentBytes,
   clientBatches,
@@ -20,46 +20,53 @@ import {
   idempotent,
   idempotentOffset,
   madeAt,
+  producerBatches,
   readTo,
+  silentReader,
   timedRecords,
+  type Variant,
   variants,
 } from '../golden/streams-scene.ts';
 import { threeValues } from '../support/batches.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 
+let golden: GoldenNode;
+let client: KafkaSpeaker;
+
+async function start(): Promise<void> {
+  golden.node.start();
+  await golden.cluster.waitHealthy();
+  client = new KafkaSpeaker(golden.kafkaPort);
+}
+
+/** Starts a node on a copy of these files, an hour after they were written. */
+async function open(variant: Variant, files: Files): Promise<void> {
+  golden = await createGoldenNode(variant, madeAt + 3_600_000);
+  for (const [name, bytes] of files) {
+    const path = join(golden.node.folder, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, bytes);
+  }
+  await start();
+}
+
+/** Reads by AMQP until a message has this body. */
+async function readUntil(stream: string, body: string, options: object = {}): Promise<ConsumeMessage[]> {
+  const connection = await openConnection(golden.node.url, 10);
+  const channel = await connection.createChannel();
+  await channel.prefetch(200);
+  const found: ConsumeMessage[] = [];
+  const terms = { arguments: { 'x-stream-offset': 'first' }, ...options };
+  await channel.consume(stream, (message) => void found.push(message!), terms);
+  await expect.poll(() => found.at(-1)?.content.toString()).toBe(body);
+  await connection.close();
+  return found;
+}
+
 describe.each(variants)('the %s golden folder with streams', (variant) => {
   const files = readFolder(folderOf(variant));
-  let golden: GoldenNode;
-  let client: KafkaSpeaker;
-
-  async function start(): Promise<void> {
-    golden.node.start();
-    await golden.cluster.waitHealthy();
-    client = new KafkaSpeaker(golden.kafkaPort);
-  }
-  beforeAll(async () => {
-    golden = await createGoldenNode(variant, madeAt + 3_600_000);
-    for (const [name, bytes] of files) {
-      const path = join(golden.node.folder, name);
-      mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, bytes);
-    }
-    await start();
-  });
+  beforeAll(() => open(variant, files));
   afterAll(() => golden?.cluster.stop());
-
-  /** Reads by AMQP until a message has this body. */
-  async function readUntil(stream: string, body: string, options: object = {}): Promise<ConsumeMessage[]> {
-    const connection = await openConnection(golden.node.url, 10);
-    const channel = await connection.createChannel();
-    await channel.prefetch(200);
-    const found: ConsumeMessage[] = [];
-    const terms = { arguments: { 'x-stream-offset': 'first' }, ...options };
-    await channel.consume(stream, (message) => void found.push(message!), terms);
-    await expect.poll(() => found.at(-1)?.content.toString()).toBe(body);
-    await connection.close();
-    return found;
-  }
 
   it('has segments and snapshots', () => {
     for (const kind of [/\.range$/, /streams\/.*snapshots\//])
@@ -123,5 +130,28 @@ describe.each(variants)('the %s golden folder with streams', (variant) => {
     expect(golden.node.lastExit).toBe(0);
     await start();
     expect(await fetchLines(client, 'times')).toHaveLength(3);
+  });
+});
+
+describe('the golden folder with streams of machine version 13', () => {
+  const files = readFolder(folderOf('13'));
+  beforeAll(() => open('plain', files));
+  afterAll(() => golden?.cluster.stop());
+
+  it('has its silent reader in a snapshot', () => {
+    const snapshots = [...files].filter(([name]) => /streams\/.*snapshots\//.test(name));
+    expect(snapshots.some(([, bytes]) => bytes.includes(silentReader.consumerTag))).toBe(true);
+  });
+
+  it('knows the last batch of each producer, also in borrowed places', async () => {
+    for (const offset of [0, 1_024, producerBatches.length - 1]) {
+      const topics = [{ name: 'busy', partitions: [{ partition: 0, records: producerBatches[offset]! }] }];
+      const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
+      expect(answer!.topics[0]!.partitions).toMatchObject([{ error: 0, offset }]);
+    }
+  });
+
+  it('knows where a named reader has begun', async () => {
+    expect(await readUntil('busy-0', 'missed', silentReader)).toHaveLength(1);
   });
 });
