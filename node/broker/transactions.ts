@@ -62,18 +62,22 @@ export function commit(
         channel.settleHeld(settlement, consumer, first, count);
     };
     commitWhole(channel, events, { home, flags: 0, publishes: routed, settle }, (code) =>
-      reply(code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: problemOf(code) }),
+      reply(code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: problemOf(code, publishes) }),
     );
     // The end of a consumer is sent after the commit. Before, it would return the messages that the commit settles.
     for (const { consumer } of settlements) channel.endSettled(consumer);
   }
 }
 
-function problemOf(code: ResultCode | undefined): BrokerError {
+function problemOf(code: ResultCode | undefined, publishes: readonly PublishRequest[]): BrokerError {
   if (code === undefined) return new BrokerError('precondition-failed', 'partial tx completion');
+  // The machine has one code for both causes of a refusal.
+  const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
+    ? ', or has no room for more deduplication ids: try later, or shorten its x-deduplication-window'
+    : '';
   const reason =
     code === ResultCode.rejected
-      ? 'a queue is full and refuses a message'
+      ? `a queue is full and refuses a message${otherCause}`
       : 'a queue with messages to acknowledge was deleted';
   return new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
 }

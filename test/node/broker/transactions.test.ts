@@ -1,7 +1,9 @@
 // Transactions, from the client's frames to the machines of several shards.
 
 import { beforeEach, describe, expect, test } from 'vitest';
+import { machineVersions } from '../../../cluster/machine/versions.ts';
 import type { Method } from '../../../node/amqp/methods.ts';
+import { encodeTable } from '../../../node/message/table.ts';
 import { AmqpWorld, declareQueue, get, type Speaker } from '../../support/amqp-world.ts';
 import { consume } from '../amqp/harness.ts';
 
@@ -95,6 +97,17 @@ describe('a transaction', () => {
       { replyText: 'PRECONDITION_FAILED - nothing was committed: a queue is full and refuses a message' },
     ]);
     expect(await ready()).toEqual([1, 0, 0]);
+  });
+
+  test('that is refused names deduplication ids as a cause, if it has any', async () => {
+    const shard = machineVersions.shard.map((bounds) => ({ ...bounds, repeatsMax: 1 }));
+    const speaker = (await AmqpWorld.start(1, 52, { ...machineVersions, shard })).connect();
+    await speaker.send(select, declareQueue('a'));
+    for (const id of ['1', '2'])
+      await speaker.publish('', 'a', id, `2000${encodeTable({ 'x-deduplication-id': id }).toString('hex')}`);
+    expect(await speaker.send(commit)).toMatchObject([
+      { replyCode: 406, replyText: expect.stringMatching(/nothing was committed.*x-deduplication-window/) },
+    ]);
   });
 
   test('is one batch in each shard: settlements and publishes together', async () => {
