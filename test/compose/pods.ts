@@ -92,6 +92,12 @@ async function records(): Promise<void> {
 const addressOf = (pod: Pod): Promise<string> =>
   docker('inspect', '--format', '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}', containerOf(pod));
 
+/** True if `pod` has logged since `time` that its own connection to `other` is open. */
+async function hasDialled(pod: Pod, other: Pod, time: number): Promise<boolean> {
+  const lines = await docker('logs', '--since', new Date(time).toISOString(), containerOf(pod));
+  return new RegExp(`"peer":${pods.indexOf(other) + 1},.*"peer connected"`).test(lines);
+}
+
 async function test(): Promise<void> {
   const [first, second, third] = pods as [Pod, Pod, Pod];
   await docker('network', 'create', network);
@@ -121,10 +127,13 @@ async function test(): Promise<void> {
     '-e',
     'setTimeout(() => {}, 300_000)',
   );
+  const movedAt = Date.now();
   await start(third);
   await untilReady([third]);
   if ((await addressOf(third)) === before) throw new Error(`${third.name} has its old address`);
-  // The other two nodes dial the third one by its name, and need it once one of them is gone.
+  // The other two nodes dial the third one by its name, and need it once one of them is gone. It can be ready earlier, with one of them as a relay.
+  for (const pod of [first, second])
+    await until(`${pod.name} has found ${third.name} by its name`, () => hasDialled(pod, third, movedAt));
   await docker('kill', containerOf(second));
   await messages(third, 'publish', 'second:300');
   await messages(third, 'drain', 'first:300', 'second:300');
