@@ -7,6 +7,7 @@ import type { Broker } from '../../node/broker/broker.ts';
 import type { Bulkhead } from '../../node/bulkhead/bulkhead.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
+import { encodeTable } from '../../node/message/table.ts';
 import { type Client, type Harness, publishFrames, quietLog, serve } from '../node/amqp/harness.ts';
 import { createBroker } from './broker-client.ts';
 import { MemoryCluster } from './memory-cluster.ts';
@@ -133,3 +134,6 @@ export const declareQueue = (queue: string, args: Arguments = {}, more: Partial<
   }) as Method;
 
 export const get = (queue: string, noAck = true): Method => ({ kind: 'basic.get', ticket: 0, queue, noAck });
+
+/** Properties with these headers, in hexadecimal. */
+export const headers = (table: Arguments): string => `2000${encodeTable(table).toString('hex')}`;

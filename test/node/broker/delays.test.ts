@@ -4,8 +4,7 @@ import { expect, test } from 'vitest';
 import { machineVersions, since } from '../../../cluster/machine/versions.ts';
 import type { Method } from '../../../node/amqp/methods.ts';
 import type { Arguments } from '../../../node/broker/api.ts';
-import { encodeTable } from '../../../node/message/table.ts';
-import { AmqpWorld, declareQueue, get, headersOf, type Speaker } from '../../support/amqp-world.ts';
+import { AmqpWorld, declareQueue, get, headers, headersOf, type Speaker } from '../../support/amqp-world.ts';
 
 const declare = (exchange: string, type: string, args: Arguments = {}): Method => ({
   kind: 'exchange.declare',
@@ -28,8 +27,6 @@ const bind = (queue: string, exchange: string, routingKey: string): Method => ({
   nowait: false,
   arguments: {},
 });
-/** Properties with these headers, in hexadecimal. */
-const headers = (table: Arguments): string => `2000${encodeTable(table).toString('hex')}`;
 
 async function bodiesIn(client: Speaker, queue: string, most = 5): Promise<string[]> {
   await client.send(...Array.from({ length: most }, () => get(queue)));

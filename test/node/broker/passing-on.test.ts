@@ -2,12 +2,15 @@
 // happened.
 
 import { beforeEach, expect, test } from 'vitest';
-import type { Arguments } from '../../../node/broker/api.ts';
-import { encodeTable } from '../../../node/message/table.ts';
-import { AmqpWorld, declareQueue, get, type Heard, headersOf, type Speaker } from '../../support/amqp-world.ts';
-
-/** Properties with these headers, in hexadecimal. */
-const headers = (table: Arguments): string => `2000${encodeTable(table).toString('hex')}`;
+import {
+  AmqpWorld,
+  declareQueue,
+  get,
+  type Heard,
+  headers,
+  headersOf,
+  type Speaker,
+} from '../../support/amqp-world.ts';
 
 let world: AmqpWorld;
 let client: Speaker;

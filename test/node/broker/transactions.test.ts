@@ -3,8 +3,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { machineVersions } from '../../../cluster/machine/versions.ts';
 import type { Method } from '../../../node/amqp/methods.ts';
-import { encodeTable } from '../../../node/message/table.ts';
-import { AmqpWorld, declareQueue, get, type Speaker } from '../../support/amqp-world.ts';
+import { AmqpWorld, declareQueue, get, headers, type Speaker } from '../../support/amqp-world.ts';
 import { consume } from '../amqp/harness.ts';
 
 const select: Method = { kind: 'tx.select' };
@@ -103,8 +102,7 @@ describe('a transaction', () => {
     const shard = machineVersions.shard.map((bounds) => ({ ...bounds, repeatsMax: 1 }));
     const speaker = (await AmqpWorld.start(1, 52, { ...machineVersions, shard })).connect();
     await speaker.send(select, declareQueue('a'));
-    for (const id of ['1', '2'])
-      await speaker.publish('', 'a', id, `2000${encodeTable({ 'x-deduplication-id': id }).toString('hex')}`);
+    for (const id of ['1', '2']) await speaker.publish('', 'a', id, headers({ 'x-deduplication-id': id }));
     expect(await speaker.send(commit)).toMatchObject([
       { replyCode: 406, replyText: expect.stringMatching(/nothing was committed.*x-deduplication-window/) },
     ]);
