@@ -63,6 +63,7 @@ export const shardVersions: readonly StoreBounds[] = [
   eighthStoreBounds,
   twelfthStoreBounds,
   thirteenthStoreBounds,
+  thirteenthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -86,6 +87,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighthMetadataRules,
   ninthMetadataRules,
   tenthMetadataRules,
+  eleventhMetadataRules,
   eleventhMetadataRules,
   eleventhMetadataRules,
   eleventhMetadataRules,
