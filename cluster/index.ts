@@ -44,6 +44,19 @@ export { routingTypeOf } from './machine/metadata/routing-types.ts';
 export { rateLimits, tenantLimits, userLimits, vhostLimits } from './machine/metadata/tenant-limits.ts';
 export { tenantCommandProblem } from './machine/metadata/tenant-parse.ts';
 export type * from './machine/metadata/tenant-types.ts';
+export {
+  followedSettings,
+  isSameRetention,
+  kafkaDefaults,
+  retentionOf,
+  settingsBytes,
+  settingsOf,
+  topicBounds,
+  withRetention,
+} from './machine/metadata/topic-limits.ts';
+export { orderArgument, settingsComponent, settingsIn } from './machine/metadata/topic-parts.ts';
+export type * from './machine/metadata/topic-types.ts';
+export { partitionBinding, partitionName, topicExchange } from './machine/metadata/topics.ts';
 export { predeclaredExchanges } from './machine/metadata/topology.ts';
 export type {
   Arguments,

@@ -4,6 +4,7 @@
 
 import { ResultCode } from './machine/commands.ts';
 import { Refusal } from './machine/metadata/refusals.ts';
+import { partitionName } from './machine/metadata/topics.ts';
 import type {
   Arguments,
   MetadataCommand,
@@ -78,27 +79,26 @@ function candidatesOf(records: Iterable<PolicyRecord>): Candidate[] {
 }
 
 /**
- * Adds the uid of the virtual host and the matching policies to a declaration, and matches again if the policies have changed meanwhile. Passes other
- * commands on unchanged.
+ * Adds the uid of the virtual host and the matching policies to a declaration, and matches again if the policies have changed meanwhile. Repeats a command
+ * about a topic that an entry had no room for. Passes other commands on unchanged.
  */
 export function changeWithPolicies(
-  metadata: Pick<MetadataView, 'policies' | 'vhost' | 'machineVersion'>,
+  metadata: Pick<MetadataView, 'policies' | 'topics' | 'vhost' | 'machineVersion'>,
   command: MetadataCommand,
   change: (command: MetadataCommand, reply: CommandReply) => void,
   reply: CommandReply,
 ): void {
-  if (!isInForce('tenants', metadata.machineVersion) || !isInVhost(command)) return change(command, reply);
-  const vhostUid = metadata.vhost(command.vhost)?.uid;
-  const placed: InVhost = vhostUid === undefined ? command : { ...command, vhostUid };
-  if (placed.kind !== 'declareQueue' && placed.kind !== 'declareExchange') return change(placed, reply);
-  const attempt = (left: number) => {
-    const policies = matchOf(metadata.policies, placed);
-    change(policies === null ? placed : { ...placed, policies }, (result) => {
-      const isStale = result?.code === ResultCode.refused && result.value === Refusal.stalePolicies;
-      if (isStale && left > 1) attempt(left - 1);
+  if (!isInForce('tenants', metadata.machineVersion)) return change(command, reply);
+  const vhostUid = isInVhost(command) ? metadata.vhost(command.vhost)?.uid : undefined;
+  const placed = vhostUid === undefined ? command : { ...command, vhostUid };
+  const attempt = (left: number) =>
+    change(withPolicies(metadata, placed), (result) => {
+      const refusal = result?.code === ResultCode.refused ? result.value : 0;
+      // Each entry takes its first command about a topic, so the commands that wait get fewer.
+      if (refusal === Refusal.busy) attempt(left);
+      else if (refusal === Refusal.stalePolicies && placed.kind !== 'applyPolicies' && left > 1) attempt(left - 1);
       else reply(result);
     });
-  };
   attempt(attemptsMax);
 }
 
@@ -109,18 +109,46 @@ const inVhost: ReadonlySet<MetadataCommand['kind']> = new Set([
   'deleteExchange',
   'bind',
   'unbind',
+  'createTopic',
 ] satisfies InVhost['kind'][]);
 const isInVhost = (command: MetadataCommand): command is InVhost => inVhost.has(command.kind);
 
-type Declaration = Extract<MetadataCommand, { readonly kind: 'declareQueue' | 'declareExchange' }>;
+/** Names the policies of what a command declares, unless its virtual host never had any. */
+function withPolicies(
+  { policies, topics }: Pick<MetadataView, 'policies' | 'topics'>,
+  command: MetadataCommand,
+): MetadataCommand {
+  switch (command.kind) {
+    case 'declareQueue':
+    case 'declareExchange': {
+      const subject = command.kind === 'declareQueue' ? queueSubject(command.arguments) : 'exchanges';
+      const match = matcherOf(policies, command.vhost);
+      return match === null ? command : { ...command, policies: match(subject, command.name) };
+    }
+    case 'createTopic':
+    case 'growTopic': {
+      const topic = command.kind === 'createTopic' ? command : topics.withId(command.id);
+      const match = topic === undefined ? null : matcherOf(policies, topic.vhost);
+      if (topic === undefined || match === null) return command;
+      const ofStreams = command.partitions.map(([, key]) => match('streams', partitionName(topic.name, key)));
+      return { ...command, policies: [...ofStreams, match('exchanges', topic.name)] };
+    }
+    default:
+      return command;
+  }
+}
 
-/** Returns the policies that apply to a name; null: the virtual host never had any. */
-function matchOf(policies: PoliciesView, command: Declaration): PolicyMatch | null {
-  const version = policies.versionOf(command.vhost);
+/** Returns a function that finds the policies of a name; null: the virtual host never had any. */
+function matcherOf(
+  policies: PoliciesView,
+  vhost: string,
+): ((subject: PolicySubject, name: string) => PolicyMatch) | null {
+  const version = policies.versionOf(vhost);
   if (version === 0) return null;
-  const subject = command.kind === 'declareQueue' ? queueSubject(command.arguments) : 'exchanges';
-  const { policy, operatorPolicy } = finderOf(policies, command.vhost, version).find(subject, command.name);
-  return { version, policy: policy?.name ?? null, operatorPolicy: operatorPolicy?.name ?? null };
+  return (subject, name) => {
+    const { policy, operatorPolicy } = finderOf(policies, vhost, version).find(subject, name);
+    return { version, policy: policy?.name ?? null, operatorPolicy: operatorPolicy?.name ?? null };
+  };
 }
 
 /** The latest finder. It is kept because declarations come in bursts, and sorting the policies for each would take longer than matching. */

@@ -4,6 +4,7 @@
 import type { GroupCommand, GroupRecord } from './metadata/group-types.ts';
 import type { MemberCommand, MemberRecord, NodeCommand, NodeRecord, OriginalFormat } from './metadata/member-types.ts';
 import type { TenantCommand, TenantsView } from './metadata/tenant-types.ts';
+import type { TopicCommand, TopicsView } from './metadata/topic-types.ts';
 import type {
   Arguments,
   BindingRecord,
@@ -18,9 +19,16 @@ import type {
 export type * from './metadata/group-types.ts';
 export type * from './metadata/member-types.ts';
 export type * from './metadata/tenant-types.ts';
+export type * from './metadata/topic-types.ts';
 export type * from './metadata/topology-types.ts';
 
-export type MetadataCommand = TopologyCommand | NodeCommand | MemberCommand | GroupCommand | TenantCommand;
+export type MetadataCommand =
+  | TopologyCommand
+  | NodeCommand
+  | MemberCommand
+  | GroupCommand
+  | TenantCommand
+  | TopicCommand;
 
 /** Read-only view of a metadata machine's state, on the node's own replica. */
 export interface MetadataView extends TenantsView {
@@ -29,13 +37,14 @@ export interface MetadataView extends TenantsView {
   readonly machineVersion: number;
   /** Changes whenever routing may have changed. */
   readonly topologyVersion: number;
+  readonly topics: TopicsView;
   vhostExists(vhost: string): boolean;
   vhosts(): Iterable<string>;
   queue(vhost: string, name: string): QueueRecord | undefined;
   queueByUid(uid: number): QueueRecord | undefined;
   /** True if the last applied entry created this queue. */
   isJustMade(uid: number): boolean;
-  /** The arguments that the queue's group applies: the declared ones, or those that replaced them. */
+  /** The arguments that the queue's group applies: the declared ones, changed by policies and by the settings of a stream's topic. */
   effectiveArguments(uid: number): Arguments | undefined;
   exchange(vhost: string, name: string): ExchangeRecord | undefined;
   queues(): Iterable<QueueRecord>;

@@ -1,7 +1,7 @@
-// The state machine of the metadata group: queues, exchanges, bindings, virtual hosts, users, policies, the nodes with their incarnations, and the
+// The state machine of the metadata group: queues, exchanges, bindings, topics, virtual hosts, users, policies, the nodes with their incarnations, and the
 // placement of shards. It also keeps rows: the changes that shards must apply.
 //
-// State owned: the topology (`metadata/topology.ts`), the nodes (`nodes.ts`), members and placements (`members.ts`), tenants (`tenants.ts`),
+// State owned: the topology (`metadata/topology.ts`), the nodes (`nodes.ts`), members and placements (`members.ts`), tenants (`tenants.ts`), topics (`topics.ts`),
 // the rows for each shard and volatile group (`rows.ts`), the pipe table. The route cache and the topology's version are not replicated.
 //
 // An entry is one batch of `metadata` commands. Each command is executed as a whole or refused. Its result is kept for the node that sent it, unless
@@ -22,7 +22,7 @@ import { ByteReader, foldHash, type Steps } from './bytes.ts';
 import { CommandKind, ResultCode, readJson } from './commands.ts';
 import { volatileGroupOf } from './groups.ts';
 import type { AppliedEntry, Machine, PipeId, PipeSink, References, Restoring, SnapshotPieces } from './machine.ts';
-import { shareEmpty } from './metadata/arguments.ts';
+import { argumentOf, shareEmpty } from './metadata/arguments.ts';
 import {
   bindingRecord,
   bindingsOf,
@@ -40,11 +40,13 @@ import { textHash } from './metadata/hash.ts';
 import { MemberTable, membersMax } from './metadata/members.ts';
 import { NodeTable } from './metadata/nodes.ts';
 import { parseMetadataCommand } from './metadata/parse.ts';
-import { MemberRefusal } from './metadata/refusals.ts';
+import { MemberRefusal, Refusal } from './metadata/refusals.ts';
 import { Routes } from './metadata/routes.ts';
 import { ShardRows } from './metadata/rows.ts';
 import { type MetadataHead, readSnapshot, type SnapshotBlock, writeSnapshot } from './metadata/snapshot.ts';
 import { type Outcome, Tenants } from './metadata/tenants.ts';
+import { settingsComponent } from './metadata/topic-parts.ts';
+import { type StreamRows, Topics } from './metadata/topics.ts';
 import { Topology } from './metadata/topology.ts';
 import type {
   AccessView,
@@ -64,6 +66,8 @@ import type {
   QueueRecord,
   Route,
   ShardChange,
+  TenantCommand,
+  TopicsView,
   VhostRecord,
 } from './metadata-types.ts';
 import { PipeTable } from './pipes.ts';
@@ -96,13 +100,14 @@ const noReferences: References = { next: () => null, isLost: false, close() {} }
 const done: Outcome = { code: ResultCode.ok, value: 0 };
 const refused: Outcome = { code: ResultCode.refused, value: 0 };
 const notFound: Outcome = { code: ResultCode.notFound, value: 0 };
-/** Refuses a change of nodes, with its reason (`metadata/refusals.ts`). */
-const refusedFor = (refusal: MemberRefusal): Outcome => ({ code: ResultCode.refused, value: refusal });
+/** Refuses a change, with its reason (`metadata/refusals.ts`). */
+const refusedFor = (refusal: MemberRefusal | Refusal): Outcome => ({ code: ResultCode.refused, value: refusal });
 
 export class MetadataMachine implements Machine, MetadataView {
   readonly #options: Required<MetadataOptions>;
   #topology: Topology;
   #tenants: Tenants;
+  #topics: Topics;
   #routes: Routes;
   #nodes = new NodeTable();
   #members: MemberTable;
@@ -129,6 +134,10 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#members = new MemberTable(initial, shards);
     this.#topology = new Topology(shards);
     this.#tenants = new Tenants(this.#topology);
+    const { policies, parameters } = this.#tenants;
+    const members = this.#members;
+    const holdsStreams = (group: number) => members.groups.get(group)?.kind === streamsKind;
+    this.#topics = new Topics({ topology: this.#topology, policies, parameters, holdsStreams });
     this.#rules = rulesOf(versions, this.#version, 'a new state');
     this.#routes = new Routes(this.#topology, routeQueuesMax);
     this.#rows = new Map(Array.from({ length: shards }, (_, i) => [i + 1, new ShardRows()]));
@@ -166,6 +175,8 @@ export class MetadataMachine implements Machine, MetadataView {
       this.#beginGroups();
     }
     this.#appliedIndex = entry.index;
+    if (this.#rules.hasTopics === true && !this.topics.hasRecords) this.#topics.convert(this.#streamRows);
+    this.#topics.beginEntry();
     this.#uidBefore = this.#topology.lastUid;
     this.#applyPayload(entry.payload);
     const { debtItemsPerEntry, vhostItemsPerEntry = 0 } = this.#rules;
@@ -218,7 +229,8 @@ export class MetadataMachine implements Machine, MetadataView {
 
   #applyCommand(payload: Buffer, at: number): Outcome {
     if (payload[at] !== CommandKind.metadata) return refused;
-    const command = parseMetadataCommand(readJson(payload, at), this.#hasTenants, this.#members.groups.kinds !== null);
+    const hasGroups = this.#members.groups.kinds !== null;
+    const command = parseMetadataCommand(readJson(payload, at), this.#hasTenants, hasGroups, this.topics.hasRecords);
     if (command === null) return refused;
     const isPlaced = 'vhostUid' in command && command.vhostUid !== undefined;
     if (isPlaced && this.#topology.vhost(command.vhost)?.record.uid !== command.vhostUid) return notFound;
@@ -264,6 +276,7 @@ export class MetadataMachine implements Machine, MetadataView {
         return { code, value: uid };
       }
       case 'configureQueue': {
+        if (this.#followsTopic(this.#topology.queueByUid(command.uid))) return refusedFor(Refusal.topicHasRecord);
         const record = this.#topology.configureQueue(command.uid, command.arguments);
         if (record === undefined) return notFound;
         if (record === null) return done;
@@ -286,7 +299,7 @@ export class MetadataMachine implements Machine, MetadataView {
       case 'deleteExchange':
         return { code: this.#topology.deleteExchange(command), value: 0 };
       case 'bind':
-        return { code: this.#topology.bind(command), value: 0 };
+        return this.#topics.bind(command, this.#streamRows);
       case 'unbind':
         return { code: this.#topology.unbind(command), value: 0 };
       case 'shardApplied':
@@ -312,9 +325,22 @@ export class MetadataMachine implements Machine, MetadataView {
       case 'closeGroup':
       case 'dropGroup':
         return this.#changeGroups(command);
+      case 'createTopic':
+      case 'growTopic':
+      case 'configureTopic':
+      case 'deleteTopic':
+        return this.#topics.execute(command, this.#streamRows);
       default:
-        return this.#tenants.execute(command, this.#appliedIndex, this.#queueConfigured);
+        return this.#changeTenants(command);
     }
+  }
+
+  #changeTenants(command: TenantCommand): Outcome {
+    if ('component' in command && command.vhost !== null && command.component === settingsComponent) {
+      if (this.topics.hasRecords) return refusedFor(Refusal.topicHasRecord);
+      this.#topology.touch();
+    }
+    return this.#tenants.execute(command, this.#appliedIndex, this.#queueConfigured);
   }
 
   #changeGroups(command: GroupChange): Outcome {
@@ -415,13 +441,25 @@ export class MetadataMachine implements Machine, MetadataView {
 
   #queueCreated(queue: QueueNode): void {
     const { shard, uid, name, autoDelete } = queue.record;
-    const table = this.#tenants.policies.argumentsOf(queue);
+    const table = this.#rowArguments(queue);
     const [version, vhost] = [this.#appliedIndex, letterVhost(queue.vhost)];
     this.#push(shard, { kind: 'create', version, uid, vhost, name, autoDelete, arguments: table });
   }
 
-  readonly #queueConfigured = (queue: QueueNode): void =>
-    this.#pushConfigure(queue.record, this.#tenants.policies.argumentsOf(queue));
+  readonly #queueConfigured = (queue: QueueNode): void => this.#pushConfigure(queue.record, this.#rowArguments(queue));
+
+  /** The row of a stream has only what its group reads, because one entry can add thousands of rows. */
+  #rowArguments(queue: QueueNode): Arguments {
+    if (!this.#followsTopic(queue)) return this.#tenants.policies.argumentsOf(queue);
+    const window = argumentOf(queue.record.arguments, 'x-deduplication-window');
+    return this.#topics.table.limited(queue, typeof window === 'number' ? { 'x-deduplication-window': window } : {});
+  }
+
+  /** True for a stream, once topics have records. */
+  #followsTopic(queue: QueueNode | undefined): boolean {
+    const { table } = this.#topics;
+    return table.hasRecords && queue !== undefined && table.isStream(queue);
+  }
 
   #pushConfigure({ shard, uid }: QueueRecord, table: Arguments): void {
     this.#push(shard, { kind: 'configure', version: this.#appliedIndex, uid, arguments: table });
@@ -429,6 +467,12 @@ export class MetadataMachine implements Machine, MetadataView {
 
   readonly #queueDeleted = ({ shard, uid }: QueueRecord): void =>
     this.#push(shard, { kind: 'delete', version: this.#appliedIndex, uid });
+
+  readonly #streamRows: StreamRows = {
+    created: (queue) => this.#queueCreated(queue),
+    configured: this.#queueConfigured,
+    deleted: this.#queueDeleted,
+  };
 
   #push(group: number, row: ShardChange): void {
     this.#rowsOf(group).push(row);
@@ -498,6 +542,7 @@ export class MetadataMachine implements Machine, MetadataView {
       rows: groups.map(([group, rows]) => ({ group, rows: rows.all() })),
       applied: this.#topology.applied.capture(queues, exchanges),
       records: this.#tenants.capture(),
+      topics: this.#topics.table.capture(),
     });
   }
 
@@ -540,6 +585,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#topology = restored.#topology;
     restored.#tenants.access.skipVersionsTo(this.#tenants.access.version + 1);
     this.#tenants = restored.#tenants;
+    this.#topics = restored.#topics;
     this.#rules = restored.#rules;
     this.#routes = restored.#routes;
     this.#nodes = restored.#nodes;
@@ -583,6 +629,8 @@ export class MetadataMachine implements Machine, MetadataView {
       }
       case 'records':
         return this.#tenants.restore(block);
+      case 'topics':
+        return this.#topics.table.restore(block);
       case 'applied':
         for (const row of block.applied) this.#tenants.restoreApplied(row, exchanges);
         return;
@@ -599,6 +647,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#version = head.version;
     this.#setRules(head.version, 'the snapshot');
     this.#members.groups.kinds = this.#rules.groupKinds ?? null;
+    this.#topics.table.hasRecords = this.#rules.hasTopics === true;
     this.#machineVersion = head.machineVersion;
     this.#appliedIndex = head.appliedIndex;
     if (head.tenants !== undefined) this.#topology.forgetVhosts();
@@ -634,7 +683,9 @@ export class MetadataMachine implements Machine, MetadataView {
   }
 
   get due(): number {
-    return this.#topology.hasDebt ? 0 : Number.POSITIVE_INFINITY;
+    // The first entry of a version with topics converts them.
+    const converts = !this.topics.hasRecords && this.#options.versions[this.#machineVersion - 1]?.hasTopics === true;
+    return converts || this.#topology.hasDebt ? 0 : Number.POSITIVE_INFINITY;
   }
 
   stateHash(): number {
@@ -647,6 +698,7 @@ export class MetadataMachine implements Machine, MetadataView {
       rowsSum = (rowsSum + foldHash(foldHash(group, appliedTo), sum)) >>> 0;
     hash = foldHash(foldHash(hash, rowsSum), this.#pipes.hash());
     if (this.#members.groups.kinds !== null) hash = foldHash(hash, this.#members.groups.hash());
+    if (this.topics.hasRecords) hash = foldHash(hash, this.#topics.table.hash());
     return this.#hasTenants ? foldHash(hash, this.#tenants.hash()) : hash;
   }
 
@@ -691,6 +743,8 @@ export class MetadataMachine implements Machine, MetadataView {
 
   effectiveArguments(uid: number): Arguments | undefined {
     const queue = this.#topology.queueByUid(uid);
+    if (this.#followsTopic(queue))
+      return this.#topics.table.limited(queue!, this.#tenants.policies.argumentsOf(queue!));
     const hasPolicies = queue !== undefined && queue.applied !== undefined;
     return hasPolicies ? this.#tenants.policies.argumentsOf(queue) : this.#topology.effectiveArguments(uid);
   }
@@ -709,6 +763,10 @@ export class MetadataMachine implements Machine, MetadataView {
 
   vhost(name: string): VhostRecord | undefined {
     return this.#topology.vhost(name)?.record;
+  }
+
+  get topics(): TopicsView {
+    return this.#topics.table;
   }
 
   get access(): AccessView {

@@ -39,6 +39,8 @@ export interface MetadataRules {
   readonly membersMax?: number;
   /** A node can have several processes, each of which is a member. Absent: each member is a node, and their numbers end at 1,023. */
   readonly hasProcesses?: boolean;
+  /** Each topic has a record, which decides the limits of its streams (`metadata/topics.ts`). The first entry of this version makes the records. */
+  readonly hasTopics?: boolean;
 }
 
 /** The rules of each version, from version 1 on. */
@@ -76,6 +78,7 @@ const eighthMetadataRules: MetadataRules = {
 const ninthMetadataRules: MetadataRules = { ...eighthMetadataRules, groupKinds: ['queues'], membersMax: 256 };
 const tenthMetadataRules: MetadataRules = { ...ninthMetadataRules, groupKinds: ['queues', 'streams'] };
 const eleventhMetadataRules: MetadataRules = { ...tenthMetadataRules, hasProcesses: true };
+const fourteenthMetadataRules: MetadataRules = { ...eleventhMetadataRules, hasTopics: true };
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   metadataRules,
@@ -90,7 +93,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eleventhMetadataRules,
   eleventhMetadataRules,
   eleventhMetadataRules,
-  eleventhMetadataRules,
+  fourteenthMetadataRules,
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
 

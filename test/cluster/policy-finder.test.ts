@@ -60,7 +60,12 @@ describe('a declaration', () => {
       const [[code, value]] = bench.run(command) as [[number, number]];
       reply({ code, value, extra: 0 } as never);
     };
-    const view = { policies: machine.policies, machineVersion: 6, vhost: (name: string) => machine.vhost(name) };
+    const view = {
+      policies: machine.policies,
+      topics: machine.topics,
+      machineVersion: 6,
+      vhost: (name: string) => machine.vhost(name),
+    };
     const codes: unknown[] = [];
     const declare = (name: string) =>
       changeWithPolicies(view, declareQueue(name), change, (result) => void codes.push([result?.code, result?.value]));

@@ -10,13 +10,19 @@ import { isNode, isObject } from './checks.ts';
 import { parseGroupCommand } from './group-parse.ts';
 import { parseMemberCommand } from './member-parse.ts';
 import { parseTenantCommand } from './tenant-parse.ts';
+import { parseTopicCommand } from './topic-parse.ts';
 import { parseTopologyCommand } from './topology-parse.ts';
 
 /**
  * `hasTenants`: true from machine version 6 on, which added virtual hosts, users, policies and parameters. `hasGroups`: from version 9 on, which added
- * groups that come and go.
+ * groups that come and go. `hasTopics`: from version 14 on.
  */
-export function parseMetadataCommand(text: string, hasTenants: boolean, hasGroups: boolean): MetadataCommand | null {
+export function parseMetadataCommand(
+  text: string,
+  hasTenants: boolean,
+  hasGroups: boolean,
+  hasTopics = false,
+): MetadataCommand | null {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -28,5 +34,5 @@ export function parseMetadataCommand(text: string, hasTenants: boolean, hasGroup
   const { vhostUid } = value;
   if (hasTenants && declared !== null && 'vhost' in declared && isNode(vhostUid)) return { ...declared, vhostUid };
   const changed = declared ?? parseMemberCommand(value) ?? (hasGroups ? parseGroupCommand(value) : null);
-  return changed ?? (hasTenants ? parseTenantCommand(value) : null);
+  return changed ?? (hasTopics ? parseTopicCommand(value) : null) ?? (hasTenants ? parseTenantCommand(value) : null);
 }

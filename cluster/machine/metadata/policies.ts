@@ -170,6 +170,13 @@ export class Policies implements PoliciesView {
     return declared === noArguments ? plain : effectiveArguments(declared, inForce);
   }
 
+  /** The definitions of the queue's policy and operator policy, each by itself. */
+  definitionsOf({ vhost, applied }: QueueNode): [policy: JsonObject, operatorPolicy: JsonObject] {
+    const definition = (table: RecordTable<PolicyRecord>, name: string | null = null) =>
+      (name === null ? undefined : table.get(vhost.record.uid, name)?.definition) ?? noDefinition;
+    return [definition(this.ofUsers, applied?.policy), definition(this.ofOperators, applied?.operatorPolicy)];
+  }
+
   /** Deletes all policies of a virtual host. */
   deleteVhost(uid: number): void {
     for (const table of [this.ofUsers, this.ofOperators, this.states]) table.deleteOwner(uid);

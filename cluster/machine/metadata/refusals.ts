@@ -3,6 +3,7 @@
 // The numbers are part of the machine's version: never change the meaning of one, and add new ones at the end. PURE.
 
 import { tenantLimits } from './tenant-limits.ts';
+import { topicBounds } from './topic-limits.ts';
 
 export const MemberRefusal = {
   unknownNode: 1,
@@ -48,6 +49,17 @@ export const Refusal = {
   notFirst: 72,
   noStreamGroup: 73,
   tooManyAccessKeys: 74,
+  /** The entry has done enough for topics. The node repeats the command, so clients never see this refusal. */
+  busy: 75,
+  topicExists: 76,
+  nameTaken: 77,
+  partitionExists: 78,
+  tooManyTopics: 79,
+  settingsTooLarge: 80,
+  argumentsTooLarge: 81,
+  otherSettings: 82,
+  /** A command of older versions would change the settings of a topic past its record. */
+  topicHasRecord: 83,
 } as const;
 export type Refusal = (typeof Refusal)[keyof typeof Refusal];
 
@@ -97,6 +109,16 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [Refusal.noStreamGroup]:
     'no group of streams has formed yet: try again once most nodes are up and have room on their disks',
   [Refusal.notFirst]: 'the cluster has, or had, users already',
+  [Refusal.busy]: 'many topics are changing: try again',
+  [Refusal.topicExists]: 'a topic has this name already',
+  [Refusal.nameTaken]: 'an exchange has the name of the topic, or a queue that of a partition: choose another name',
+  [Refusal.partitionExists]: 'the topic has got one of these partitions meanwhile',
+  [Refusal.tooManyTopics]: `the cluster has ${topicBounds.topics} topics, as many as it can have: delete some first`,
+  [Refusal.settingsTooLarge]: `the settings of a topic may have ${topicBounds.settingsBytes} bytes together: remove some`,
+  [Refusal.argumentsTooLarge]: `the arguments of all new partitions may have ${topicBounds.argumentsBytes} bytes together: give fewer arguments or partitions`,
+  [Refusal.otherSettings]:
+    'the stream has other settings than the topic whose partition it would become: give both the same settings first',
+  [Refusal.topicHasRecord]: 'the upgrade of the cluster has just ended: try again',
 };
 
 /** Returns the sentence for a refusal. `value`: from a result with the code `refused`. */

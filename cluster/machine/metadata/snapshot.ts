@@ -52,6 +52,7 @@ const BlockKind = {
   applied: 9,
   records: 10,
   groups: 11,
+  topics: 12,
 } as const;
 type BlockKind = (typeof BlockKind)[keyof typeof BlockKind];
 
@@ -109,6 +110,8 @@ export interface MetadataState {
   /** Policies applied to queues and exchanges; empty before machine version 6. */
   readonly applied: readonly AppliedEntry[];
   readonly records: readonly TableRecords[];
+  /** Empty before machine version 14. */
+  readonly topics: readonly TableRecords[];
 }
 
 export type SnapshotBlock =
@@ -123,7 +126,8 @@ export type SnapshotBlock =
   | { readonly kind: 'bindings'; readonly bindings: readonly BindingRow[] }
   | { readonly kind: 'rows'; readonly group: number; readonly rows: readonly ShardChange[] }
   | { readonly kind: 'applied'; readonly applied: readonly AppliedRow[] }
-  | ({ readonly kind: 'records' } & TableRecords);
+  | ({ readonly kind: 'records' } & TableRecords)
+  | ({ readonly kind: 'topics' } & TableRecords);
 
 // ---- writing ----
 
@@ -180,7 +184,7 @@ class Pieces implements SnapshotPieces {
 }
 
 function* blocksOf(state: MetadataState): Generator<Block> {
-  const { head, placed, vhosts, queues, configured, bindings, rows, applied, records } = state;
+  const { head, placed, vhosts, queues, configured, bindings, rows, applied, records, topics } = state;
   const vhostPlaces = new Map(vhosts.map(({ vhost }, i) => [vhost, i]));
   const places = new Map(vhosts.flatMap(({ exchanges }) => exchanges).map((exchange, i) => [exchange, i]));
   yield { kind: BlockKind.head, value: head };
@@ -207,6 +211,8 @@ function* blocksOf(state: MetadataState): Generator<Block> {
     for (const few of chunksOf(ofOne)) yield { kind: BlockKind.records, value: { table, owner, records: few } };
   for (const few of chunksOf(applied))
     yield { kind: BlockKind.applied, value: few.map((entry) => appliedRow(entry, places)) };
+  for (const { table, owner, records: ofOne } of topics)
+    for (const few of chunksOf(ofOne)) yield { kind: BlockKind.topics, value: { table, owner, records: few } };
   yield { kind: BlockKind.end, value: null };
 }
 
@@ -278,6 +284,8 @@ function readBlock(kind: number, text: Buffer, vhosts: readonly string[]): Snaps
       return { kind: 'applied', applied: value as AppliedRow[] };
     case BlockKind.records:
       return { kind: 'records', ...(value as TableRecords) };
+    case BlockKind.topics:
+      return { kind: 'topics', ...(value as TableRecords) };
     default:
       throw new Error(`metadata snapshot has a block of unknown kind ${kind}`);
   }

@@ -98,7 +98,17 @@ export interface DeclareQueueOutcome {
   readonly created: QueueNode | null;
 }
 
+/** Hears of removals, whichever command causes them. It must not change the topology. */
+export interface TopologyWatcher {
+  /** Called before the bindings of the queue end. */
+  queueRemoved(queue: QueueNode): void;
+  /** Called while the virtual host still has the exchange. */
+  exchangeRemoved(exchange: ExchangeNode): void;
+  bindingEnded(binding: Binding): void;
+}
+
 export class Topology {
+  watcher: TopologyWatcher | null = null;
   readonly vhosts = new VhostTable();
   /** The policies of queues and exchanges. */
   readonly applied = new AppliedTable();
@@ -276,6 +286,37 @@ export class Topology {
     return { code: ResultCode.ok, uid, created };
   }
 
+  get takesStreams(): boolean {
+    return (this.#openStreams?.length ?? 0) > 0;
+  }
+
+  hasUids(count: number): boolean {
+    return this.#lastUid + count <= uidMax;
+  }
+
+  takeUid(): number {
+    return ++this.#lastUid;
+  }
+
+  /** Makes streams, and deals them to the open groups in turn, from the emptiest one on. The caller has checked names, uids and `takesStreams`. */
+  dealStreams(vhost: Vhost, names: readonly string[], table: Arguments): QueueNode[] {
+    const open = this.#openStreams!;
+    const first = open.indexOf(this.#place(open, this.#lastUid, []));
+    const plain = { vhost: vhost.record.name, home: null, durable: true, autoDelete: false, exclusive: null };
+    return names.map((name, at) => {
+      // The home of this queue has ended.
+      const ended = vhost.queues.get(name);
+      if (ended !== undefined) this.#removeQueue(ended);
+      const shard = open[(first + at) % open.length]!;
+      return this.#putQueue(vhost, { uid: this.takeUid(), name, shard, ...plain, arguments: table });
+    });
+  }
+
+  /** Changes the version, so that readers drop what they have derived. */
+  touch(): void {
+    this.#version++;
+  }
+
   /** Returns the arguments that a queue's group applies: the declared ones, or those that replaced them. */
   effectiveArguments(uid: number): Arguments | undefined {
     const queue = this.queueByUid(uid);
@@ -293,7 +334,7 @@ export class Topology {
     const queue = this.queueByUid(uid);
     if (queue === undefined) return undefined;
     if (canonicalArguments(this.effectiveArguments(uid)!) === canonicalArguments(table)) return null;
-    this.#forgetConfigured(uid);
+    this.forgetConfigured(uid);
     this.putConfigured(uid, table);
     return queue.record;
   }
@@ -304,7 +345,7 @@ export class Topology {
     this.#sum = (this.#sum + configuredHash(uid, table)) >>> 0;
   }
 
-  #forgetConfigured(uid: number): void {
+  forgetConfigured(uid: number): void {
     const table = this.#configured.get(uid);
     if (table === undefined) return;
     this.#configured.delete(uid);
@@ -560,11 +601,12 @@ export class Topology {
 
   #removeQueue(queue: QueueNode): void {
     const { record, hash, incoming } = queue;
+    this.watcher?.queueRemoved(queue);
     queue.vhost.queues.delete(record.name);
     this.#queues.delete(record.uid);
     if (queue.home === null) this.#countQueue(record.shard, -1);
     else this.#leaveHome(queue, queue.home);
-    if (this.#configured.size > 0) this.#forgetConfigured(record.uid);
+    if (this.#configured.size > 0) this.forgetConfigured(record.uid);
     this.applied.forget(queue);
     this.#change(-hash);
     if (incoming !== undefined) this.#endBindings(bindingsOf(incoming));
@@ -637,6 +679,7 @@ export class Topology {
 
   /** Removes an exchange and all bindings from it and to it. */
   #removeExchange(exchange: ExchangeNode): void {
+    this.watcher?.exchangeRemoved(exchange);
     // Remove the exchange from its virtual host first. Otherwise the end of its last binding would remove an auto-delete exchange a second time.
     exchange.vhost.exchanges.delete(exchange.record.name);
     this.applied.forget(exchange);
@@ -657,9 +700,11 @@ export class Topology {
       target.incoming = removeFrom(target.incoming, binding);
       this.#bindings--;
       this.#change(-binding.hash);
+      this.watcher?.bindingEnded(binding);
       const { exchanges } = source.vhost;
       if (!source.record.autoDelete || source.outgoing.size > 0) continue;
       if (exchanges.get(source.record.name) !== source) continue;
+      this.watcher?.exchangeRemoved(source);
       exchanges.delete(source.record.name);
       this.applied.forget(source);
       this.#change(-source.hash);
