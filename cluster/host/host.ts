@@ -107,7 +107,7 @@ export class Host {
 
   /** Calls `done` once the metadata can place what this command declares, or refuses it. */
   whenPlaceable(command: MetadataCommand, done: () => void): void {
-    this.#parts.firstStreamGroup.whenPlaceable(command, done);
+    this.#parts.firstStreamGroups.whenPlaceable(command, done);
   }
 
   get deadLetters(): DeadLetterCounts {

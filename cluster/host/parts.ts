@@ -99,5 +99,5 @@ export interface Parts {
   readonly room: Room;
   readonly traffic: Traffic;
   readonly streams: StreamService;
-  readonly firstStreamGroup: FirstGroup;
+  readonly firstStreamGroups: FirstGroup;
 }

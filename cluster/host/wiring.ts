@@ -62,7 +62,7 @@ export function createParts(context: HostContext, host: PartsHost): Parts {
   parts.selfDescription = createSelfDescription(wiring);
   parts.room = createRoom(wiring);
   parts.streams = createStreams(wiring);
-  parts.firstStreamGroup = createFirstStreamGroup(wiring);
+  parts.firstStreamGroups = createFirstStreamGroup(wiring);
   log.onDamage = wiring.damaged;
   log.onFatal = (error) => {
     if (!isLogClosed(error)) wiring.fatal(error);

@@ -1,6 +1,6 @@
 // Makes the parts that serve streams.
 
-import { firstStreamGroup } from '../../machine/metadata/group-plan.ts';
+import { firstStreamGroups } from '../../machine/metadata/group-plan.ts';
 import { FrameKind } from '../../peers/wire.ts';
 import { FirstGroup } from '../../streams/first-group.ts';
 import { StreamService } from '../../streams/stream-service.ts';
@@ -75,7 +75,7 @@ export function createFirstStreamGroup({ context, parts }: Wiring): FirstGroup {
     clock: context.ports.clock,
     metadata,
     deadlineMilliseconds: context.options.limits.pipe.deadlineMilliseconds,
-    plan: () => firstStreamGroup(metadata, { alive: parts.members.alive(), low: new Set(parts.room.low) }),
+    plan: () => firstStreamGroups(metadata, { alive: parts.members.alive(), low: new Set(parts.room.low) }),
     change: (command, done) => parts.origin.change(command, done),
   });
 }

@@ -23,7 +23,7 @@ export type GroupPlanView = PlanView & Pick<MetadataView, 'machineVersion' | 'fi
 
 /**
  * Returns the commands to send now. `shardsPerNode`: the least number of shards that take new queues, for each node. `streamGroupsPerNode`: the same for streams, once
- * the first stream has brought a group (`firstStreamGroup`).
+ * the first stream has brought some (`firstStreamGroups`).
  */
 export function planGroups(
   view: GroupPlanView,
@@ -48,9 +48,9 @@ export function planGroups(
   ];
 }
 
-/** Makes the first group of streams. Nothing: too few nodes are up or have room. */
-export const firstStreamGroup = (view: GroupPlanView, seen: NodesSeen): MetadataCommand[] =>
-  planBirths(view, seen, 1, streamsKind);
+/** Makes the first groups of streams, one for each node. Nothing: too few nodes are up or have room. */
+export const firstStreamGroups = (view: GroupPlanView, seen: NodesSeen): MetadataCommand[] =>
+  planBirths(view, seen, [...view.members()].filter(({ state }) => state === 'member').length, streamsKind);
 
 // ---- how many groups of a kind there are ----
 
