@@ -18,6 +18,12 @@ const table = {
   'records-lost': [404, 'NOT_FOUND', 'channel', 410],
   'resource-locked': [405, 'RESOURCE_LOCKED', 'channel', 405],
   'precondition-failed': [406, 'PRECONDITION_FAILED', 'channel', 400],
+  /** Refusals of changes of topics, which Kafka's protocol tells apart. */
+  'topic-exists': [406, 'PRECONDITION_FAILED', 'channel', 400],
+  'invalid-topic': [406, 'PRECONDITION_FAILED', 'channel', 400],
+  'invalid-partitions': [406, 'PRECONDITION_FAILED', 'channel', 400],
+  'invalid-setting': [406, 'PRECONDITION_FAILED', 'channel', 400],
+  'limit-reached': [406, 'PRECONDITION_FAILED', 'channel', 400],
   /** Another consumer has the message, or may get it. */
   'lease-lost': [406, 'PRECONDITION_FAILED', 'message', 409],
   'frame-error': [501, 'FRAME_ERROR', 'connection', 400],

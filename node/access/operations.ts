@@ -117,7 +117,13 @@ export const operations = {
     who: 'user',
     on: { queue: 'configure' },
     requests: {
-      api: ['PUT queues/:vhost/:queue', 'DELETE queues/:vhost/:queue', 'PUT stream/super-streams/:vhost/:stream'],
+      api: [
+        'PUT queues/:vhost/:queue',
+        'DELETE queues/:vhost/:queue',
+        'PUT stream/super-streams/:vhost/:stream',
+        'PUT topics/:vhost/:topic',
+        'DELETE topics/:vhost/:topic',
+      ],
       sqs: [
         'CreateQueue',
         'DeleteQueue',
@@ -184,6 +190,9 @@ export const operations = {
         'GET queues/:vhost',
         'GET queues/:vhost/:queue',
         'GET queues/:vhost/:queue/bindings',
+        'GET topics',
+        'GET topics/:vhost',
+        'GET topics/:vhost/:topic',
         'GET queues/:vhost/:queue/redrive',
         'GET dead-letters',
         'GET exchanges',

@@ -10,7 +10,7 @@
 import type { Arguments, ArgumentValue, ExchangeType, StreamStart } from '../../cluster/index.ts';
 import type { BrokerError } from '../errors.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
-import type { BrokerTopics } from './topics/api.ts';
+import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';
 import type { GroupStore } from './topics/groups-api.ts';
 
 export type { Arguments, ArgumentValue, ExchangeType, Publication, PublishRequest, StoredMessage, StreamStart, Traits };
@@ -302,8 +302,6 @@ export interface QueueDeclaration {
   readonly arguments: Arguments;
   /** True for a queue from a backup: its name may be one that a broker generated. */
   readonly isRestored?: boolean;
-  /** True for a part of something larger, whose parts are spread over all groups. Otherwise the queue lies near this node if possible. */
-  readonly isPartition?: boolean;
 }
 export interface QueueState {
   readonly name: string;
@@ -382,6 +380,7 @@ export interface BrokerChannel {
   cancelRedrive(name: string, reply: Reply<void>): void;
   /** Reads the first ready messages, at most `count`, and stops after `bytesMax`. They stay in place and do not count as redelivered. */
   peekQueue(name: string, count: number, bytesMax: number, reply: Reply<readonly Peeked[]>): void;
+  changeTopic(change: TopicChange, reply: Reply<TopicChanged>): void;
   bind(binding: Binding, reply: Reply<void>): void;
   unbind(binding: Binding, reply: Reply<void>): void;
   /**

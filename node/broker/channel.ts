@@ -56,6 +56,8 @@ import { declareReplyQueue } from './replies.ts';
 import { StreamReaders } from './streams/readers.ts';
 import { streamRefusal } from './streams/refusals.ts';
 import type { RouteTally } from './tallies.ts';
+import type { TopicChange, TopicChanged } from './topics/api.ts';
+import { changeTopic, notedChange } from './topics/changes.ts';
 import * as topology from './topology.ts';
 import { commit } from './transactions.ts';
 import { metadataUnavailable, notReturned } from './unavailable.ts';
@@ -172,6 +174,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       topology.unbind(this.session, binding, answer),
     );
   }
+  changeTopic(change: TopicChange, reply: Reply<TopicChanged>): void {
+    this.#whenKnown(notedChange(this.session, change, reply), (answer) => changeTopic(this.session, change, answer));
+  }
+
   #notedBinding(event: string, { source, destination, routingKey }: Binding, reply: Reply<void>): Reply<void> {
     return noted(this.session, event, source, reply, { [destination.kind]: destination.name, routingKey });
   }

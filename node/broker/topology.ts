@@ -15,7 +15,9 @@ import {
   justMade,
   type MetadataView,
   notYetInForce,
+  orderArgument,
   PurgeFlag,
+  partitionName,
   type QueueRecord,
   type QueueStatus,
   queueDifference,
@@ -292,7 +294,7 @@ export function declareQueue(session: SessionContext, asked: QueueDeclaration, r
       exclusive,
       arguments: plain(wanted.arguments),
       home,
-      near: wanted.isPartition === true ? [] : cluster.ledShards(),
+      near: cluster.ledShards(),
     },
     (result) => {
       const queue = cluster.metadata.queue(vhost, name);
@@ -553,7 +555,7 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const { source, destination, routingKey, arguments: args } = binding;
   if (source === '' || (destination.kind === 'exchange' && destination.name === ''))
     return fail(reply, defaultExchangeRefused());
-  const refused = bindingRefusal(session, binding);
+  const refused = bindingRefusal(session, binding) ?? (kind === 'bind' ? partitionRefusal(session, binding) : null);
   if (refused !== null) return fail(reply, refused);
   const missing = missingEnd(session, binding);
   // Unbinding a missing queue or exchange succeeds, as deleting does.
@@ -570,8 +572,8 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
     else if (result.code === ResultCode.notFound)
       fail(reply, missingEnd(session, binding) ?? noExchange(vhost, source));
     else if (result.code === ResultCode.refused) {
-      const text = `binding of '${destination.name}' to exchange '${source}' was refused`;
-      fail(reply, invalidMatch(args) ?? new BrokerError('precondition-failed', text));
+      const text = `binding of '${destination.name}' to exchange '${source}'`;
+      fail(reply, invalidMatch(args) ?? refusedDeclaration(text, result.value));
     } else succeed(reply);
   });
 }
@@ -584,6 +586,15 @@ function bindingRefusal(session: SessionContext, binding: Binding): BrokerError 
     rights.refusal('bind and unbind', 'source', source);
   if (refused !== null || routingTypeIn(session, source) !== 'topic') return refused;
   return rights.topicRefusal('read', source, routingKey);
+}
+
+/** A stream that becomes a partition follows the settings of its topic, which can remove its records. */
+function partitionRefusal({ broker, rights, vhost }: SessionContext, binding: Binding): BrokerError | null {
+  const { source, destination, arguments: args } = binding;
+  const isNamedSo = destination.kind === 'queue' && destination.name.startsWith(partitionName(source, ''));
+  if (!isNamedSo || !Object.hasOwn(args, orderArgument)) return null;
+  if (broker.cluster.metadata.isBound({ ...binding, vhost, arguments: plain(args) })) return null;
+  return rights.refusal('declare and delete queues', 'queue', destination.name);
 }
 
 /** Returns the error for a binding without its queue, its exchange, or the permission for them. */

@@ -65,6 +65,16 @@ export function codeOf({ code }: BrokerError): ErrorCode {
       return ErrorCode.topicAuthorizationFailed;
     case 'precondition-failed':
       return ErrorCode.invalidRequest;
+    case 'topic-exists':
+      return ErrorCode.topicAlreadyExists;
+    case 'invalid-topic':
+      return ErrorCode.invalidTopic;
+    case 'invalid-partitions':
+      return ErrorCode.invalidPartitions;
+    case 'invalid-setting':
+      return ErrorCode.invalidConfig;
+    case 'limit-reached':
+      return ErrorCode.policyViolation;
     case 'internal-error':
       return ErrorCode.unknownServerError;
     default:

@@ -16,6 +16,7 @@ const names: Readonly<Record<string, readonly string[]>> = {
   global_parameters: ['name'],
   policies: ['vhost', 'name'],
   operator_policies: ['vhost', 'name'],
+  topics: ['vhost', 'name'],
   queues: ['vhost', 'name'],
   exchanges: ['vhost', 'name'],
   bindings: ['vhost', 'source', 'destination_type', 'destination', 'routing_key', 'arguments'],
@@ -30,6 +31,7 @@ const contents: Readonly<Record<string, readonly string[]>> = {
   parameters: ['value'],
   global_parameters: ['value'],
   policies: ['pattern', 'apply-to', 'priority', 'definition'],
+  topics: ['settings'],
   queues: ['durable', 'auto_delete', 'arguments'],
   exchanges: ['type', 'durable', 'auto_delete', 'internal', 'arguments'],
 };
@@ -119,7 +121,17 @@ export function without(definitions: Definitions, unwanted: Definitions): Defini
     ({ vhost, source, destination, destination_type: type }) =>
       !isGone('exchanges', vhost, source) && !isGone(type === 'queue' ? 'queues' : 'exchanges', vhost, destination),
   );
-  return { ...definitions, queues: kept('queues'), exchanges: kept('exchanges'), bindings };
+  // Only another Warren has this section. A topic would make its parts again.
+  const topics = itemsOf(definitions, 'topics').filter(
+    ({ vhost, name }) => !isGone('exchanges', vhost, name) && !isGone('queues', vhost, name),
+  );
+  return {
+    ...definitions,
+    queues: kept('queues'),
+    exchanges: kept('exchanges'),
+    bindings,
+    ...(definitions.topics === undefined ? {} : { topics }),
+  };
 }
 
 export const hasItems = (definitions: Definitions): boolean =>

@@ -11,6 +11,7 @@ import { Entrance } from '../../node/access/entrance.ts';
 import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
+import { queueCounts } from '../../node/broker/tallies.ts';
 import { guardSessions } from '../../node/bulkhead/guarded-broker.ts';
 import { accessKeyRoutes } from '../../node/http/management/access-key-routes.ts';
 import { Authentication } from '../../node/http/management/authentication.ts';
@@ -60,6 +61,12 @@ const limits: PublishLimits = {
   restoredPropertiesBytesMax: 1024 * 1024,
   rawPropertiesBytesMax: 8 * 1024,
 };
+/** Nodes here count nothing. */
+const noStatistics = {
+  objects: async () => ({ missing: [] }),
+  depth: () => undefined,
+  queue: () => ({ counts: queueCounts.map(() => 0), rates: queueCounts.map(() => 0) }),
+} as never;
 const sealer = new KeySealer('secret');
 const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
@@ -170,13 +177,21 @@ export class HttpWorld {
     );
     const authentication = new Authentication(broker, {} as never, [], quietLog);
     let sqs: SqsDoor | null = null;
-    const management = new Management(row.cluster, broker, options, changes, {} as never, authentication, (context) => {
-      const wall = () => this.cluster.clock.now();
-      const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
-      const sqsOptions = { bodiesBytesMax: 64 * 1024 * 1024, valuesMax: 10_000 };
-      sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
-      return [...messageRoutes(context, publishers, publishLimits), ...accessKeyRoutes(context, sealer)];
-    });
+    const management = new Management(
+      row.cluster,
+      broker,
+      options,
+      changes,
+      noStatistics,
+      authentication,
+      (context) => {
+        const wall = () => this.cluster.clock.now();
+        const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
+        const sqsOptions = { bodiesBytesMax: 64 * 1024 * 1024, valuesMax: 10_000 };
+        sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
+        return [...messageRoutes(context, publishers, publishLimits), ...accessKeyRoutes(context, sealer)];
+      },
+    );
     this.managements.push(management);
     const server = createServer((request, response) => {
       const { pathname, search, searchParams } = new URL(request.url!, 'http://node');

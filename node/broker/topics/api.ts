@@ -6,7 +6,7 @@
 // Every node serves every partition: it passes batches on to the leader, and reads from its own replica or another node. Clients save a hop if they ask the
 // leader, whom `TopicPartition.leader` names.
 
-import type { Arguments, LostRecords } from '../../../cluster/index.ts';
+import type { Arguments, LostRecords, TopicSettings } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
@@ -26,21 +26,63 @@ export interface TopicPartition {
 }
 
 export interface Topic {
+  /** Never that of an earlier topic. 0: the cluster has no ids of topics before every node runs this release. */
+  readonly id: number;
   readonly name: string;
   /** False for a single stream: partitions cannot be added to it. */
   readonly isPartitioned: boolean;
   /** Never empty; `partitions[i].number` is `i`. */
   readonly partitions: readonly TopicPartition[];
-  /** True if a client of Kafka made the topic, and so expects Kafka's defaults. */
-  readonly isOfKafka: boolean;
-  /** The arguments that its first stream was declared with. */
-  readonly declared: Arguments;
-  /** How long it was declared to keep records; null: for ever. */
-  readonly declaredMilliseconds: number | null;
+  /** Those that the topic was given. `BrokerTopics.settings` has the values that apply. */
+  readonly settings: TopicSettings;
 }
 
-/** The argument of the exchange of a topic that a client of Kafka made. */
-export const ofKafka = 'x-kafka-topic';
+export type { TopicSettings };
+
+export interface NewTopic {
+  readonly name: string;
+  /** Their number, or the keys that name and bind their streams. */
+  readonly partitions: number | readonly string[];
+  readonly settings: TopicSettings;
+  /** True: Kafka's defaults apply, or else `defaults`. False: the topic keeps records as its streams are declared, by default for ever. */
+  readonly isOfKafka: boolean;
+  readonly defaults?: TopicSettings;
+  /** What the streams are declared with. */
+  readonly arguments?: Arguments;
+}
+
+/** Each change takes the right to configure the topic and all its streams. With `isTrial` it is only checked. */
+export type TopicChange = { readonly name: string; readonly isTrial?: boolean } & (
+  | ({ readonly kind: 'create' } & NewTopic)
+  /** Makes the topic, or adds the partitions and bindings that it lacks. An existing topic keeps its settings. */
+  | ({ readonly kind: 'declare' } & NewTopic)
+  | { readonly kind: 'grow'; readonly count: number }
+  | {
+      readonly kind: 'configure';
+      /** Null removes a setting. */
+      readonly changes: Readonly<Record<string, string | null>>;
+      /** True: the settings that `changes` does not name are removed. */
+      readonly replacesAll?: boolean;
+      /** True: the plain stream of this name is meant, even if a topic in partitions hides it. */
+      readonly isPlain?: boolean;
+    }
+  | { readonly kind: 'delete' }
+);
+
+export interface TopicChanged {
+  readonly isNew: boolean;
+  /** Partitions that the change has made. */
+  readonly added: number;
+}
+
+export interface ShownSetting {
+  readonly name: string;
+  readonly kind: 'boolean' | 'text' | 'int' | 'long' | 'double' | 'list';
+  /** The value that applies. */
+  readonly value: string;
+  /** The value that the topic was given, which a policy may shorten; null: none. */
+  readonly own: string | null;
+}
 
 /** A node that serves clients. */
 export interface TopicNode {
@@ -76,9 +118,6 @@ export type Appended =
         | 'gone';
     };
 
-/** Kafka's settings of a topic, by name. */
-export type TopicSettings = Readonly<Record<string, string>>;
-
 export interface PartitionState {
   /** Offset of the first record that is left, and of the next one to come. */
   readonly first: number;
@@ -97,12 +136,10 @@ export interface TopicRecord {
   readonly message: StoredMessage;
 }
 
-type Reply<T> = (
-  outcome: { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: BrokerError },
-) => void;
-
 export interface BrokerTopics {
   readonly clusterId: string;
+  /** Partitions that a topic can be made with, or grow to. */
+  readonly partitionsMax: number;
   /** This node, and the nodes that clients can reach. */
   readonly node: number;
   nodes(): readonly TopicNode[];
@@ -148,15 +185,10 @@ export interface BrokerTopics {
   delivered(partition: TopicPartition, records: number): void;
   /** Calls `readable` once when there may be a record at this offset. Returns a function that stops the waiting. */
   wait(partition: TopicPartition, from: number, readable: () => void): () => void;
-  /** The settings that clients have stored for a topic. */
-  settings(name: string): TopicSettings;
-  /** Replaces them; null: removes them. The caller has checked the right to configure the topic. */
-  setSettings(name: string, settings: TopicSettings | null, reply: Reply<void>): void;
-  /**
-   * Changes the arguments that the topic's streams follow; those that they were declared with stay what a declaration is compared with. The caller has checked
-   * the right to configure the topic.
-   */
-  configure(topic: Topic, argumentsOf: (declared: Arguments) => Arguments, reply: Reply<void>): void;
+  /** All of Kafka's settings of a topic. */
+  settings(topic: Topic): readonly ShownSetting[];
+  /** The same for a topic that a client of Kafka would make with these settings, as far as no policy changes them. */
+  newSettings(given: TopicSettings): readonly ShownSetting[];
   /** Returns an id for an idempotent producer, unique in the cluster for ever. */
   newProducer(): bigint;
 }

@@ -1,25 +1,15 @@
-// Finds topics in the metadata: streams in partitions, and single streams.
+// Topics as Kafka's clients see them: up to their first missing partition, with the nodes that serve each.
 //
-// State owned: the streams of topics that were asked for, until the topology changes.
+// State owned: the topics that were asked for, until the topology changes.
 
-import { type Cluster, isStream, nodeOfProcess, parseMaxAge, type QueueRecord } from '../../../cluster/index.ts';
-import { ofKafka, type Topic, type TopicNode, type TopicPartition } from './api.ts';
-
-const partitionOrder = 'x-stream-partition-order';
-/** Streams of the broker itself are no topics. */
-const ownPrefix = 'amq.';
-
-interface Streams {
-  readonly isPartitioned: boolean;
-  readonly queues: readonly QueueRecord[];
-}
-const none: Streams = { isPartitioned: false, queues: [] };
+import { type Cluster, nodeOfProcess, type QueueRecord, type TopicState } from '../../../cluster/index.ts';
+import type { Topic, TopicNode, TopicPartition } from './api.ts';
 
 export class TopicTable {
   readonly #cluster: Pick<Cluster, 'node' | 'metadata' | 'isUp' | 'leaderOf'>;
   #version = -1;
   /** By virtual host, then by the name of the topic. */
-  readonly #streams = new Map<string, Map<string, Streams>>();
+  readonly #topics = new Map<string, Map<string, TopicState>>();
   readonly #names = new Map<string, readonly string[]>();
 
   constructor(cluster: Pick<Cluster, 'node' | 'metadata' | 'isUp' | 'leaderOf'>) {
@@ -28,26 +18,20 @@ export class TopicTable {
 
   /** Undefined: no stream has this name. The partitions of a topic are no topics themselves. */
   find(vhost: string, name: string): Topic | undefined {
-    const { isPartitioned, queues } = this.#streamsOf(vhost, name);
-    if (queues.length === 0) return undefined;
-    const exchange = isPartitioned ? this.#cluster.metadata.exchange(vhost, name) : undefined;
-    return {
-      name,
-      isPartitioned,
-      partitions: queues.map((queue, number) => this.#partition(queue, number)),
-      isOfKafka: exchange?.arguments[ofKafka] === true,
-      declared: queues[0]!.arguments,
-      declaredMilliseconds: parseMaxAge(queues[0]!.arguments['x-max-age']),
-    };
+    const topic = this.#visible(vhost, name);
+    if (topic === undefined) return undefined;
+    const { id, isPartitioned, settings } = topic;
+    const partitions = topic.partitions.map(({ stream, number }) => this.#partition(stream, number));
+    return { id, name, isPartitioned, partitions, settings };
   }
 
   /** The topic and partition of a stream; null: it is of another virtual host, or was deleted. */
   placeOf(vhost: string, uid: number): { readonly topic: string; readonly partition: number } | null {
-    const queue = this.#cluster.metadata.queueByUid(uid);
+    const { metadata } = this.#cluster;
+    const queue = metadata.queueByUid(uid);
     if (queue?.vhost !== vhost) return null;
-    const topic = this.#ownerOf(queue) ?? queue.name;
-    const partition = this.#streamsOf(vhost, topic).queues.findIndex((one) => one.uid === uid);
-    return partition < 0 ? null : { topic, partition };
+    const { topic, number } = metadata.topics.partitionOf(uid) ?? { topic: queue.name, number: 0 };
+    return this.#visible(vhost, topic)?.partitions[number]?.uid === uid ? { topic, partition: number } : null;
   }
 
   /** All names of topics, in the order of the alphabet. */
@@ -78,72 +62,26 @@ export class TopicTable {
     const { topologyVersion } = this.#cluster.metadata;
     if (topologyVersion === this.#version) return;
     this.#version = topologyVersion;
-    this.#streams.clear();
+    this.#topics.clear();
     this.#names.clear();
   }
 
-  #streamsOf(vhost: string, name: string): Streams {
+  #visible(vhost: string, name: string): TopicState | undefined {
     this.#follow();
-    let known = this.#streams.get(vhost);
-    if (known === undefined) this.#streams.set(vhost, (known = new Map()));
-    let streams = known.get(name);
-    if (streams !== undefined) return streams;
-    streams = this.#findStreams(vhost, name);
-    // Names that do not exist are not kept: clients could ask for any number of them.
-    if (streams !== none) known.set(name, streams);
-    return streams;
-  }
-
-  #findStreams(vhost: string, name: string): Streams {
-    const { metadata } = this.#cluster;
-    const partitions = this.#findPartitions(vhost, name);
-    if (partitions.length > 0) return { isPartitioned: true, queues: partitions };
-    const queue = name.startsWith(ownPrefix) ? undefined : metadata.queue(vhost, name);
-    if (queue === undefined || !isStream(metadata, queue.shard) || this.#ownerOf(queue) !== null) return none;
-    return { isPartitioned: false, queues: [queue] };
-  }
-
-  /**
-   * The streams of a stream in partitions, in their order. Only streams that are named after it count: a user who may read a topic must not get at others
-   * by binding them.
-   */
-  #findPartitions(vhost: string, name: string): QueueRecord[] {
-    const { metadata } = this.#cluster;
-    if (metadata.exchange(vhost, name)?.arguments['x-super-stream'] !== true) return [];
-    const found: { readonly order: number; readonly queue: QueueRecord }[] = [];
-    for (const { destination, arguments: args } of metadata.bindingsFrom(vhost, name)) {
-      const order = args[partitionOrder];
-      if (destination.kind !== 'queue' || typeof order !== 'number' || !destination.name.startsWith(`${name}-`))
-        continue;
-      const queue = metadata.queue(vhost, destination.name);
-      if (queue !== undefined && isStream(metadata, queue.shard)) found.push({ order, queue });
-    }
-    found.sort((a, b) => a.order - b.order);
+    let known = this.#topics.get(vhost);
+    if (known === undefined) this.#topics.set(vhost, (known = new Map()));
+    const cached = known.get(name);
+    if (cached !== undefined) return cached;
+    const topic = this.#cluster.metadata.topics.find(vhost, name);
     // A deleted partition ends the topic there, because the others must keep their numbers.
-    const end = found.findIndex(({ order }, number) => order !== number);
-    return found.slice(0, end < 0 ? found.length : end).map(({ queue }) => queue);
-  }
-
-  /** The topic that has this stream as a partition; null: the stream is a topic itself. */
-  #ownerOf({ vhost, name }: QueueRecord): string | null {
-    const { metadata } = this.#cluster;
-    for (const { source, arguments: args } of metadata.bindingsTo(vhost, 'queue', name))
-      if (
-        args[partitionOrder] !== undefined &&
-        name.startsWith(`${source}-`) &&
-        metadata.exchange(vhost, source)?.arguments['x-super-stream'] === true
-      )
-        return source;
-    return null;
+    const partitions = topic?.partitions.filter(({ number }, at) => number === at) ?? [];
+    // Names that do not exist are not kept: clients could ask for any number of them.
+    if (partitions.length > 0) known.set(name, { ...topic!, partitions });
+    return known.get(name);
   }
 
   #findNames(vhost: string): string[] {
-    const { metadata } = this.#cluster;
-    const names = new Set<string>();
-    for (const queue of metadata.queues())
-      if (queue.vhost === vhost && isStream(metadata, queue.shard) && !queue.name.startsWith(ownPrefix))
-        names.add(this.#ownerOf(queue) ?? queue.name);
-    return [...names].sort();
+    return [...new Set(Array.from(this.#cluster.metadata.topics.all(vhost), ({ name }) => name))].sort();
   }
 
   #partition({ name: stream, uid, shard }: QueueRecord, number: number): TopicPartition {

@@ -3,15 +3,17 @@
 // State owned: that of `appending.ts`. Rights are checked when a topic is looked up, so the door looks it up for each request.
 
 import {
-  type Arguments,
   isRecordBatch,
+  kafkaDefaults,
   offsetsOf,
   ResultCode,
+  retentionOf,
   type StreamAnswer,
   type StreamRecord,
+  topicBounds,
 } from '../../../cluster/index.ts';
 import type { OperationName } from '../../access/operations.ts';
-import { BrokerError } from '../../errors.ts';
+import type { BrokerError } from '../../errors.ts';
 import type { Reply } from '../api.ts';
 import { note, noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
@@ -22,6 +24,7 @@ import type {
   BrokerTopics,
   PartitionState,
   ReadAnswer,
+  ShownSetting,
   Topic,
   TopicNode,
   TopicPartition,
@@ -30,9 +33,8 @@ import type {
   TopicUse,
 } from './api.ts';
 import { Appending } from './appending.ts';
-
-/** Parameters of this component have the settings of topics, by their names. */
-const settingsComponent = 'kafka';
+import { noTopic } from './changes.ts';
+import { retentionOfAll, settingsShown } from './settings.ts';
 
 /** The operations whose rights each use requires. */
 const operationOf = {
@@ -43,6 +45,7 @@ const operationOf = {
 } as const satisfies Record<TopicUse, OperationName>;
 
 export class SessionTopics implements BrokerTopics {
+  readonly partitionsMax = topicBounds.partitions;
   readonly #session: SessionContext;
   readonly #appending: Appending;
 
@@ -77,7 +80,7 @@ export class SessionTopics implements BrokerTopics {
     const refused = this.#refusal(name, use);
     if (refused !== null) return refused;
     const topic = broker.topics.find(vhost, name);
-    if (topic === undefined) return new BrokerError('not-found', `no topic '${name}' in vhost '${vhost}'`);
+    if (topic === undefined) return noTopic(vhost, name);
     return this.#streamsRefusal(topic, use) ?? topic;
   }
 
@@ -175,46 +178,14 @@ export class SessionTopics implements BrokerTopics {
     return this.#session.broker.cluster.awaitStream(group, uid, from, readable);
   }
 
-  settings(name: string): TopicSettings {
-    const { broker, vhost } = this.#session;
-    const stored = broker.cluster.metadata.parameters.parameter(vhost, settingsComponent, name)?.value;
-    if (typeof stored !== 'object' || stored === null) return {};
-    // The management API and imported definitions can store any value here.
-    const given = Object.entries(stored).filter(([, value]) => typeof value !== 'object');
-    return Object.fromEntries(given.map(([key, value]) => [key, `${value}`]));
+  settings({ settings, partitions }: Topic): readonly ShownSetting[] {
+    const applied = retentionOfAll(this.#session.broker.cluster.metadata, partitions);
+    return settingsShown(settings, applied, partitions[0]!.replicas.length);
   }
 
-  setSettings(name: string, settings: TopicSettings | null, done: Reply<void>): void {
-    // Settings go with their topic, whose end has an entry of its own.
-    const reply = settings === null ? done : noted(this.#session, 'configureTopic', name, done, settings);
-    const { broker, vhost } = this.#session;
-    const parameter = { vhost, component: settingsComponent, name };
-    const { cluster } = broker;
-    if (settings === null && cluster.metadata.parameters.parameter(vhost, settingsComponent, name) === undefined)
-      return reply({ ok: true, value: undefined });
-    cluster.changeMetadata(
-      settings === null
-        ? { kind: 'clearParameter', ...parameter }
-        : { kind: 'setParameter', ...parameter, value: settings },
-      (result) => reply(result === null ? { ok: false, error: metadataUnavailable() } : { ok: true, value: undefined }),
-    );
-  }
-
-  configure({ partitions }: Topic, argumentsOf: (declared: Arguments) => Arguments, reply: Reply<void>): void {
-    const { cluster } = this.#session.broker;
-    let left = partitions.length;
-    let isDone = true;
-    // All commands are made before the first one is sent, because `argumentsOf` is the door's code.
-    const changes = partitions.map(({ uid }) => ({
-      uid,
-      arguments: argumentsOf(cluster.metadata.queueByUid(uid)?.arguments ?? {}),
-    }));
-    for (const change of changes) {
-      cluster.changeMetadata({ kind: 'configureQueue', ...change }, (result) => {
-        isDone &&= result !== null;
-        if (--left === 0) reply(isDone ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() });
-      });
-    }
+  newSettings(settings: TopicSettings): readonly ShownSetting[] {
+    const replicas = Math.min(this.countNodes(), this.#session.broker.cluster.metadata.replication);
+    return settingsShown(settings, retentionOf({ settings, defaults: kafkaDefaults }, {}), replicas);
   }
 
   newProducer(): bigint {

@@ -1,7 +1,14 @@
 // Definitions: the topology as one document, as RabbitMQ exports and imports it. Writes exports, and reads the items of imports (`import.ts` applies
 // them).
 
-import type { Cluster, MetadataView, QueueRecord, VhostRecord } from '../../../cluster/index.ts';
+import {
+  type Cluster,
+  type MetadataView,
+  type QueueRecord,
+  settingsComponent,
+  type TopicState,
+  type VhostRecord,
+} from '../../../cluster/index.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../broker/api.ts';
 import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../broker/names.ts';
 import { keepsGroups } from '../../broker/topics/group-store.ts';
@@ -9,6 +16,7 @@ import { describeUser } from './access-routes.ts';
 import { described, Rows } from './lists.ts';
 import { bindingDefinition, exchangeDefinition, queueDefinition } from './objects.ts';
 import { describeParameter, describePolicy } from './policy-routes.ts';
+import { needsDefinition, topicDefinition, topicsIn, withSettings } from './topic-definitions.ts';
 import { collect, type Turns } from './turns.ts';
 import { badRequest, type Description, readArguments, shortText, Unsupported } from './values.ts';
 
@@ -56,11 +64,19 @@ export async function exportDefinitions(
     ),
   });
   const scope = vhost ?? undefined;
+  const topics = await collect(
+    topicsIn(metadata, vhost === null ? [...metadata.vhosts()] : [vhost]),
+    needsDefinition,
+    turns,
+  );
+  const ofStreams = new Map<number, TopicState>();
+  for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
+  const defineQueue = (queue: QueueRecord) => queueDefinition(withSettings(queue, ofStreams.get(queue.uid)));
   return {
     ...(vhost === null ? await tenants() : {}),
     parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
     policies: await inVhost(policies.policies(false, scope), describePolicy),
-    queues: await inVhost(metadata.queues(), queueDefinition, isExported),
+    queues: await inVhost(metadata.queues(), defineQueue, isExported),
     exchanges: await inVhost(metadata.exchanges(), exchangeDefinition, (one) => !one.predeclared && one.durable),
     bindings: await inVhost(
       metadata.bindings(),
@@ -71,6 +87,8 @@ export async function exportDefinitions(
         return lasts && metadata.exchange(of, source)?.durable === true;
       },
     ),
+    // Other brokers and older releases remark on a section that they do not know.
+    ...(topics.length === 0 ? {} : { topics: await inVhost(topics, topicDefinition) }),
   };
 }
 
@@ -86,7 +104,8 @@ function* parametersIn(metadata: MetadataView, vhost: string | undefined): Gener
     const { vhost: _, name, ...value } = describePolicy(policy);
     yield { vhost: policy.vhost, component: 'operator_policy', name: policy.name, value };
   }
-  for (const { vhost: home, ...one } of metadata.parameters.parameters(vhost)) yield { vhost: home!, ...one };
+  for (const { vhost: home, ...one } of metadata.parameters.parameters(vhost))
+    if (one.component !== settingsComponent) yield { vhost: home!, ...one };
 }
 
 /** Writes the fields twice: RabbitMQ reads the default queue type only from `metadata`, and its older releases read the others only beside it. */

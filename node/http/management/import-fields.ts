@@ -11,6 +11,7 @@ const fields: Readonly<Record<string, readonly string[]>> = {
   policies: ['name', 'vhost', 'pattern', 'apply-to', 'definition', 'priority'],
   parameters: ['name', 'vhost', 'component', 'value'],
   global_parameters: ['name', 'value'],
+  topics: ['name', 'vhost', 'settings', 'defaults', 'partitions', 'binding-keys', 'arguments', 'streams'],
   exchanges: ['name', 'vhost', 'type', 'durable', 'auto_delete', 'internal', 'arguments', 'policy'],
   queues: ['name', 'vhost', 'type', 'durable', 'auto_delete', 'exclusive', 'arguments', 'policy'],
   bindings: ['source', 'vhost', 'destination', 'destination_type', 'routing_key', 'arguments', 'properties_key'],

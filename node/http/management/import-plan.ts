@@ -3,9 +3,19 @@
 // There are three kinds of problems. Wrong: no broker would accept the item. Unsupported: other brokers accept it, and `?skip=unsupported` imports
 // the rest. Left out: the import loses nothing without it, so the answer only mentions it.
 
-import { type Arguments, type MetadataView, predeclaredExchanges, routingTypeOf } from '../../../cluster/index.ts';
+import {
+  type Arguments,
+  type MetadataView,
+  orderArgument,
+  partitionName,
+  predeclaredExchanges,
+  routingTypeOf,
+  settingsComponent,
+  topicExchange,
+} from '../../../cluster/index.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../broker/api.ts';
 import { withoutLineBreaks } from '../../broker/names.ts';
+import type { TopicChange } from '../../broker/topics/api.ts';
 import {
   differentExchange,
   differentQueue,
@@ -21,7 +31,8 @@ import { type Given, readBinding, readExchange, readQueue } from './definitions.
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
-import { asText, badRequest, isObject, restoredArguments, Unsupported, wellFormed } from './values.ts';
+import { TopicPlan } from './import-topics.ts';
+import { asText, badRequest, isObject, restoredArguments, throwIfAny, Unsupported, wellFormed } from './values.ts';
 import { queueTypes } from './vhost-routes.ts';
 
 /** Fields that describe the cluster or the virtual host that the file is of, so ignoring them loses nothing. */
@@ -73,6 +84,8 @@ export class ImportPlan {
   readonly exchanges: Item<ExchangeDeclaration>[] = [];
   readonly queues: Item<QueueDeclaration>[] = [];
   readonly bindings: Item<Binding>[] = [];
+  /** Changes of the settings of topics, which come after the bindings. */
+  settings: readonly Item<TopicChange>[] = [];
   /** Changes of virtual hosts, users and so on; `late` ones come after the queues. */
   changes: readonly TenantChange[] = [];
   late: readonly TenantChange[] = [];
@@ -84,6 +97,9 @@ export class ImportPlan {
   readonly #context: Context;
   readonly #metadata: MetadataView;
   readonly #tenants: TenantPlan;
+  readonly #topics: TopicPlan;
+  /** Exchanges that the definitions bind a partition to, by vhost and name. */
+  readonly #assembled = new Set<string>();
   /** The virtual host to import into. Null: all virtual hosts. */
   readonly #vhost: string | null;
   /** The exchanges and queues that the definitions declare, by vhost and name. Null: the declaration is not taken. */
@@ -94,6 +110,7 @@ export class ImportPlan {
     this.#context = context;
     this.#metadata = context.cluster.metadata;
     this.#vhost = vhost;
+    this.#topics = new TopicPlan(this.#metadata, context.options);
     this.#tenants = new TenantPlan(this.#metadata, context.options, vhost, (problem) => this.unsupported.push(problem));
   }
 
@@ -103,6 +120,8 @@ export class ImportPlan {
     const readers: Record<string, Reader> = {};
     for (const kind of Object.keys(TenantPlan.readers))
       readers[kind] = (item, what) => plan.#tenants.read(kind, item, what);
+    readers.parameters = (item, what) => plan.#readParameter(item, what);
+    readers.topics = (item, what) => plan.#topics.read(plan.#tenants.vhostOf(item, what), item, what);
     readers.exchanges = (item, what) => plan.#readExchange(item, what);
     readers.queues = (item, what) => plan.#readQueue(item, what);
     readers.bindings = (item, what) => plan.#readBinding(item, what);
@@ -112,8 +131,14 @@ export class ImportPlan {
         const section = document.get(kind);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
+    plan.settings = plan.#topics.configurations(plan.#makesTopic, (problem) => plan.leftOut.push(problem));
     await plan.#checkLimits();
     return plan;
+  }
+
+  /** The topics that are made in one piece, before exchanges and queues. */
+  get topics(): readonly Item<TopicChange>[] {
+    return this.#topics.declarations;
   }
 
   /** Number of items in each section. */
@@ -121,8 +146,9 @@ export class ImportPlan {
     const { exchanges, queues, bindings } = this;
     return {
       ...this.#tenants.counts,
+      ...(this.#topics.count === 0 ? {} : { topics: this.#topics.count }),
       exchanges: exchanges.length,
-      queues: queues.length,
+      queues: queues.length + this.#topics.streams.size,
       bindings: bindings.length,
     };
   }
@@ -195,11 +221,24 @@ export class ImportPlan {
   async #checkLimits(): Promise<void> {
     const { turns } = this.#context;
     const { changes } = this.#tenants;
-    const order = await orderLimits(this.#metadata, changes, this.queues, turns);
+    const order = await orderLimits(this.#metadata, changes, [...this.queues, ...this.#topics.streams.values()], turns);
     this.changes = order.beforeQueues;
     this.late = order.afterQueues;
     this.#wrong.push(...order.problems, ...(await limitProblems(this.#metadata, changes, turns)));
   }
+
+  #readParameter(item: Given, what: string): unknown {
+    if (item.component !== settingsComponent) return this.#tenants.read('parameters', item, what);
+    const refused = this.#topics.readParameter(this.#tenants.vhostOf(item, what), item, what);
+    if (refused.length > 0) this.leftOut.push(`${what}: no topic takes these values of ${refused.join(', ')}`);
+    this.#tenants.counts.parameters = (this.#tenants.counts.parameters ?? 0) + 1;
+    return undefined;
+  }
+
+  readonly #makesTopic = (vhost: string, name: string): boolean =>
+    this.#topics.makes(vhost, 'exchange', name) ||
+    this.#assembled.has(keyOf(vhost, name)) ||
+    this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream';
 
   #readExchange(item: Given, what: string): void {
     const vhost = this.#tenants.vhostOf(item, what);
@@ -215,11 +254,17 @@ export class ImportPlan {
       return;
     }
     const wanted = restored(readExchange(item.name, { durable: true, ...item }, what));
-    const existing = present ?? before ?? undefined;
+    const existing = present ?? before ?? this.#exchangeOfTopic(vhost, name);
     if (existing === undefined) throwIfAny(invalidExchange(vhost, wanted, this.#context.options));
     else throwIfDifferent(differentExchange({ ...existing, vhost, predeclared: false }, wanted));
     this.#exchanges.set(key, wanted);
     this.exchanges.push({ vhost, what, wanted });
+  }
+
+  #exchangeOfTopic(vhost: string, name: string): ExchangeDeclaration | undefined {
+    return this.#topics.makes(vhost, 'exchange', name)
+      ? topicExchange(name, { settings: {}, defaults: null })
+      : undefined;
   }
 
   /** Returns an existing exchange, or one that a new virtual host will have from the start. */
@@ -235,7 +280,13 @@ export class ImportPlan {
     const key = keyOf(vhost, item.name);
     const before = this.#queues.get(key);
     if (before == null) this.#queues.set(key, null);
-    const wanted = restored(readQueue(item.name, { durable: true, ...item }, what));
+    const given = restored(readQueue(item.name, { durable: true, ...item }, what));
+    if (this.#topics.makes(vhost, 'queue', given.name)) {
+      if (given.arguments['x-queue-type'] !== 'stream')
+        throw badRequest(`'${given.name}' is a partition of a topic, and no queue`);
+      return void this.#queues.set(key, given);
+    }
+    const wanted = { ...given, arguments: this.#topics.declared(vhost, given.name) ?? given.arguments };
     const type = wanted.arguments['x-queue-type'];
     if (typeof type === 'string' && !queueTypes(this.#metadata).includes(type))
       throw new Unsupported(`unsupported queue type '${type}'`);
@@ -262,8 +313,14 @@ export class ImportPlan {
     // Each queue is bound to the default exchange by its name; some exports include these bindings.
     if (source === '' && kind === 'queue' && wanted.routingKey === destination.name) return;
     if (source === '') throw badRequest('nothing can be bound to the default exchange');
-    const exchange = (name: string) => this.#presentExchange(vhost, name) ?? this.#exchanges.get(keyOf(vhost, name));
-    const queue = (name: string) => this.#metadata.queue(vhost, name) ?? this.#queues.get(keyOf(vhost, name));
+    const exchange = (name: string) =>
+      this.#presentExchange(vhost, name) ??
+      this.#exchangeOfTopic(vhost, name) ??
+      this.#exchanges.get(keyOf(vhost, name));
+    const queue = (name: string) =>
+      this.#metadata.queue(vhost, name) ??
+      this.#topics.streams.get(keyOf(vhost, name)) ??
+      this.#queues.get(keyOf(vhost, name));
     const [from, to] = [exchange(source), kind === 'queue' ? queue(destination.name) : exchange(destination.name)];
     if (from === null || to === null) throw new Unsupported(`what it binds is not taken`);
     if (from === undefined) throw new Unsupported(`no exchange '${source}' in vhost '${vhost}'`);
@@ -273,6 +330,9 @@ export class ImportPlan {
     }
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
     throwIfAny(invalidBinding(wanted, routingTypeOf(from.type, from.arguments), this.#context.options));
+    const isPartition =
+      Object.hasOwn(wanted.arguments, orderArgument) && destination.name.startsWith(partitionName(source, ''));
+    if (isPartition && from.arguments['x-super-stream'] === true) this.#assembled.add(keyOf(vhost, source));
     this.bindings.push({ vhost, what, wanted });
   }
 }
@@ -284,10 +344,6 @@ const restored = <T extends { readonly arguments: Arguments }>(declaration: T): 
   ...declaration,
   arguments: restoredArguments(declaration.arguments),
 });
-
-function throwIfAny(problem: BrokerError | null): void {
-  if (problem !== null) throw problem;
-}
 
 /**
  * Throws if an existing object differs from the imported one. Existing objects stay as they are, so `?skip=unsupported` can skip the imported one.

@@ -11,6 +11,7 @@
 
 import type { TenantCommand } from '../../../cluster/index.ts';
 import type { RequestClient } from '../../broker/client.ts';
+import type { TopicChange } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Document } from './body.ts';
 import type { Context } from './context.ts';
@@ -21,6 +22,11 @@ import { badRequest, type Description } from './values.ts';
 /** Changes in flight: those of one turn share an entry of the log, which every node works on in one turn, too. */
 const changesAtOnce = 100;
 const lengthAtOnce = 128 * 1024;
+
+/** What a partition of a topic counts towards `lengthAtOnce`. */
+const partitionLength = 128;
+const partitionsIn = (wanted: object): number =>
+  'partitions' in wanted && typeof wanted.partitions === 'number' ? wanted.partitions : 0;
 
 interface Step {
   readonly what: string;
@@ -56,19 +62,25 @@ export async function carryOut(
   change: (command: TenantCommand) => Promise<void> = (command) => context.change(request, command),
 ): Promise<void> {
   // Steps are made when they are due: all at once would take a long turn.
-  function* stepsOf<T>(items: readonly Item<T>[], declare: (client: RequestClient, wanted: T) => Promise<unknown>) {
+  function* stepsOf<T extends object>(
+    items: readonly Item<T>[],
+    declare: (client: RequestClient, wanted: T) => Promise<unknown>,
+  ) {
     for (const { vhost, what, wanted } of items) {
       const run = () => context.as(request, vhost, (client) => declare(client, wanted), true);
-      yield { what, length: JSON.stringify(wanted).length, run };
+      yield { what, length: JSON.stringify(wanted).length + partitionsIn(wanted) * partitionLength, run };
     }
   }
   function* changesOf(changes: ImportPlan['changes']) {
     for (const { what, command } of changes)
       yield { what, length: JSON.stringify(command).length, run: () => change(command) };
   }
+  const changeTopic = (client: RequestClient, wanted: TopicChange) =>
+    client.ask<unknown>((channel, reply) => channel.changeTopic(wanted, reply));
   /** Groups of steps in the order in which they run, because each group needs the ones before it. */
   const groups: readonly Iterable<Step>[] = [
     changesOf(plan.changes),
+    stepsOf(plan.topics, changeTopic),
     stepsOf(plan.exchanges, (client, wanted) =>
       client.ask<unknown>((channel, reply) => channel.declareExchange(wanted, reply)),
     ),
@@ -76,9 +88,10 @@ export async function carryOut(
       client.ask<unknown>((channel, reply) => channel.declareQueue(wanted, reply)),
     ),
     stepsOf(plan.bindings, (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply))),
+    stepsOf(plan.settings, changeTopic),
     changesOf(plan.late),
   ];
-  const all = [plan.changes, plan.exchanges, plan.queues, plan.bindings, plan.late];
+  const all = [plan.changes, plan.topics, plan.exchanges, plan.queues, plan.bindings, plan.settings, plan.late];
   const total = all.reduce((sum, { length }) => sum + length, 0);
   let done = 0;
   for (const steps of groups)

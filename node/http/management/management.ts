@@ -39,6 +39,7 @@ import { type Answer, emptyName, ok, type Route, RouteTable, route } from './rou
 import { statisticsRoutes } from './statistics-routes.ts';
 import { streamRoutes } from './stream-routes.ts';
 import { toolRoutes } from './tool-routes.ts';
+import { topicRoutes } from './topic-routes.ts';
 import type { Turns } from './turns.ts';
 import { badRequest, isObject } from './values.ts';
 import { vhostRoutes } from './vhost-routes.ts';
@@ -56,6 +57,7 @@ export function managementRoutes(context: Context, more: readonly Route[] = []):
     clientRoutes,
     queueRoutes,
     streamRoutes,
+    topicRoutes,
     groupRoutes,
     exchangeRoutes,
     bindingRoutes,

@@ -10,9 +10,11 @@ import {
   type ExchangeRecord,
   isStream,
   type JsonObject,
+  type MetadataView,
   type QueueRecord,
   type QueueStatus,
   type RedriveStatus,
+  type Retention,
   type StreamStatus,
 } from '../../../cluster/index.ts';
 import { type QueueArgument, queueArguments } from '../../broker/queue-arguments.ts';
@@ -130,8 +132,24 @@ function describeDeclared({ metadata }: Cluster, queue: QueueRecord): Descriptio
     exclusive: queue.exclusive !== null,
     type: terms['x-queue-type'] ?? 'classic',
     ...policiesOf({ ...policies, definition: inForce }),
+    ...describeTopic(metadata, queue),
   };
 }
+
+/** For a stream: its topic, and the limits that apply, which settings and policies can have changed. */
+function describeTopic({ topics }: MetadataView, { uid, name }: QueueRecord): Description {
+  const retention = topics.retention(uid);
+  if (retention === undefined) return {};
+  const { topic, number } = topics.partitionOf(uid) ?? { topic: name, number: 0 };
+  return { topic, partition: number, retention: describeRetention(retention) };
+}
+
+/** Null: no limit. */
+export const describeRetention = ({ age, bytes, compaction }: Retention): Description => ({
+  milliseconds: Number.isFinite(age) ? age : null,
+  bytes: Number.isFinite(bytes) ? bytes : null,
+  compacted: compaction !== null,
+});
 
 /** Leaves out what a policy for all queues says and streams do not have. */
 function ofStreams(definition: JsonObject): JsonObject {

@@ -1,6 +1,13 @@
 // Routes for policies, operator policies and parameters.
 
-import type { JsonObject, JsonValue, ParameterRecord, PolicyRecord, PolicyTarget } from '../../../cluster/index.ts';
+import {
+  type JsonObject,
+  type JsonValue,
+  type ParameterRecord,
+  type PolicyRecord,
+  type PolicyTarget,
+  settingsComponent,
+} from '../../../cluster/index.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../broker/redrive-policy.ts';
 import { BrokerError } from '../../errors.ts';
 import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
@@ -10,6 +17,8 @@ import { definitionProblem } from './policy-definitions.ts';
 import type { ApiRequest } from './requests.ts';
 import { visibleVhosts } from './roles.ts';
 import { created, done, ok, type Route, route } from './routes.ts';
+import { readChanges } from './topic-definitions.ts';
+import { changeTopic, settingsAsParameter, settingsAsParameters } from './topic-routes.ts';
 import {
   badRequest,
   type Description,
@@ -127,8 +136,14 @@ function routesOf(
 
 function parameterRoutes(context: Context): Route[] {
   const { metadata } = context.cluster;
+  const find = (vhost: string | null, component: string, name: string): ParameterRecord | undefined => {
+    const isOfTopic = vhost !== null && component === settingsComponent && metadata.topics.hasRecords;
+    return isOfTopic
+      ? settingsAsParameter(metadata.topics.find(vhost, name))
+      : metadata.parameters.parameter(vhost, component, name);
+  };
   const parameter = (vhost: string | null, component: string, name: string): ParameterRecord => {
-    const found = metadata.parameters.parameter(vhost, component, name);
+    const found = find(vhost, component, name);
     if (found === undefined) throw new BrokerError('not-found', `no parameter '${name}'`);
     return found;
   };
@@ -148,8 +163,18 @@ function parameterRoutes(context: Context): Route[] {
   const shown = (records: Iterable<ParameterRecord>) => [...records].map(describeParameter);
   const visible = ({ principal }: ApiRequest) => {
     const isVisible = visibleVhosts(metadata.access, principal);
-    return shown(metadata.parameters.parameters()).filter(({ vhost }) => isVisible(`${vhost}`));
+    return [...metadata.vhosts()].filter(isVisible).flatMap(ofVhost);
   };
+  const ofVhost = (vhost: string) =>
+    shown([...metadata.parameters.parameters(vhost), ...settingsAsParameters(metadata, [vhost])]);
+  /** Replaces the settings of a topic. */
+  const configure = (request: ApiRequest, vhost: string, name: string, value: unknown) =>
+    changeTopic(context, request, vhost, {
+      kind: 'configure',
+      name,
+      changes: readChanges(value, 'value'),
+      replacesAll: true,
+    });
   return [
     route('GET', 'parameters', 'parameters of all virtual hosts', (request) => ok(visible(request))),
     route('GET', 'parameters/:component', 'parameters of a component', (request, { component }) =>
@@ -159,8 +184,7 @@ function parameterRoutes(context: Context): Route[] {
       'GET',
       'parameters/:component/:vhost',
       'parameters of a component in a virtual host',
-      (_, { component, vhost }) =>
-        ok(shown(metadata.parameters.parameters(context.vhost(vhost))).filter((one) => one.component === component)),
+      (_, { component, vhost }) => ok(ofVhost(context.vhost(vhost)).filter((one) => one.component === component)),
     ),
     route('GET', 'parameters/:component/:vhost/:name', 'one parameter', (_, { component, vhost, name }) =>
       ok(describeParameter(parameter(context.vhost(vhost), component, name))),
@@ -173,12 +197,13 @@ function parameterRoutes(context: Context): Route[] {
         const vhost = context.vhost(of);
         const problem = parameterProblem(component);
         if (problem !== null) throw badRequest(problem);
-        const isNew = metadata.parameters.parameter(vhost, component, name) === undefined;
+        const isNew = find(vhost, component, name) === undefined;
         const value = await readValue(request);
         const notes = component === notesComponent ? fieldOf(value, 'notes') : null;
         const refused = redriveRefusal(metadata, request.principal, { vhost, name }, notes);
         if (refused !== null) throw refused;
-        await context.change(request, { kind: 'setParameter', vhost, component, name, value });
+        if (component === settingsComponent) await configure(request, vhost, name, value);
+        else await context.change(request, { kind: 'setParameter', vhost, component, name, value });
         return isNew ? created : done;
       },
     ),
@@ -188,7 +213,9 @@ function parameterRoutes(context: Context): Route[] {
       'deletes a parameter',
       async (request, { component, vhost, name }) => {
         const { vhost: of } = parameter(context.vhost(vhost), component, name);
-        await context.change(request, { kind: 'clearParameter', vhost: of, component, name });
+        const isOfTopic = component === settingsComponent && metadata.topics.find(vhost, name) !== undefined;
+        if (isOfTopic) await configure(request, vhost, name, {});
+        else await context.change(request, { kind: 'clearParameter', vhost: of, component, name });
         return done;
       },
     ),

@@ -1,6 +1,6 @@
 // Routes for streams: their records, and streams in partitions. Everything else is as for queues (`queue-routes.ts`).
 
-import type { QueueRecord } from '../../../cluster/index.ts';
+import { type QueueRecord, topicBounds } from '../../../cluster/index.ts';
 import type { Arguments, ReadRecord } from '../../broker/api.ts';
 import { offsetTextsAllowed, readOffsetText } from '../../broker/streams/offsets.ts';
 import { BrokerError } from '../../errors.ts';
@@ -8,12 +8,12 @@ import type { Context } from './context.ts';
 import { Rows } from './lists.ts';
 import { describeMessage } from './message-rows.ts';
 import type { ApiRequest } from './requests.ts';
-import { type Answer, created, done, type Route, route } from './routes.ts';
-import { asNumber, badRequest, type Description, readArguments, shortText } from './values.ts';
+import { type Answer, type Route, route } from './routes.ts';
+import { readPartitions } from './topic-definitions.ts';
+import { changeTopic, declared } from './topic-routes.ts';
+import { badRequest, type Description, readArguments } from './values.ts';
 
 const waitSecondsMax = 30;
-const partitionsMax = 1_000;
-const partitionsUsual = 3;
 
 export function streamRoutes(context: Context): Route[] {
   return [
@@ -63,64 +63,25 @@ export async function readStream(
   return { status: 200, body: rows, headers: { 'x-next-offset': `${next}` } };
 }
 
-/**
- * Declares an exchange with the streams NAME-0, NAME-1 and so on, as RabbitMQ's super streams are. Each is a queue of its own, so the cluster spreads them
- * over its groups. A repeated request adds what is missing.
- */
+/** Declares a topic in partitions, as RabbitMQ's super streams are. A repeated request adds what is missing. */
 async function declarePartitions(context: Context, request: ApiRequest, vhost: string, name: string): Promise<Answer> {
-  const { partitions, arguments: given = {}, 'binding-keys': keys, ...others } = await request.body();
-  const unknown = Object.keys(others)[0];
+  const body = await request.body();
+  const unknown = Object.keys(body).find((field) => !['partitions', 'binding-keys', 'arguments'].includes(field));
   if (unknown !== undefined)
     throw badRequest(`there is no field ${unknown}: partitions, binding-keys and arguments are possible`);
-  if (partitions !== undefined && keys !== undefined) throw badRequest('give partitions or binding-keys, not both');
-  const names = keys === undefined ? numbered(partitions ?? partitionsUsual) : readKeys(keys);
-  const declared = { ...prefixed(readArguments(given, 'arguments')), 'x-queue-type': 'stream' };
-  const { bodyBytesMax, valueBytesMax } = context.options;
-  const length = JSON.stringify(declared).length;
-  if (names.length * length > bodyBytesMax)
+  const partitions = readPartitions(body);
+  const table = { ...prefixed(readArguments(body.arguments ?? {}, 'arguments')), 'x-queue-type': 'stream' };
+  const count = typeof partitions === 'number' ? partitions : partitions.length;
+  const { bodyBytesMax } = context.options;
+  if (count <= topicBounds.partitions && count * JSON.stringify(table).length > bodyBytesMax)
     throw new BrokerError(
       'content-too-large',
-      `the arguments of all ${names.length} partitions have more than ${bodyBytesMax} bytes (http.body.bytes.max): give fewer arguments`,
+      `the arguments of all ${count} partitions have more than ${bodyBytesMax} bytes (http.body.bytes.max): give fewer arguments`,
     );
-  const { metadata } = context.cluster;
-  const isNew = metadata.exchange(context.vhost(vhost), name) === undefined;
-  await context.as(request, vhost, async (client) => {
-    const exchange = { name, type: 'direct', durable: true, autoDelete: false, internal: false } as const;
-    await client.ask<void>((channel, reply) =>
-      channel.declareExchange({ ...exchange, arguments: { 'x-super-stream': true } }, reply),
-    );
-    const declare = async (key: string, order: number) => {
-      const queue = `${name}-${key}`;
-      const plain = { name: queue, durable: true, exclusive: false, autoDelete: false, isPartition: true };
-      await client.ask((channel, reply) => channel.declareQueue({ ...plain, arguments: declared }, reply));
-      const binding = { source: name, destination: { kind: 'queue', name: queue }, routingKey: key } as const;
-      const args = { 'x-stream-partition-order': order };
-      await client.ask<void>((channel, reply) => channel.bind({ ...binding, arguments: args }, reply));
-    };
-    // The declarations of one turn share a log entry, which every node applies in one turn.
-    const atOnce = Math.ceil(valueBytesMax / length);
-    for (let first = 0; first < names.length; first += atOnce)
-      await Promise.all(names.slice(first, first + atOnce).map((key, at) => declare(key, first + at)));
-  });
-  return isNew ? created : done;
+  const change = { kind: 'declare', name, partitions, settings: {}, isOfKafka: false, arguments: table } as const;
+  return declared(await changeTopic(context, request, vhost, change));
 }
 
 /** RabbitMQ's own page sends `max-age` for `x-max-age`. */
 const prefixed = (table: Arguments): Arguments =>
   Object.fromEntries(Object.entries(table).map(([name, value]) => [/^x-/.test(name) ? name : `x-${name}`, value]));
-
-function numbered(partitions: unknown): string[] {
-  const count = asNumber(partitions);
-  if (!Number.isInteger(count) || count < 1 || count > partitionsMax)
-    throw badRequest(`partitions must be a whole number from 1 to ${partitionsMax}`);
-  return Array.from({ length: count }, (_, partition) => `${partition}`);
-}
-
-function readKeys(given: unknown): string[] {
-  const keys = typeof given === 'string' ? given.split(',').map((key) => key.trim()) : given;
-  const isList = Array.isArray(keys) && keys.length > 0 && keys.length <= partitionsMax;
-  const texts = isList ? keys.map((key) => shortText(key, 'a key in binding-keys')) : [];
-  if (!isList || texts.includes('') || new Set(texts).size < texts.length)
-    throw badRequest('binding-keys must be different texts, with commas between them');
-  return texts;
-}

@@ -18,6 +18,10 @@ export class Unsupported extends BrokerError {
 }
 
 /** An object in a request or an answer. */
+export function throwIfAny(problem: BrokerError | null): void {
+  if (problem !== null) throw problem;
+}
+
 export type Description = { readonly [name: string]: unknown };
 
 export const isObject = (value: unknown): value is Description =>

@@ -12,8 +12,9 @@ import type {
   describeLogDirs,
   incrementalAlterConfigs,
 } from '../messages/topics.ts';
+import { attempt, changeTopic } from './creating.ts';
 import { mapTopics, repeatsIn } from './lists.ts';
-import { changesStreams, settingProblem, settingsShown, streamArguments, usualsOf } from './settings.ts';
+import { describeSettings } from './settings.ts';
 
 const Resource = { topic: 2, broker: 4 } as const;
 /** What an incremental change does with a value. */
@@ -29,7 +30,7 @@ export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = async (c
       return { ...head, error: ErrorCode.invalidRequest, message: `there are no settings of kind ${kind}` };
     const topic = client.topics.find(name, 'see');
     if (topic instanceof BrokerError) return { ...head, error: codeOf(topic), message: topic.detail };
-    const settings = settingsShown(client.topics.settings(name), keys, usualsOf(topic));
+    const settings = describeSettings(client.topics.settings(topic), keys);
     return { ...head, error: ErrorCode.none, settings };
   }),
 });
@@ -62,32 +63,35 @@ async function change(
   if (twice !== undefined) return refuse(ErrorCode.invalidRequest, `setting '${twice}' is named twice`);
   const topic: Topic | BrokerError = client.topics.find(name, 'configure');
   if (topic instanceof BrokerError) return refuse(codeOf(topic), topic.detail);
-  const before = client.topics.settings(name);
-  const after: Record<string, string> = replacesAll ? {} : { ...before };
+  const shown = new Map(client.topics.settings(topic).map((setting) => [setting.name, setting]));
+  const wanted = new Map<string, string | null>();
   for (const { name: key, operation, value } of changes) {
-    const wanted = operation === Operation.remove ? null : merged(after[key], operation, value ?? '');
-    const problem = wanted === null ? null : settingProblem(key, wanted);
-    if (problem !== null) return refuse(ErrorCode.invalidConfig, problem);
-    if (wanted === null) delete after[key];
-    else after[key] = wanted;
+    const known = shown.get(key);
+    if (operation === Operation.remove) wanted.set(key, null);
+    else if (operation !== Operation.set && operation !== Operation.append && operation !== Operation.subtract)
+      return refuse(ErrorCode.invalidRequest, `there is no operation ${operation} on settings`);
+    else if (operation !== Operation.set && known !== undefined && known.kind !== 'list')
+      return refuse(ErrorCode.invalidConfig, `${key} is no list: nothing can be appended or subtracted`);
+    else wanted.set(key, merged(known?.value, operation, (value ?? '').trim()));
   }
-  if (isTrial) return { kind, name, error: ErrorCode.none, message: null };
-  // Streams first: after half a change the stored settings are the old ones, so a repetition tells the streams again.
-  if (changesStreams(before, after))
-    await client.ask<void>((_, reply) =>
-      client.topics.configure(topic, (declared) => streamArguments(after, declared, topic.isOfKafka), reply),
-    );
-  await client.ask<void>((_, reply) => client.topics.setSettings(name, after, reply));
-  return { kind, name, error: ErrorCode.none, message: null };
+  const change = { kind: 'configure', name, changes: Object.fromEntries(wanted), replacesAll, isTrial } as const;
+  return { kind, name, ...(await attempt(() => changeTopic(client, change))) };
 }
+
+const itemsOf = (list: string): string[] =>
+  list
+    .split(',')
+    .map((item) => item.trim())
+    .filter((item) => item !== '');
 
 function merged(old: string | undefined, operation: number, value: string): string {
   if (operation === Operation.set) return value;
-  const has = (old ?? '').split(',').filter((item) => item !== '');
-  const given = value.split(',');
+  const has = itemsOf(old ?? '');
+  const given = itemsOf(value);
   const named = new Set(given);
-  const rest = has.filter((item) => !named.has(item));
-  return (operation === Operation.append ? [...rest, ...given] : rest).join(',');
+  return (
+    operation === Operation.append ? [...new Set([...has, ...given])] : has.filter((item) => !named.has(item))
+  ).join(',');
 }
 
 async function changeAll(

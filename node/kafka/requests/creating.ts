@@ -1,7 +1,6 @@
-// Makes, enlarges and deletes topics: each is an exchange with its streams, as `PUT /api/stream/super-streams` makes them.
+// Makes, enlarges and deletes topics.
 
-import type { Arguments } from '../../broker/api.ts';
-import { ofKafka, type Topic } from '../../broker/topics/api.ts';
+import type { NewTopic, TopicChange, TopicChanged } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
@@ -9,9 +8,8 @@ import { noPause } from '../messages/api.ts';
 import type { createPartitions, createTopics, deleteTopics } from '../messages/topics.ts';
 import { noUuid } from '../wire/types.ts';
 import { repeatsIn } from './lists.ts';
-import { settingProblem, settingsShown, streamArguments, type TopicSettings } from './settings.ts';
+import { describeSettings } from './settings.ts';
 
-const partitionsMax = 1_000;
 const nameLengthMax = 249;
 
 /** The names that Kafka allows. */
@@ -36,10 +34,18 @@ function refusal(error: unknown): { readonly error: ErrorCode; readonly message:
 
 const accepted = { error: ErrorCode.none, message: null } as const;
 
+/** Error and text of a change. */
+export const attempt = (change: () => Promise<unknown>) => change().then(() => accepted, refusal);
+
+export const changeTopic = (client: KafkaClient, change: TopicChange): Promise<TopicChanged> =>
+  client.ask((channel, reply) => channel.changeTopic(change, reply));
+
 /** Returns a function that counts the partitions which one request creates, and answers false for those beyond the limit. */
-export function limitPartitions({ options }: KafkaClient): (partitions: number) => boolean {
+export function limitPartitions({ options, topics }: KafkaClient): (partitions: number) => boolean {
   let left = options.requestPartitionsMax;
   return (partitions) => {
+    // The broker refuses these numbers.
+    if (partitions < 1 || partitions > topics.partitionsMax) return true;
     if (partitions > left) return false;
     left -= partitions;
     return true;
@@ -52,48 +58,6 @@ const tooManyPartitions = ({ options }: KafkaClient) =>
     `one request may create ${options.requestPartitionsMax} partitions: send several, or raise kafka.request.partitions.max`,
   );
 const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
-
-const plainStream: Arguments = { 'x-queue-type': 'stream' };
-
-export async function createTopic(
-  client: KafkaClient,
-  name: string,
-  partitions: number,
-  settings: TopicSettings,
-): Promise<void> {
-  const exchange = { name, type: 'direct', durable: true, autoDelete: false, internal: false } as const;
-  await client.ask<void>((channel, reply) =>
-    channel.declareExchange({ ...exchange, arguments: { 'x-super-stream': true, [ofKafka]: true } }, reply),
-  );
-  if (Object.keys(settings).length > 0)
-    await client.ask<void>((_, reply) => client.topics.setSettings(name, settings, reply));
-  await addPartitions(client, name, 0, partitions, streamArguments(settings, plainStream, true));
-}
-
-async function addPartitions(
-  client: KafkaClient,
-  name: string,
-  from: number,
-  to: number,
-  declared: Arguments,
-): Promise<void> {
-  const declare = (number: number) => {
-    const stream = { name: `${name}-${number}`, durable: true, exclusive: false, autoDelete: false, isPartition: true };
-    return client.ask((channel, reply) => channel.declareQueue({ ...stream, arguments: declared }, reply));
-  };
-  const bind = (number: number) => {
-    const destination = { kind: 'queue', name: `${name}-${number}` } as const;
-    const args = { 'x-stream-partition-order': number };
-    return client.ask<void>((channel, reply) =>
-      channel.bind({ source: name, destination, routingKey: `${number}`, arguments: args }, reply),
-    );
-  };
-  const later = Array.from({ length: to - from - 1 }, (_, number) => from + 1 + number);
-  await Promise.all([from, ...later].map(declare));
-  await Promise.all(later.map(bind));
-  // A topic ends at its first missing partition. So all appear with this binding, and no producer spreads keys over a part of them.
-  await bind(from);
-}
 
 export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, isTrial }) => {
   const { options } = client;
@@ -109,37 +73,29 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
         `'${name}' is no topic's name: use up to ${nameLengthMax} letters, digits, dots, dashes and underscores`,
       );
     if (repeated.has(name)) throw namedTwice(name);
+    const given = settings.flatMap(({ name: key, value }) => (value === null ? [] : [[key, value.trim()] as const]));
+    const change = { kind: 'create', name, partitions, settings: Object.fromEntries(given), isOfKafka: true } as const;
     const existing = client.topics.find(name, 'configure');
     if (!(existing instanceof BrokerError))
       throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' exists`);
     if (existing.code !== 'not-found') throw existing;
     if (assignments.length > 0)
       throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the cluster places partitions itself: name no nodes');
-    if (partitions < 1 || partitions > partitionsMax)
-      throw new TopicError(ErrorCode.invalidPartitions, `partitions must be from 1 to ${partitionsMax}`);
     if (replicas === 0 || replicas < -1 || replicas > nodes)
       throw new TopicError(
         ErrorCode.invalidReplicationFactor,
         `${replicas} replicas need as many nodes; there are ${nodes}`,
       );
-    const given: Record<string, string> = {};
-    for (const { name: key, value } of settings) {
-      const problem = value === null ? null : settingProblem(key, value);
-      if (problem !== null) throw new TopicError(ErrorCode.invalidConfig, problem);
-      if (value !== null) given[key] = value;
-    }
     if (!mayAdd(partitions)) throw tooManyPartitions(client);
-    if (!isTrial) await createTopic(client, name, partitions, given);
-    return { partitions, settings: settingsShown(given, null) };
+    await changeTopic(client, { ...change, isTrial });
+    return change;
   };
   const made = client.turns.map(topics, async (wanted) => {
     const { name } = wanted;
     const head = { name, id: noUuid };
     try {
-      const { partitions, settings } = await create(wanted);
-      const topic = client.topics.find(name, 'see');
-      const replicas = topic instanceof BrokerError ? wanted.replicas : topic.partitions[0]!.replicas.length;
-      return { ...head, ...accepted, partitions, replicas, settings };
+      const change = await create(wanted);
+      return { ...head, ...(await client.turns.run(() => describeMade(client, change, wanted.replicas))) };
     } catch (error) {
       return { ...head, ...refusal(error), partitions: -1, replicas: -1, settings: null };
     }
@@ -147,28 +103,29 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
   return { pause: noPause, topics: await made };
 };
 
-export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, names }, version) => {
-  const remove = async (topic: Topic) => {
-    const { name, isPartitioned, partitions } = topic;
-    for (const { stream } of partitions)
-      await client.ask((channel, reply) => channel.deleteQueue(stream, false, false, reply));
-    if (!isPartitioned) return;
-    await client.ask<void>((channel, reply) => channel.deleteExchange(name, false, reply));
-    await client.ask<void>((_, reply) => client.topics.setSettings(name, null, reply));
+/** `replicas`: as the client asked for them; they count in a trial. */
+function describeMade(
+  { topics }: KafkaClient,
+  { name, partitions, settings }: NewTopic & { readonly partitions: number },
+  replicas: number,
+) {
+  const topic = topics.find(name, 'see');
+  const isThere = !(topic instanceof BrokerError);
+  return {
+    ...accepted,
+    partitions,
+    replicas: isThere ? topic.partitions[0]!.replicas.length : replicas,
+    settings: describeSettings(isThere ? topics.settings(topic) : topics.newSettings(settings)),
   };
+}
+
+export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, names }, version) => {
   const wanted = version < 6 ? names : topics.map(({ name }) => name);
   const answers = client.turns.map(wanted, async (name) => {
     const head = { name, id: noUuid };
     // This node announces no ids of topics.
     if (name === null) return { ...head, error: ErrorCode.unknownTopicId, message: 'topics have no ids here' };
-    try {
-      const topic = client.topics.find(name, 'configure');
-      if (topic instanceof BrokerError) throw topic;
-      await remove(topic);
-      return { ...head, ...accepted };
-    } catch (error) {
-      return { ...head, ...refusal(error) };
-    }
+    return { ...head, ...(await attempt(() => changeTopic(client, { kind: 'delete', name }))) };
   });
   return { pause: noPause, topics: await answers };
 };
@@ -180,26 +137,14 @@ export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async 
     if (repeated.has(name)) throw namedTwice(name);
     const topic = client.topics.find(name, 'configure');
     if (topic instanceof BrokerError) throw topic;
-    const { partitions, isPartitioned } = topic;
-    const refuse = (text: string) => new TopicError(ErrorCode.invalidPartitions, text);
-    if (!isPartitioned)
-      throw refuse(`'${name}' is a single stream. Make a topic with partitions, and copy the records`);
-    if (count <= partitions.length || count > partitionsMax)
-      throw refuse(
-        `topic '${name}' has ${partitions.length} partitions: it can get up to ${partitionsMax}, and not ${count}`,
-      );
     if ((assignments ?? []).length > 0)
       throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the cluster places partitions itself: name no nodes');
-    if (!mayAdd(count - partitions.length)) throw tooManyPartitions(client);
-    const declared = streamArguments(client.topics.settings(name), topic.declared, topic.isOfKafka);
-    if (!isTrial) await addPartitions(client, name, partitions.length, count, declared);
+    if (!mayAdd(count - topic.partitions.length)) throw tooManyPartitions(client);
+    await changeTopic(client, { kind: 'grow', name, count, isTrial });
   };
-  const answers = client.turns.map(topics, (wanted) => {
-    const { name } = wanted;
-    return enlarge(wanted).then(
-      () => ({ name, ...accepted }),
-      (error: unknown) => ({ name, ...refusal(error) }),
-    );
-  });
+  const answers = client.turns.map(topics, async (wanted) => ({
+    name: wanted.name,
+    ...(await attempt(() => enlarge(wanted))),
+  }));
   return { pause: noPause, topics: await answers };
 };

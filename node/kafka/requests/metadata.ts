@@ -7,7 +7,7 @@ import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause, operationsUnknown } from '../messages/api.ts';
 import { type describeCluster, type metadata, ofBrokers } from '../messages/connecting.ts';
 import { type Broker, brokersFor, leaderAmong } from './brokers.ts';
-import { createTopic, isTopicName, limitPartitions } from './creating.ts';
+import { attempt, changeTopic, isTopicName, limitPartitions } from './creating.ts';
 
 export const answerMetadata: HandlerOf<typeof metadata> = async (client, request, version) => {
   const { topics, options } = client;
@@ -21,9 +21,10 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
       if (!isTopicName(name)) return ErrorCode.invalidTopic;
       // The client asks again, and that request creates the topic.
       if (!mayAdd(Math.min(options.partitions, options.requestPartitionsMax))) return ErrorCode.leaderNotAvailable;
-      await createTopic(client, name, options.partitions, {}).catch((error: unknown) => {
-        if (!(error instanceof BrokerError)) throw error;
-      });
+      const change = { kind: 'create', name, partitions: options.partitions, settings: {}, isOfKafka: true } as const;
+      const { error } = await attempt(() => changeTopic(client, change));
+      // Asking again would not help.
+      if (error === ErrorCode.invalidTopic) return error;
       topic = topics.find(name, 'see');
     }
     return topic instanceof BrokerError ? codeOf(topic) : topic;

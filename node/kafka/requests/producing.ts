@@ -114,7 +114,7 @@ function store(
   if (records === null) return { error: ErrorCode.invalidRecord, message: 'there are no records' };
   if (records.length > batchBytesMax)
     return { error: ErrorCode.messageTooLarge, message: `a batch may have ${batchBytesMax} bytes at most` };
-  const needsKeys = client.topics.settings(topic.name)['cleanup.policy']?.includes('compact') === true;
+  const needsKeys = topic.settings['cleanup.policy']?.includes('compact') === true;
   const problem = batchProblem(records, client.options, needsKeys);
   return problem === null ? append(client, partition, records) : problems[problem];
 }

@@ -1,10 +1,10 @@
 // Generates Kafka's requests from the descriptions of their messages. A field gets an ordinary value by its name, or a boundary value by its type.
 
 import { gzipSync } from 'node:zlib';
+import { settingsShown } from '../../../node/broker/topics/settings.ts';
 import { operations } from '../../../node/kafka/apis.ts';
 import type { Api } from '../../../node/kafka/messages/api.ts';
 import { apiVersions, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
-import { settingsShown } from '../../../node/kafka/requests/settings.ts';
 import * as wire from '../../../node/kafka/wire/types.ts';
 import { rawBatch, rawRecord, sized, unusualBatches, varint, wrongBatches } from '../../support/batches.ts';
 import type { Dice } from '../dice.ts';
@@ -42,7 +42,7 @@ export interface Terms {
 }
 
 export const scaledPrefix = 'many-';
-const settingNames = settingsShown({}, null).map(({ name }) => name);
+const settingNames = settingsShown({}, { age: 0, bytes: 0, compaction: null }, 1).map(({ name }) => name);
 const headerNames = ['content-type', 'expiration', 'priority', 'timestamp', 'x-death', 'x-delay', 'x-kafka-key', 'CC'];
 
 /** By the end of a field's path; the first match counts. Other fields are 0, false, empty or null. */

@@ -262,6 +262,9 @@ export class FakeChannel implements BrokerChannel {
     this.#record('purgeQueue', name);
     this.backend.answer(reply, ok({ messages: this.backend.queue(name).ready.splice(0).length }));
   }
+  changeTopic(): never {
+    throw new Error('AMQP has no topics');
+  }
   figuresOf(): null {
     return null;
   }

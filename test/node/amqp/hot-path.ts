@@ -25,6 +25,7 @@ const channelBackend: BrokerChannel = {
   checkQueue: no,
   deleteQueue: no,
   purgeQueue: no,
+  changeTopic: no,
   figuresOf: no,
   redriveQueue: no,
   cancelRedrive: no,

@@ -1,9 +1,8 @@
 // What clients change is in the audit log, whatever door they use: all of them call these channels and topics.
 
 import { expect, test } from 'vitest';
-import type { AuditEntry, ReadRecords, Reply, SessionEvents } from '../../../node/broker/api.ts';
-import type { KafkaClient } from '../../../node/kafka/client.ts';
-import { createTopic } from '../../../node/kafka/requests/creating.ts';
+import type { AuditEntry, ReadRecords, SessionEvents } from '../../../node/broker/api.ts';
+import type { TopicChange } from '../../../node/broker/topics/api.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
@@ -31,20 +30,20 @@ test('queues, bindings and topics have entries, also those of a client of Kafka,
     ['bind', 'missing', "no exchange 'missing' in vhost '/'", details],
   ]);
 
-  const kafka = {
-    topics: client.connection.topics,
-    ask: <T>(question: (channel: typeof client.channel, reply: Reply<T>) => void) =>
-      client.ask<T>((reply) => question(client.channel, reply)),
-  } as unknown as KafkaClient;
-  await createTopic(kafka, 'events', 2, { 'retention.ms': '60000' });
-  const events = entries.map(({ event, object }) => `${event} ${object}`);
-  expect(events.sort()).toEqual([
-    'bind events',
-    'bind events',
-    'configureTopic events',
-    'declareExchange events',
-    'declareQueue events-0',
-    'declareQueue events-1',
+  const change = (one: TopicChange) => client.ask((reply) => client.channel.changeTopic(one, reply));
+  const settings = { 'retention.ms': '60000' };
+  for (const name of ['events', 'brief'])
+    await change({ kind: 'create', name, partitions: 2, settings, isOfKafka: true });
+  await change({ kind: 'grow', name: 'brief', count: 3, isTrial: true });
+  await change({ kind: 'grow', name: 'brief', count: 3 });
+  await change({ kind: 'configure', name: 'brief', changes: { 'retention.ms': null } });
+  await change({ kind: 'delete', name: 'brief' });
+  expect(entries.map(shown)).toEqual([
+    ['declareTopic', 'events', 'ok', { partitions: 2, ...settings }],
+    ['declareTopic', 'brief', 'ok', { partitions: 2, ...settings }],
+    ['declareTopic', 'brief', 'ok', { partitions: 3 }],
+    ['configureTopic', 'brief', 'ok', { 'retention.ms': null }],
+    ['deleteTopic', 'brief', 'ok', undefined],
   ]);
 
   entries.length = 0;

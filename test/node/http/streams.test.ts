@@ -126,7 +126,7 @@ describe('PUT stream/super-streams/VHOST/STREAM', () => {
   });
 
   test.each([
-    [{ partitions: 0 }, 'partitions must be a whole number from 1 to 1000'],
+    [{ partitions: 0 }, 'partitions must be from 1 to 1000'],
     [{ 'binding-keys': 'a,a' }, 'binding-keys must be different texts'],
     [{ 'binding-keys': 'a', partitions: 1 }, 'give partitions or binding-keys, not both'],
     [{ replicas: 3 }, 'there is no field replicas'],

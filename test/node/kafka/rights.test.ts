@@ -61,7 +61,7 @@ beforeAll(async () => {
   for (const name of [...users, 'all']) {
     await change({ kind: 'setUser', name, tags: [] });
     const none = { configure: '', write: '', read: '' };
-    const given = name === 'all' ? { configure: '.*', write: '.*', read: '.*' } : { ...none, [name]: '^t(-0)?$' };
+    const given = name === 'all' ? { configure: '.*', write: '.*', read: '.*' } : { ...none, [name]: '^t(-[01])?$' };
     await change({ kind: 'setPermission', user: name, vhost: '/', ...none, ...given } as TenantCommand);
   }
   expect(await make(await logIn('all'), 't')).toBe(0);

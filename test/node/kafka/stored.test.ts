@@ -103,25 +103,8 @@ test('a name that no answer could hold ends its connection', async () => {
 
 test('a setting cannot grow beyond what an answer holds', async () => {
   const [client, key] = [await withTopic('growing'), 'leader.replication.throttled.replicas'];
-  const append = (letter: string) => alter(client, 'growing', key, 2, letter.repeat(20_000));
-  expect([await append('a'), await append('b')]).toEqual([ErrorCode.none, ErrorCode.invalidConfig]);
-});
-
-test('settings of any type that came by HTTP are shown as texts, and wrong ones have no effect', async () => {
-  const client = await withTopic('typed');
-  const value = { 'retention.ms': 'soon', 'retention.bytes': 5_000, 'cleanup.policy': ['compact'], 'flush.ms': null };
-  const { cluster } = world.cluster.node(1);
-  const parameter = { vhost: '/', component: 'kafka', name: 'typed', value };
-  await new Promise((resolve) => cluster.changeMetadata({ kind: 'setParameter', ...parameter }, resolve));
-  const { settings } = await describe(client, 'typed', Object.keys(value));
-  expect(settings.map((setting) => setting.value)).toEqual(['delete', '0', '5000', 'soon']);
-  expect(await send(client, 'typed', rawBatch(rawRecord({}), 1))).toEqual([[ErrorCode.none, 0]]);
-  const changing = vi.spyOn(cluster, 'changeMetadata');
-  expect(await alter(client, 'typed', 'retention.bytes', 0, '6000')).toBe(ErrorCode.none);
-  expect(changing.mock.calls[0]![0]).toMatchObject({
-    arguments: { 'x-max-age': '604800s', 'x-max-length-bytes': 6000 },
-  });
-  changing.mockRestore();
+  const append = (digit: string) => alter(client, 'growing', key, 2, `0:${digit.repeat(3_000)}`);
+  expect([await append('1'), await append('2')]).toEqual([ErrorCode.none, ErrorCode.invalidConfig]);
 });
 
 test('a group refuses assignments and commits that are too large to store, and goes on with smaller ones', async () => {

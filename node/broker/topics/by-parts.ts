@@ -1,0 +1,124 @@
+// Changes topics part by part, with the commands of older releases: a cluster that is half upgraded, or whose upgrade is held, has no records of topics yet.
+// A change that is interrupted stays half done, until the conversion makes a record of what is there.
+
+import {
+  type Arguments,
+  type Cluster,
+  type CommandReply,
+  type MetadataCommand,
+  partitionBinding,
+  partitionName,
+  ResultCode,
+  retentionOf,
+  settingsComponent,
+  type TopicCommand,
+  type TopicSettings,
+  type TopicState,
+  type TopicTerms,
+  topicExchange,
+  withRetention,
+} from '../../../cluster/index.ts';
+
+type NewPartitions = Extract<TopicCommand, { readonly kind: 'createTopic' | 'growTopic' }>;
+/** The commands of a stage are sent together, once those of the stage before have succeeded. */
+type Stages = readonly (readonly MetadataCommand[])[];
+
+/** Arguments of the declarations that share a log entry, as JSON. Every node applies an entry in one turn. */
+const stageBytes = 128 * 1024;
+
+/** Does what the metadata would do with the command. `topic`: the one that the command changes; null for `createTopic`. */
+export function changeByParts(
+  cluster: Cluster,
+  command: TopicCommand,
+  topic: TopicState | null,
+  reply: CommandReply,
+): void {
+  const stages = stagesOf(cluster, command, topic).filter((stage) => stage.length > 0);
+  const run = (at: number): void => {
+    const stage = stages[at];
+    if (stage === undefined) return reply({ code: ResultCode.ok, value: 0, extra: 0 });
+    const results: Parameters<CommandReply>[0][] = [];
+    for (const one of stage)
+      cluster.changeMetadata(one, (result) => {
+        const isCleared = one.kind === 'clearParameter' && result?.code === ResultCode.notFound;
+        if (results.push(isCleared ? { ...result, code: ResultCode.ok } : result) < stage.length) return;
+        const failure = results.find((each) => each?.code !== ResultCode.ok);
+        if (failure === undefined) run(at + 1);
+        else reply(failure);
+      });
+  };
+  run(0);
+}
+
+function stagesOf(cluster: Cluster, command: TopicCommand, topic: TopicState | null): Stages {
+  if (command.kind === 'createTopic') {
+    const { vhost, name } = command;
+    const exchange: MetadataCommand = { kind: 'declareExchange', vhost, ...topicExchange(name, command) };
+    return [stored(cluster, command, command.settings), [exchange], ...additions(cluster, command, command)];
+  }
+  const { vhost, name, isPartitioned, partitions } = topic!;
+  switch (command.kind) {
+    case 'growTopic':
+      return additions(cluster, topic!, command);
+    case 'configureTopic': {
+      const merged = Object.entries({ ...(command.replacesAll ? {} : topic!.settings), ...command.changes });
+      const settings = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== null));
+      const configure = ({ uid, stream }: (typeof partitions)[number]): MetadataCommand => ({
+        kind: 'configureQueue',
+        uid,
+        arguments: limited({ ...topic!, settings }, stream.arguments),
+      });
+      // Streams first: after half a change the shown settings are the old ones, so a tool repeats it.
+      return [partitions.map(configure), stored(cluster, topic!, settings)];
+    }
+    case 'deleteTopic':
+      return [
+        partitions.map(({ uid }) => ({ kind: 'deleteQueue', uid })),
+        isPartitioned ? [{ kind: 'deleteExchange', vhost, name, ifUnused: false }] : [],
+        stored(cluster, topic!, {}),
+      ];
+    default:
+      return command satisfies never;
+  }
+}
+
+const limited = (terms: TopicTerms, declared: Arguments): Arguments =>
+  withRetention(declared, retentionOf(terms, declared));
+
+function stored(
+  { metadata }: Cluster,
+  { vhost, name }: Pick<TopicState, 'vhost' | 'name'>,
+  settings: TopicSettings,
+): MetadataCommand[] {
+  const parameter = { vhost, component: settingsComponent, name };
+  if (Object.keys(settings).length > 0) return [{ kind: 'setParameter', ...parameter, value: settings }];
+  const isThere = metadata.parameters.parameter(vhost, settingsComponent, name) !== undefined;
+  return isThere ? [{ kind: 'clearParameter', ...parameter }] : [];
+}
+
+function additions(
+  { node, incarnation }: Cluster,
+  topic: Pick<TopicState, 'vhost' | 'name'> & TopicTerms,
+  { partitions, arguments: declared }: NewPartitions,
+): Stages {
+  const { vhost, name } = topic;
+  const table = limited(topic, declared);
+  const plain = { vhost, durable: true, autoDelete: false, exclusive: null, home: { node, incarnation } };
+  const streams = partitions.map(
+    ([, key]): MetadataCommand => ({
+      kind: 'declareQueue',
+      ...plain,
+      name: partitionName(name, key),
+      arguments: table,
+    }),
+  );
+  const atOnce = Math.ceil(stageBytes / JSON.stringify(table).length);
+  const declarations = Array.from({ length: Math.ceil(streams.length / atOnce) }, (_, at) =>
+    streams.slice(at * atOnce, (at + 1) * atOnce),
+  );
+  const [first, ...later] = partitions.map(
+    ([number, key]): MetadataCommand => ({ kind: 'bind', vhost, ...partitionBinding(name, number, key) }),
+  );
+  // A topic ends at its first missing partition. So all appear with the last stage, and no producer spreads keys over a part of them.
+  return [...declarations, later, [first!]];
+}

@@ -1,0 +1,349 @@
+// Makes, grows, configures and deletes topics, for every door. Checks a change against this node's metadata first, so that errors can name the cause and a trial
+// needs no entry; then the replicated machine decides.
+
+import {
+  type Arguments,
+  type CommandReply,
+  exchangeDifference,
+  kafkaDefaults,
+  type MetadataView,
+  partitionBinding,
+  partitionName,
+  Refusal,
+  ResultCode,
+  refusalText,
+  retentionOf,
+  settingsBytes,
+  type TopicCommand,
+  type TopicState,
+  type TopicTerms,
+  topicBounds,
+  topicExchange,
+  withRetention,
+} from '../../../cluster/index.ts';
+import { BrokerError, type ErrorCode } from '../../errors.ts';
+import type { Reply } from '../api.ts';
+import { plain } from '../arguments.ts';
+import { noted } from '../auditing.ts';
+import type { BrokerOptions, SessionContext } from '../context.ts';
+import { bind, differentQueue, invalidQueue } from '../topology.ts';
+import { metadataUnavailable } from '../unavailable.ts';
+import type { NewTopic, TopicChange, TopicChanged } from './api.ts';
+import { changeByParts } from './by-parts.ts';
+import { settingProblem } from './settings.ts';
+
+type ChangeOf<K extends TopicChange['kind']> = Extract<TopicChange, { readonly kind: K }>;
+type Partitions = readonly (readonly [number: number, key: string])[];
+
+/** What a checked change needs. `command` null: the topic is as wanted. `topic`: the one that the command changes. */
+interface Plan {
+  readonly command: TopicCommand | null;
+  readonly topic: TopicState | null;
+}
+
+/** How often a change is checked again if another one was faster. */
+const attemptsMax = 4;
+/** After these refusals the check finds what has happened meanwhile. */
+const outdated: readonly number[] = [
+  Refusal.topicExists,
+  Refusal.nameTaken,
+  Refusal.partitionExists,
+  Refusal.topicHasRecord,
+];
+const errorOfRefusals: ReadonlyMap<number, ErrorCode> = new Map([
+  [Refusal.topicExists, 'topic-exists'],
+  [Refusal.nameTaken, 'invalid-topic'],
+  [Refusal.partitionExists, 'invalid-partitions'],
+  [Refusal.settingsTooLarge, 'invalid-setting'],
+  [Refusal.tooManyTopics, 'limit-reached'],
+  [Refusal.tooManyParameters, 'limit-reached'],
+  [Refusal.queueLimit, 'limit-reached'],
+]);
+const nameBytesMax = 255;
+const plainStream: Arguments = { 'x-queue-type': 'stream' };
+
+export function changeTopic(
+  session: SessionContext,
+  change: TopicChange,
+  reply: Reply<TopicChanged>,
+  attempts = attemptsMax,
+): void {
+  const fail = (error: BrokerError) => reply({ ok: false, error });
+  const plan = planOf(session, change);
+  if (plan instanceof BrokerError) return fail(plan);
+  const { command, topic } = plan;
+  const added = command !== null && 'partitions' in command ? command.partitions.length : 0;
+  const succeed = () => reply({ ok: true, value: { isNew: command?.kind === 'createTopic', added } });
+  if (change.isTrial === true) return succeed();
+  const finish = () =>
+    change.kind === 'declare' && topic !== null ? bindAgain(session, topic, succeed, fail) : succeed();
+  if (command === null) return finish();
+  send(session, command, topic, (result) => {
+    if (result === null) return fail(metadataUnavailable());
+    if (result.code === ResultCode.ok) {
+      const { tallies } = session.broker;
+      for (let left = added; left > 0; left--) tallies.queueCreated(null);
+      if (command.kind === 'deleteTopic') for (const _ of topic!.partitions) tallies.queueDeleted(null);
+      return finish();
+    }
+    if (result.code === ResultCode.notFound) return fail(noTopic(session.vhost, change.name));
+    if (attempts > 1 && outdated.includes(result.value)) return changeTopic(session, change, reply, attempts - 1);
+    const text = `${topicText(session.vhost, change.name)} was not changed: ${refusalText(result.value)}`;
+    fail(new BrokerError(errorOfRefusals.get(result.value) ?? 'precondition-failed', text));
+  });
+}
+
+/** Returns the reply that also makes an entry in the audit log. */
+export function notedChange(
+  session: SessionContext,
+  change: TopicChange,
+  reply: Reply<TopicChanged>,
+): Reply<TopicChanged> {
+  const { kind, name, isTrial } = change;
+  if (isTrial === true) return reply;
+  if (kind === 'delete') return noted(session, 'deleteTopic', name, reply);
+  if (kind === 'configure') return noted(session, 'configureTopic', name, reply, change.changes);
+  if (kind === 'grow') return noted(session, 'declareTopic', name, reply, { partitions: change.count });
+  const partitions = typeof change.partitions === 'number' ? change.partitions : change.partitions.length;
+  return noted(session, 'declareTopic', name, reply, { partitions, ...change.settings });
+}
+
+function send(
+  { broker: { cluster } }: SessionContext,
+  command: TopicCommand,
+  topic: TopicState | null,
+  reply: CommandReply,
+): void {
+  const { metadata } = cluster;
+  if (metadata.topics.hasRecords) return cluster.changeMetadata(command, reply);
+  changeByParts(cluster, command, topic, (result) => {
+    if (command.kind !== 'createTopic' || result?.code !== ResultCode.ok || !metadata.topics.hasRecords)
+      return reply(result);
+    // The conversion came in between, and has dropped the settings if the topic had no partition yet.
+    const id = metadata.topics.find(command.vhost, command.name)?.id ?? 0;
+    cluster.changeMetadata({ kind: 'configureTopic', id, changes: command.settings, replacesAll: true }, reply);
+  });
+}
+
+/** A declaration restores the bindings that partitions have lost. */
+function bindAgain(
+  session: SessionContext,
+  { vhost, name, partitions }: TopicState,
+  done: () => void,
+  fail: (error: BrokerError) => void,
+): void {
+  const { metadata } = session.broker.cluster;
+  const missing = partitions
+    .filter(({ isOwn }) => isOwn)
+    .map(({ number, stream }) => partitionBinding(name, number, keyOf(name, stream.name)))
+    .filter((binding) => !metadata.isBound({ vhost, ...binding }));
+  const next = (at: number): void =>
+    at === missing.length
+      ? done()
+      : bind(session, missing[at]!, (bound) => (bound.ok ? next(at + 1) : fail(bound.error)));
+  next(0);
+}
+
+// ---- checks ----
+
+const topicText = (vhost: string, name: string): string => `topic '${name}' in vhost '${vhost}'`;
+export const noTopic = (vhost: string, name: string) => new BrokerError('not-found', `no ${topicText(vhost, name)}`);
+export const keyOf = (topic: string, stream: string): string => stream.slice(partitionName(topic, '').length);
+
+function planOf(session: SessionContext, change: TopicChange): Plan | BrokerError {
+  const { broker, vhost } = session;
+  const { metadata } = broker.cluster;
+  const { name } = change;
+  const refused = rightsRefusal(session, [name]);
+  if (refused !== null) return refused;
+  const isPlain = change.kind === 'configure' && change.isPlain === true;
+  const hidden = isPlain ? metadata.topics.withId(metadata.queue(vhost, name)?.uid ?? 0) : undefined;
+  const topic = hidden ?? metadata.topics.find(vhost, name);
+  if (change.kind === 'create' && topic !== undefined)
+    return new BrokerError('topic-exists', `${topicText(vhost, name)} exists`);
+  if (change.kind === 'create' || (change.kind === 'declare' && topic?.isPartitioned !== true))
+    return planCreation(session, change);
+  if (topic === undefined || (isPlain && topic.isPartitioned)) return noTopic(vhost, name);
+  const streams = topic.partitions.map(({ stream }) => stream.name);
+  return rightsRefusal(session, streams) ?? planChange(session, change, topic);
+}
+
+function planChange(
+  session: SessionContext,
+  change: Exclude<TopicChange, { readonly kind: 'create' }>,
+  topic: TopicState,
+): Plan | BrokerError {
+  switch (change.kind) {
+    case 'declare':
+      return planDeclaration(session, change, topic);
+    case 'grow':
+      return planGrowth(session, change, topic);
+    case 'configure': {
+      const { changes, replacesAll = false } = change;
+      const command = { kind: 'configureTopic', id: topic.id, changes, replacesAll } as const;
+      return invalidSettings(changes, replacesAll ? {} : topic.settings) ?? { command, topic };
+    }
+    case 'delete':
+      return { command: { kind: 'deleteTopic', id: topic.id }, topic };
+    default:
+      return change satisfies never;
+  }
+}
+
+function rightsRefusal({ rights }: SessionContext, names: readonly string[]): BrokerError | null {
+  for (const name of names) {
+    const refused = rights.refusal('declare and delete queues', 'queue', name);
+    if (refused !== null) return refused;
+  }
+  return null;
+}
+
+function planCreation(session: SessionContext, wanted: NewTopic): Plan | BrokerError {
+  const { broker, vhost } = session;
+  const { name, settings } = wanted;
+  const invalid = invalidTopic(broker.cluster.metadata, broker.options, vhost, wanted);
+  if (invalid !== null) return invalid;
+  const terms = termsOf(wanted);
+  const partitions = keysOf(wanted).map((key, number) => [number, key] as const);
+  const command = { kind: 'createTopic', vhost, name, settings, defaults: terms.defaults, partitions } as const;
+  return (
+    additionRefusal(session, name, partitions) ??
+    exchangeInTheWay(broker.cluster.metadata, vhost, wanted) ?? {
+      command: { ...command, arguments: plain(declaredOf(wanted)) },
+      topic: null,
+    }
+  );
+}
+
+const termsOf = ({ settings, isOfKafka, defaults }: NewTopic): TopicTerms => ({
+  settings,
+  defaults: isOfKafka ? (defaults ?? kafkaDefaults) : null,
+});
+
+/** The streams of Kafka's topics are declared with the limits that they begin with. */
+export function declaredOf(wanted: NewTopic): Arguments {
+  if (wanted.arguments !== undefined) return { ...wanted.arguments, ...plainStream };
+  return wanted.isOfKafka ? withRetention(plainStream, retentionOf(termsOf(wanted), {})) : plainStream;
+}
+
+export const keysOf = ({ partitions }: Pick<NewTopic, 'partitions'>): readonly string[] =>
+  typeof partitions === 'number' ? Array.from({ length: partitions }, (_, number) => `${number}`) : partitions;
+
+const streamOf = (name: string, table: Arguments) =>
+  ({ name, durable: true, exclusive: false, autoDelete: false, arguments: table }) as const;
+
+/** Returns why no topic can be like this one, or null. */
+export function invalidTopic(
+  metadata: MetadataView,
+  limits: Pick<BrokerOptions, 'argumentsBytesMax'>,
+  vhost: string,
+  wanted: NewTopic,
+): BrokerError | null {
+  const { name, partitions, settings } = wanted;
+  if (name.startsWith('amq.'))
+    return new BrokerError('access-refused', `topic name '${name}' contains reserved prefix 'amq.*'`);
+  const count = typeof partitions === 'number' ? partitions : partitions.length;
+  if (!Number.isInteger(count) || count < 1 || count > topicBounds.partitions)
+    return new BrokerError('invalid-partitions', `partitions must be from 1 to ${topicBounds.partitions}`);
+  const streams = keysOf(wanted).map((key) => partitionName(name, key));
+  const long = streams.find((stream) => Buffer.byteLength(stream) > nameBytesMax);
+  if (long !== undefined)
+    return new BrokerError('invalid-topic', `the name of stream '${long}' would have more than ${nameBytesMax} bytes`);
+  return (
+    invalidSettings(settings) ??
+    invalidSettings(wanted.defaults ?? {}) ??
+    invalidQueue(vhost, streams[0]!, streamOf(streams[0]!, declaredOf(wanted)), limits, metadata)
+  );
+}
+
+/** `before`: the settings that stay unless `changes` names them. */
+export function invalidSettings(
+  changes: ChangeOf<'configure'>['changes'],
+  before: TopicTerms['settings'] = {},
+): BrokerError | null {
+  for (const [name, value] of Object.entries(changes)) {
+    const problem = value === null ? null : settingProblem(name, value);
+    if (problem !== null) return new BrokerError('invalid-setting', problem);
+  }
+  const after = Object.entries({ ...before, ...changes }).filter(
+    (entry): entry is [string, string] => entry[1] !== null,
+  );
+  const isLarge = settingsBytes(Object.fromEntries(after)) > topicBounds.settingsBytes;
+  return isLarge ? new BrokerError('invalid-setting', refusalText(Refusal.settingsTooLarge)) : null;
+}
+
+/** An exchange that an earlier topic of this name has left is in nobody's way. */
+export function exchangeInTheWay(metadata: MetadataView, vhost: string, wanted: NewTopic): BrokerError | null {
+  const { name } = wanted;
+  const exchange = metadata.exchange(vhost, name);
+  if (exchange === undefined) return null;
+  const isLeft = exchange.arguments['x-super-stream'] === true;
+  if (isLeft && exchangeDifference(exchange, topicExchange(name, termsOf(wanted))) === null) return null;
+  return new BrokerError(
+    'invalid-topic',
+    `${topicText(vhost, name)} needs the name of an exchange that exists: choose another name, or delete the exchange`,
+  );
+}
+
+export const queueInTheWay = (vhost: string, topic: string, stream: string): BrokerError =>
+  new BrokerError(
+    'invalid-topic',
+    `${topicText(vhost, topic)} needs the name '${stream}' for a partition, and a queue has it: choose another name, or delete the queue`,
+  );
+
+function additionRefusal(session: SessionContext, topic: string, partitions: Partitions): BrokerError | null {
+  const { broker, vhost } = session;
+  const streams = partitions.map(([, key]) => partitionName(topic, key));
+  const taken = streams.find((stream) => broker.cluster.metadata.queue(vhost, stream) !== undefined);
+  return rightsRefusal(session, streams) ?? (taken === undefined ? null : queueInTheWay(vhost, topic, taken));
+}
+
+/** Returns how the partitions that a topic has differ from a declaration, or null. */
+export function differentTopic({ vhost, name, partitions }: TopicState, wanted: NewTopic): BrokerError | null {
+  const keys = keysOf(wanted);
+  for (const { number, stream } of partitions.filter(({ number }) => number < keys.length)) {
+    const asked = partitionName(name, keys[number]!);
+    if (asked !== stream.name)
+      return new BrokerError(
+        'invalid-partitions',
+        `partition ${number} of ${topicText(vhost, name)} is stream '${stream.name}', and not '${asked}'`,
+      );
+    const problem = wanted.arguments === undefined ? null : differentQueue(stream, streamOf(asked, declaredOf(wanted)));
+    if (problem !== null) return problem;
+  }
+  return null;
+}
+
+function planDeclaration(session: SessionContext, wanted: NewTopic, topic: TopicState): Plan | BrokerError {
+  const { broker, vhost } = session;
+  const problem = invalidTopic(broker.cluster.metadata, broker.options, vhost, wanted) ?? differentTopic(topic, wanted);
+  return problem ?? planAddition(session, topic, keysOf(wanted), wanted.arguments && plain(declaredOf(wanted)));
+}
+
+function planGrowth(session: SessionContext, { count }: ChangeOf<'grow'>, topic: TopicState): Plan | BrokerError {
+  const { name, isPartitioned, partitions } = topic;
+  const refuse = (text: string) => new BrokerError('invalid-partitions', text);
+  if (!isPartitioned) return refuse(`'${name}' is a single stream. Make a topic with partitions, and copy the records`);
+  const present = partitions.filter(({ number }, at) => number === at).length;
+  if (count <= present || count > topicBounds.partitions)
+    return refuse(
+      `topic '${name}' has ${present} partitions: it can get up to ${topicBounds.partitions}, and not ${count}`,
+    );
+  return planAddition(session, topic, keysOf({ partitions: count }), undefined);
+}
+
+/** Adds the partitions that the topic lacks. Without `declared` they are declared like its first one. */
+function planAddition(
+  session: SessionContext,
+  topic: TopicState,
+  keys: readonly string[],
+  declared: Arguments | undefined,
+): Plan | BrokerError {
+  const numbers = new Set(topic.partitions.map(({ number }) => number));
+  const partitions = keys.flatMap((key, number) => (numbers.has(number) ? [] : [[number, key] as const]));
+  if (partitions.length === 0) return { command: null, topic };
+  const first = topic.partitions[0]!.stream.arguments;
+  const table = declared ?? (topic.defaults === null ? first : withRetention(first, retentionOf(topic, first)));
+  const command = { kind: 'growTopic', id: topic.id, partitions, arguments: table } as const;
+  return additionRefusal(session, topic.name, partitions) ?? { command, topic };
+}

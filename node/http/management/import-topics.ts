@@ -1,0 +1,157 @@
+// Imports the topics of definitions (`topic-definitions.ts`), and the parameters in which older releases exported their settings.
+//
+// A topic that the import makes gets exactly the settings of the file. An existing one gets those that the file names and keeps its others: an old file must
+// not shorten a retention of which it knows nothing.
+
+import {
+  type Arguments,
+  type MetadataView,
+  partitionName,
+  settingsIn,
+  type TopicSettings,
+} from '../../../cluster/index.ts';
+import type { NewTopic, TopicChange } from '../../broker/topics/api.ts';
+import {
+  declaredOf,
+  differentTopic,
+  exchangeInTheWay,
+  invalidSettings,
+  invalidTopic,
+  keysOf,
+  queueInTheWay,
+} from '../../broker/topics/changes.ts';
+import { validSettings } from '../../broker/topics/settings.ts';
+import type { ManagementOptions } from './context.ts';
+import type { Given } from './definitions.ts';
+import type { Item } from './import-plan.ts';
+import { readPartitions, readSettings } from './topic-definitions.ts';
+import {
+  badRequest,
+  isObject,
+  readArguments,
+  restoredArguments,
+  shortText,
+  throwIfAny,
+  Unsupported,
+} from './values.ts';
+
+const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
+
+export class TopicPlan {
+  /** Topics in one piece, which come before exchanges and queues. */
+  readonly declarations: Item<TopicChange>[] = [];
+  /** The streams of those, by virtual host and name. */
+  readonly streams = new Map<string, Item<{ readonly name: string }>>();
+  count = 0;
+  readonly #metadata: MetadataView;
+  readonly #options: Pick<ManagementOptions, 'argumentsBytesMax'>;
+  readonly #configurations: Item<Extract<TopicChange, { readonly kind: 'configure' }>>[] = [];
+  /** What streams of other topics are declared with, by virtual host and name. */
+  readonly #declared = new Map<string, Arguments>();
+  readonly #inOnePiece = new Set<string>();
+
+  constructor(metadata: MetadataView, options: Pick<ManagementOptions, 'argumentsBytesMax'>) {
+    this.#metadata = metadata;
+    this.#options = options;
+  }
+
+  read(vhost: string, item: Given, what: string): void {
+    const name = shortText(item.name, `${what}.name`);
+    if (name === '') throw badRequest(`${what}.name is empty`);
+    const settings = readSettings(item.settings, `${what}.settings`);
+    if (item.streams === undefined) this.#readInOnePiece(vhost, item, what, name, settings);
+    else this.#readAssembled(vhost, item.streams, what, name, settings);
+    this.count++;
+  }
+
+  /** Returns the names of the settings that no topic takes. */
+  readParameter(vhost: string, item: Given, what: string): string[] {
+    if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
+    const settings = validSettings(settingsIn(item.value as never));
+    this.#configure(vhost, what, shortText(item.name, `${what}.name`), settings, false);
+    return Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
+  }
+
+  /** True for the exchange, or a stream, of a topic in one piece: the other sections add nothing to it. */
+  makes(vhost: string, kind: 'exchange' | 'queue', name: string): boolean {
+    return (kind === 'exchange' ? this.#inOnePiece : this.streams).has(keyOf(vhost, name));
+  }
+
+  /** The arguments that take the place of those in the section `queues`; undefined: none do. */
+  declared(vhost: string, stream: string): Arguments | undefined {
+    const given = this.#declared.get(keyOf(vhost, stream));
+    return given && (this.#metadata.queue(vhost, stream)?.arguments ?? given);
+  }
+
+  /** Changes of settings, which come last. `isImported`: true for a name that the import makes a topic. `leaveOut` is called for settings without a topic. */
+  configurations(
+    isImported: (vhost: string, name: string) => boolean,
+    leaveOut: (problem: string) => void,
+  ): Item<TopicChange>[] {
+    return this.#configurations.filter(({ vhost, what, wanted: { name } }) => {
+      const isThere = this.#metadata.topics.find(vhost, name) !== undefined || isImported(vhost, name);
+      if (!isThere) leaveOut(`${what}: there is no topic '${name}' for these settings`);
+      return isThere;
+    });
+  }
+
+  #readInOnePiece(vhost: string, item: Given, what: string, name: string, settings: TopicSettings): void {
+    const metadata = this.#metadata;
+    const existing = metadata.topics.find(vhost, name);
+    const isThere = existing?.isPartitioned === true;
+    const wanted: NewTopic = {
+      name,
+      partitions: readPartitions(item),
+      settings,
+      isOfKafka: item.defaults !== undefined,
+      ...(item.defaults === undefined ? {} : { defaults: readSettings(item.defaults, `${what}.defaults`) }),
+      // The partitions of an existing topic may be declared differently, and stay so.
+      ...(item.arguments === undefined || isThere ? {} : { arguments: readDeclared(item.arguments, what) }),
+    };
+    throwIfAny(invalidTopic(metadata, this.#options, vhost, wanted));
+    if (this.#inOnePiece.has(keyOf(vhost, name))) throw badRequest(`topic '${name}' is defined twice`);
+    const streams = keysOf(wanted).map((key) => partitionName(name, key));
+    const isTaken = (stream: string) => {
+      const uid = metadata.queue(vhost, stream)?.uid;
+      return uid === undefined ? this.makes(vhost, 'queue', stream) : metadata.topics.partitionOf(uid)?.topic !== name;
+    };
+    const taken = streams.find(isTaken);
+    const obstacle =
+      (isThere ? differentTopic(existing, wanted) : exchangeInTheWay(metadata, vhost, wanted)) ??
+      (taken === undefined ? null : queueInTheWay(vhost, name, taken));
+    if (obstacle !== null) throw new Unsupported(obstacle.detail);
+    if (existing?.isPartitioned === false && wanted.isOfKafka) throw new Unsupported(`a stream has the name '${name}'`);
+    this.#inOnePiece.add(keyOf(vhost, name));
+    for (const stream of streams) this.streams.set(keyOf(vhost, stream), { vhost, what, wanted: { name: stream } });
+    this.declarations.push({ vhost, what, wanted: { kind: 'declare', ...wanted } });
+    if (isThere) this.#configure(vhost, what, name, settings, false);
+  }
+
+  #readAssembled(vhost: string, streams: unknown, what: string, name: string, settings: TopicSettings): void {
+    if (!Array.isArray(streams) || streams.length === 0 || !streams.every(isObject))
+      throw badRequest(`${what}.streams must be a list of objects with name and arguments`);
+    throwIfAny(invalidSettings(settings));
+    for (const [at, stream] of streams.entries()) {
+      const place = `${what}.streams[${at}]`;
+      const declared = {
+        name,
+        partitions: 1,
+        settings,
+        isOfKafka: false,
+        arguments: readDeclared(stream.arguments, place),
+      };
+      this.#declared.set(keyOf(vhost, shortText(stream.name, `${place}.name`)), declaredOf(declared));
+    }
+    this.#configure(vhost, what, name, settings, streams[0]!.name === name);
+  }
+
+  #configure(vhost: string, what: string, name: string, changes: TopicSettings, isPlain: boolean): void {
+    const existing = isPlain ? this.#metadata.queue(vhost, name) : this.#metadata.topics.find(vhost, name);
+    const replacesAll = existing === undefined;
+    if (!replacesAll && Object.keys(changes).length === 0) return;
+    this.#configurations.push({ vhost, what, wanted: { kind: 'configure', name, changes, replacesAll, isPlain } });
+  }
+}
+
+const readDeclared = (given: unknown, what: string): Arguments =>
+  restoredArguments(readArguments(given, `${what}.arguments`));

@@ -1,0 +1,88 @@
+// Topics in definitions: the section `topics`, which RabbitMQ skips. The parts of topics are in the other sections too, so that RabbitMQ gets super streams.
+//
+//   { name, settings, partitions | binding-keys, arguments, defaults }   a topic that is made in one piece
+//   { name, settings, streams: [{ name, arguments }] }                   a plain topic, or one that its bindings assemble
+//
+// The section `queues` has the streams with their settings as arguments. This section has the arguments that they were declared with.
+
+import {
+  type MetadataView,
+  type QueueRecord,
+  retentionOf,
+  type TopicSettings,
+  type TopicState,
+  topicBounds,
+  withRetention,
+} from '../../../cluster/index.ts';
+import type { NewTopic } from '../../broker/topics/api.ts';
+import { keyOf } from '../../broker/topics/changes.ts';
+import { validSettings } from '../../broker/topics/settings.ts';
+import { argumentsAsJson, asNumber, badRequest, type Description, isObject, shortText } from './values.ts';
+
+const partitionsUsual = 3;
+
+export function* topicsIn(metadata: MetadataView, vhosts: Iterable<string>): Generator<TopicState> {
+  for (const vhost of vhosts) yield* metadata.topics.all(vhost);
+}
+
+const isInOnePiece = ({ partitions }: TopicState): boolean =>
+  partitions.every(({ number, isOwn }, at) => isOwn && number === at) && partitions.length <= topicBounds.partitions;
+
+/** False if the parts of the topic say all about it. */
+export const needsDefinition = (topic: TopicState): boolean =>
+  isInOnePiece(topic) || topic.defaults !== null || Object.keys(topic.settings).length > 0;
+
+export function topicDefinition(topic: TopicState): Description {
+  const { name, defaults, partitions } = topic;
+  const head = { name, settings: validSettings(topic.settings) };
+  if (!isInOnePiece(topic)) {
+    // The restored streams may have no defaults, so their arguments take the place of those.
+    const declared = (stream: QueueRecord) =>
+      (defaults === null ? stream : withSettings(stream, { ...topic, settings: {} })).arguments;
+    const streams = partitions.map(({ stream }) => ({
+      name: stream.name,
+      arguments: argumentsAsJson(declared(stream)),
+    }));
+    return { ...head, streams };
+  }
+  const keys = partitions.map(({ stream }) => keyOf(name, stream.name));
+  return {
+    ...head,
+    ...(keys.every((key, number) => key === `${number}`) ? { partitions: keys.length } : { 'binding-keys': keys }),
+    arguments: argumentsAsJson(partitions[0]!.stream.arguments),
+    ...(defaults === null ? {} : { defaults }),
+  };
+}
+
+/** Returns a stream with the arguments that keep records as its topic does without policies. */
+export const withSettings = (stream: QueueRecord, topic: TopicState | undefined): QueueRecord =>
+  topic === undefined
+    ? stream
+    : { ...stream, arguments: withRetention(stream.arguments, retentionOf(topic, stream.arguments)) };
+
+/** Reads `partitions` or `binding-keys` of a request, or of definitions. */
+export function readPartitions({ partitions, 'binding-keys': given }: Description): NewTopic['partitions'] {
+  if (partitions !== undefined && given !== undefined) throw badRequest('give partitions or binding-keys, not both');
+  if (given === undefined) return asNumber(partitions ?? partitionsUsual);
+  const keys = typeof given === 'string' ? given.split(',').map((key) => key.trim()) : given;
+  const texts = Array.isArray(keys) ? keys.map((key) => shortText(key, 'a key in binding-keys')) : [];
+  if (texts.length === 0 || texts.includes('') || new Set(texts).size < texts.length)
+    throw badRequest('binding-keys must be different texts, with commas between them');
+  return texts;
+}
+
+/** Values may be numbers and flags too. Null stands for a setting that is to be removed. */
+export function readChanges(given: unknown, what: string): Readonly<Record<string, string | null>> {
+  if (given === undefined) return {};
+  if (!isObject(given)) throw badRequest(`${what} must be an object, such as {"retention.ms": 86400000}`);
+  const read = ([name, value]: [string, unknown]) => {
+    if (value !== null && typeof value === 'object') throw badRequest(`${what}: ${name} must be a text or a number`);
+    return [name, value === null ? null : `${value}`] as const;
+  };
+  return Object.fromEntries(Object.entries(given).map(read));
+}
+
+export const readSettings = (given: unknown, what: string): TopicSettings =>
+  Object.fromEntries(
+    Object.entries(readChanges(given, what)).filter((entry): entry is [string, string] => entry[1] !== null),
+  );

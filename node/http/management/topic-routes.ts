@@ -1,0 +1,171 @@
+// Routes for topics: streams, alone or in partitions, with Kafka's settings.
+
+import { type MetadataView, type ParameterRecord, settingsComponent, type TopicState } from '../../../cluster/index.ts';
+import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
+import { noTopic } from '../../broker/topics/changes.ts';
+import { retentionOfAll, settingsShown } from '../../broker/topics/settings.ts';
+import type { Context, Requester } from './context.ts';
+import { type Kind, list } from './lists.ts';
+import { describeRetention, queueKind } from './objects.ts';
+import type { ApiRequest } from './requests.ts';
+import { visibleVhosts } from './roles.ts';
+import { type Answer, done, ok, type Route, route } from './routes.ts';
+import { readChanges, readPartitions, readSettings, topicsIn } from './topic-definitions.ts';
+import { badRequest, type Description, shortText } from './values.ts';
+
+export function topicRoutes(context: Context): Route[] {
+  const { cluster, options, turns } = context;
+  const { metadata } = cluster;
+  const listed = async ({ query }: ApiRequest, vhosts: readonly string[]) =>
+    ok(await list(topicsIn(metadata, vhosts), topicKind(context), query, options, turns));
+  return [
+    route('GET', 'topics', 'all [topics](topics.md), with their retention and size', (request) =>
+      listed(request, [...metadata.vhosts()].filter(visibleVhosts(metadata.access, request.principal))),
+    ),
+    route('GET', 'topics/:vhost', 'topics of a virtual host', (request, { vhost }) =>
+      listed(request, [context.vhost(vhost)]),
+    ),
+    route(
+      'GET',
+      'topics/:vhost/:topic',
+      'one topic, with its streams and all settings that apply',
+      (_, { vhost, topic }) => showTopic(context, topicNamed(context, vhost, topic)),
+    ),
+    route(
+      'PUT',
+      'topics/:vhost/:topic',
+      'makes a topic, or changes it: adds `partitions` up to this number, and sets the `settings` that are named; null removes one',
+      (request, { vhost, topic }) => putTopic(context, request, vhost, shortText(topic, 'topic')),
+    ),
+    route(
+      'DELETE',
+      'topics/:vhost/:topic',
+      'deletes a topic with all its records',
+      async (request, { vhost, topic }) => {
+        await changeTopic(context, request, vhost, { kind: 'delete', name: topic });
+        return done;
+      },
+    ),
+  ];
+}
+
+export const changeTopic = (
+  context: Context,
+  request: Requester,
+  vhost: string,
+  change: TopicChange,
+): Promise<TopicChanged> =>
+  context.as(request, vhost, (client) => client.ask((channel, reply) => channel.changeTopic(change, reply)));
+
+/** The answer to a declaration. */
+export const declared = ({ isNew, added }: TopicChanged): Answer => ({
+  status: isNew ? 201 : 204,
+  headers: { 'x-added-partitions': `${added}` },
+});
+
+/** The settings of topics, as the parameters in which older releases kept them. Until the conversion they are stored so. */
+export function* settingsAsParameters(metadata: MetadataView, vhosts: Iterable<string>): Generator<ParameterRecord> {
+  if (!metadata.topics.hasRecords) return;
+  for (const topic of topicsIn(metadata, vhosts)) {
+    const parameter = settingsAsParameter(topic);
+    if (parameter === undefined) continue;
+    // The parameter of a name belongs to the topic that is not hidden.
+    if (metadata.topics.find(topic.vhost, topic.name)?.id === topic.id) yield parameter;
+  }
+}
+
+export const settingsAsParameter = (topic: TopicState | undefined): ParameterRecord | undefined =>
+  topic === undefined || Object.keys(topic.settings).length === 0
+    ? undefined
+    : { vhost: topic.vhost, component: settingsComponent, name: topic.name, value: topic.settings };
+
+function topicNamed(context: Context, vhost: string, name: string): TopicState {
+  const topic = context.cluster.metadata.topics.find(context.vhost(vhost), name);
+  if (topic === undefined) throw noTopic(vhost, name);
+  return topic;
+}
+
+async function putTopic(context: Context, request: ApiRequest, vhost: string, name: string): Promise<Answer> {
+  const { partitions, settings, ...others } = await request.body();
+  const unknown = Object.keys(others)[0];
+  if (unknown !== undefined) throw badRequest(`there is no field ${unknown}: partitions and settings are possible`);
+  const count = readPartitions({ partitions: partitions ?? 1 }) as number;
+  const changes = readChanges(settings, 'settings');
+  const change = (one: TopicChange) => changeTopic(context, request, vhost, one);
+  const wanted = {
+    kind: 'declare',
+    name,
+    partitions: count,
+    settings: readSettings(settings, 'settings'),
+    isOfKafka: false,
+  } as const;
+  const topic = context.cluster.metadata.topics.find(context.vhost(vhost), name);
+  const present = topic?.partitions.filter(({ number }, at) => number === at).length ?? 0;
+  const configure = { kind: 'configure', name, changes } as const;
+  let changed: TopicChanged = { isNew: false, added: 0 };
+  if (topic === undefined) changed = await change(wanted);
+  else if (partitions !== undefined && count !== present) {
+    // Wrong settings must not leave new partitions behind.
+    await change({ ...configure, isTrial: true });
+    changed = await change({ kind: 'grow', name, count });
+  }
+  if (!changed.isNew) await change({ ...configure, isTrial: Object.keys(changes).length === 0 });
+  return declared(changed);
+}
+
+function topicKind({ cluster, statistics }: Context): Kind<TopicState> {
+  const describe = (topic: TopicState): Description => ({
+    name: topic.name,
+    vhost: topic.vhost,
+    partitions: topic.partitions.length,
+    plain: !topic.isPartitioned,
+    settings: topic.settings,
+    retention: describeRetention(retentionOfAll(cluster.metadata, topic.partitions)),
+  });
+  const { describe: describeStreams } = queueKind(cluster, statistics).more!;
+  return {
+    nameOf: ({ name }) => name,
+    describe,
+    more: {
+      fields: new Set(['records', 'bytes', 'publish_rate']),
+      async describe(topics) {
+        const streams = await describeStreams(
+          topics.flatMap(({ partitions }) => partitions.map(({ stream }) => stream)),
+        );
+        let at = 0;
+        return topics.map((topic) => ({
+          ...describe(topic),
+          ...sumsOf(streams.slice(at, (at += topic.partitions.length))),
+        }));
+      },
+    },
+  };
+}
+
+/** Null: the state of a stream is unknown at the moment. */
+function sumsOf(streams: readonly Description[]): Description {
+  const sum = (measure: (stream: Description) => unknown) =>
+    streams.reduce((total, stream) => total + Number(measure(stream) ?? 0), 0);
+  const areKnown = streams.every(({ state }) => state === 'running');
+  type Stats = { readonly publish_details?: { readonly rate: number } } | undefined;
+  return {
+    records: areKnown ? sum(({ messages }) => messages) : null,
+    bytes: areKnown ? sum((stream) => stream.message_bytes) : null,
+    publish_rate: sum((stream) => (stream.message_stats as Stats)?.publish_details?.rate),
+  };
+}
+
+async function showTopic(context: Context, topic: TopicState): Promise<Answer> {
+  const { cluster, statistics } = context;
+  const { settings, partitions } = topic;
+  const replicas = cluster.metadata.replicas(partitions[0]!.stream.shard).length;
+  const shown = settingsShown(settings, retentionOfAll(cluster.metadata, partitions), replicas);
+  const head = topicKind(context).describe(topic);
+  const streams = await queueKind(cluster, statistics).more!.describe(partitions.map(({ stream }) => stream));
+  return ok({
+    ...head,
+    ...sumsOf(streams),
+    effective_settings: Object.fromEntries(shown.map(({ name, value }) => [name, value])),
+    streams: streams.map((stream, at) => ({ ...stream, partition: partitions[at]!.number })),
+  });
+}

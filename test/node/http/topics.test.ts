@@ -1,0 +1,199 @@
+// Topics by the management API: routes, the parameters that older releases had for them, and definitions. Before the upgrade has ended, too.
+
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { type Arguments, partitionBinding, type TenantCommand } from '../../../cluster/index.ts';
+import { machineVersions } from '../../../cluster/machine/versions.ts';
+import { RequestClient } from '../../../node/broker/client.ts';
+import type { TopicChange } from '../../../node/broker/topics/api.ts';
+import { BrokerClient } from '../../support/broker-client.ts';
+import { HttpWorld } from '../../support/http-world.ts';
+
+const day = 24 * 3600 * 1000;
+const forEver = { 'retention.ms': '-1' };
+const stream = (more: object = {}) => ({ durable: true, arguments: { 'x-queue-type': 'stream', ...more } });
+
+describe.each([
+  ['with records', 14],
+  ['before the upgrade has ended', 13],
+])('%s', (_, version) => {
+  let world: HttpWorld;
+  const hasRecords = version === 14;
+  beforeAll(async () => {
+    const { shard, metadata } = machineVersions;
+    world = await HttpWorld.start(1, 48, {}, 5, {
+      shard: shard.slice(0, version),
+      metadata: metadata.slice(0, version),
+    });
+    await vi.waitFor(async () => expect((await api('PUT', 'queues/%2F/first', stream())).status).toBe(201));
+  });
+  afterAll(() => world.close());
+
+  const api = (method: string, path: string, body?: unknown) => world.ask(method, `../../${path}`, body);
+  const topic = async (name: string, vhost = '%2F') => (await api('GET', `topics/${vhost}/${name}`)).body;
+  const change = (one: TopicChange) => {
+    const client = new BrokerClient(world.brokers[0]!, world.cluster);
+    return new Promise((resolve) => client.channel.changeTopic(one, resolve));
+  };
+  /** The API changes these only in a cluster with users. */
+  const administer = (command: TenantCommand) =>
+    new Promise<{ readonly value: number } | null>((resolve) =>
+      world.cluster.node(1).cluster.changeMetadata(command, resolve),
+    );
+  const byKafka = (name: string, partitions: number, settings = {}) =>
+    change({ kind: 'create', name, partitions, settings, isOfKafka: true });
+
+  it('a topic is made, grown, configured, listed and deleted', async () => {
+    const made = await api('PUT', 'topics/%2F/orders', { partitions: 2, settings: { 'retention.ms': day } });
+    expect([made.status, made.headers.get('x-added-partitions')]).toEqual([201, '2']);
+    await api('POST', 'queues/%2F/orders-1/messages', 'one');
+    const grown = await api('PUT', 'topics/%2F/orders', { partitions: 3, settings: { 'retention.bytes': 900 } });
+    expect([grown.status, grown.headers.get('x-added-partitions')]).toEqual([204, '1']);
+    const retention = { milliseconds: day, bytes: 900, compacted: false };
+    expect(await topic('orders')).toMatchObject({
+      ...{ partitions: 3, records: 1, retention, effective_settings: { 'retention.ms': `${day}` } },
+      streams: [0, 1, 2].map((partition) => ({ name: `orders-${partition}`, topic: 'orders', partition, retention })),
+    });
+    const { body } = await api('GET', 'topics/%2F?sort=name&columns=name,partitions,records');
+    expect(body).toEqual([
+      { name: 'first', partitions: 1, records: 0 },
+      { name: 'orders', partitions: 3, records: 1 },
+    ]);
+    expect((await api('DELETE', 'topics/%2F/orders')).status).toBe(204);
+    for (const path of [
+      'topics/%2F/orders',
+      'queues/%2F/orders-2',
+      'exchanges/%2F/orders',
+      'parameters/kafka/%2F/orders',
+    ])
+      expect((await api('GET', path)).status).toBe(404);
+  });
+
+  it.each([
+    [
+      'a wrong value',
+      'new',
+      { settings: { 'retention.ms': '7d' } },
+      "retention.ms must be a whole number from -1, and not '7d'",
+    ],
+    ['an unknown setting', 'new', { settings: { retention: 1 } }, "there is no topic setting 'retention'"],
+    ['an unknown field', 'new', { partition: 1 }, 'there is no field partition'],
+    ['the name of an exchange', 'direct', {}, 'needs the name of an exchange that exists'],
+    ['the name of a stream for a partition', 'taken', { partitions: 2 }, "needs the name 'taken-1' for a partition"],
+    ['fewer partitions', 'two', { partitions: 1 }, "topic 'two' has 2 partitions"],
+    ['more partitions, and a wrong value', 'two', { partitions: 3, settings: { 'flush.ms': 'x' } }, 'flush.ms must be'],
+    ['partitions for a plain stream', 'first', { partitions: 2 }, "'first' is a single stream"],
+  ])('%s is refused, and nothing changes', async (_what, name, body, reason) => {
+    await api('PUT', 'exchanges/%2F/direct', { type: 'direct', durable: true });
+    await api('PUT', 'queues/%2F/taken-1', stream());
+    await api('PUT', 'topics/%2F/two', { partitions: 2 });
+    const before = (await api('GET', 'definitions')).body;
+    expect(await api('PUT', `topics/%2F/${name}`, body)).toMatchObject({
+      status: 400,
+      body: { reason: expect.stringContaining(reason) },
+    });
+    expect((await api('GET', 'definitions')).body).toEqual(before);
+  });
+
+  it('equal declarations at once all succeed, and a repeated one restores a missing partition', async () => {
+    const declare = () => api('PUT', 'stream/super-streams/%2F/race', { partitions: 3 });
+    const statuses = (await Promise.all([declare(), declare(), declare()])).map(({ status }) => status);
+    if (hasRecords) expect(statuses.sort()).toEqual([201, 204, 204]);
+    else expect(Math.max(...statuses)).toBeLessThan(300);
+    await api('DELETE', 'queues/%2F/race-1');
+    expect((await declare()).headers.get('x-added-partitions')).toBe('1');
+    expect((await topic('race')).partitions).toBe(3);
+  });
+
+  it('the parameter of a topic is its settings', async () => {
+    await byKafka('shown', 1);
+    const path = 'parameters/kafka/%2F/shown';
+    expect((await api('PUT', path, { value: { 'retention.ms': -1 } })).status).toBe(201);
+    expect((await topic('shown')).retention.milliseconds).toBeNull();
+    expect((await api('GET', 'parameters/kafka')).body).toEqual([
+      { vhost: '/', component: 'kafka', name: 'shown', value: forEver },
+    ]);
+    expect((await api('PUT', path, { value: { 'retention.ms': 'soon' } })).status).toBe(400);
+    expect((await api('PUT', 'parameters/kafka/%2F/nobody', { value: forEver })).status).toBe(404);
+    expect((await api('DELETE', path)).status).toBe(204);
+    expect((await topic('shown')).retention.milliseconds).toBe(7 * day);
+  });
+
+  it('a topic shows the limit of a policy that shortens its setting', async () => {
+    await byKafka('limited', 2, forEver);
+    const policy = { vhost: '/', name: 'short', isOperator: false };
+    const terms = { pattern: '^limited-1$', applyTo: 'all', priority: 0, definition: { 'max-age': '1h' } } as const;
+    await administer({ kind: 'setPolicy', ...policy, ...terms });
+    await expect.poll(async () => (await topic('limited')).effective_settings['retention.ms']).toBe('3600000');
+    await administer({ kind: 'clearPolicy', ...policy });
+    await expect.poll(async () => (await topic('limited')).effective_settings['retention.ms']).toBe('-1');
+  });
+
+  it('exported definitions restore the same topics, and change nothing where they come from', async () => {
+    await byKafka('raised', 2, { 'retention.ms': '2000' });
+    await change({ kind: 'configure', name: 'raised', changes: forEver });
+    await byKafka('state', 1, { 'cleanup.policy': 'compact', 'segment.ms': '5' });
+    await api('PUT', 'stream/super-streams/%2F/regions', { 'binding-keys': 'eu,us', arguments: { 'x-max-age': '3D' } });
+    await api('PUT', 'queues/%2F/plain', stream({ 'x-max-age': '1D' }));
+    await change({ kind: 'configure', name: 'plain', changes: forEver });
+    await byKafka('gap', 3, { 'retention.bytes': '77' });
+    await api('DELETE', 'queues/%2F/gap-1');
+    const { body: exported } = await api('GET', 'definitions/%2F');
+    expect(exported.parameters).toEqual([]);
+    // Another broker gets the limits as arguments.
+    const argumentsOf = (name: string) =>
+      exported.queues.find((queue: { name: string }) => queue.name === name).arguments;
+    expect(['raised-1', 'plain'].map(argumentsOf)).toEqual([stream().arguments, stream().arguments]);
+
+    const state = async (vhost: string) => ({
+      topics: (await api('GET', `topics/${vhost}?sort=name&columns=name,partitions,plain,settings,retention`)).body,
+      streams: (await api('GET', `queues/${vhost}?sort=name&columns=name,topic,partition,retention`)).body,
+      declared: (await api('GET', `queues/${vhost}/plain`)).body.arguments,
+    });
+    const before = await state('%2F');
+    await administer({ kind: 'setVhost', name: 'copy' });
+    for (const vhost of ['copy', 'copy', '%2F']) {
+      expect(await api('POST', `definitions/${vhost}`, exported)).toMatchObject({ status: 200, body: { skipped: [] } });
+      expect(await state(vhost)).toEqual(before);
+    }
+  });
+
+  it('definitions of older releases give their topics the settings of their parameters', async () => {
+    const parameter = (name: string, value: object) => ({ component: 'kafka', name, value });
+    const { body } = await api('POST', 'definitions/%2F', {
+      parameters: [parameter('old', { ...forEver, 'compression.type': 'none-such' }), parameter('gone', forEver)],
+      exchanges: [{ name: 'old', arguments: { 'x-super-stream': true, 'x-kafka-topic': true } }],
+      queues: [{ name: 'old-0', ...stream({ 'x-max-age': '2s' }) }],
+      bindings: [
+        { source: 'old', destination: 'old-0', routing_key: '0', arguments: { 'x-stream-partition-order': 0 } },
+      ],
+    });
+    expect(body.skipped).toEqual([
+      'parameters[0]: no topic takes these values of compression.type',
+      "parameters[1]: there is no topic 'gone' for these settings",
+    ]);
+    expect(await topic('old')).toMatchObject({ settings: forEver, retention: { milliseconds: null } });
+  });
+
+  it('an import keeps the settings of an existing topic that the file does not name', async () => {
+    await byKafka('kept', 1, forEver);
+    const topics = [{ name: 'kept', partitions: 2, settings: { 'retention.bytes': 5 } }];
+    expect((await api('POST', 'definitions/%2F', { topics })).status).toBe(200);
+    expect(await topic('kept')).toMatchObject({ partitions: 2, settings: { ...forEver, 'retention.bytes': '5' } });
+  });
+
+  it('a user needs configure on a stream to bind it as a partition', async () => {
+    await api('PUT', 'topics/%2F/app', { settings: { 'retention.ms': 1000 } });
+    await api('PUT', 'queues/%2F/app-payroll', stream());
+    const permissions = [{ vhost: '/', configure: '^app(-0)?$', write: '.*', read: '.*' }];
+    const { value: uid } = (await administer({ kind: 'setUser', name: 'app', tags: [], permissions }))!;
+    const info = { vhost: '/', protocol: 'test', remoteAddress: '127.0.0.1', clientProperties: {} };
+    const client = new RequestClient(world.brokers[0]!, { ...info, principal: { user: 'app', uid, tags: [] } });
+    const bind = (table: Arguments) =>
+      client.ask<void>((channel, reply) =>
+        channel.bind({ ...partitionBinding('app', 1, 'payroll'), arguments: table }, reply),
+      );
+    await expect(bind({ 'x-stream-partition-order': 1 })).rejects.toThrow("configure access to queue 'app-payroll'");
+    await bind({});
+    await client.close();
+  });
+});
