@@ -47,6 +47,7 @@ import { type OwnProcesses, processConditions } from './process-conditions.ts';
 import { ResourceWatch } from './resources.ts';
 import { Returning } from './returning.ts';
 import { findingOfFullStreams, findingOfProducers, findingsOfGaps } from './stream-findings.ts';
+import { findingsOfTopics } from './topic-findings.ts';
 
 export interface StatisticsOptions {
   readonly intervalMilliseconds: number;
@@ -198,7 +199,8 @@ export class NodeStatistics {
     const refused = this.#sources.tallies.refusedProducer;
     const isRefusing = refused !== null && refused.at > now - this.#options.queueMilliseconds;
     const crowded = isRefusing ? findingOfProducers(queueOf(refused.uid)) : null;
-    this.#ofStreams.update([...[full, crowded].filter((one) => one !== null), ...findingsOfGaps(status, queueOf)], now);
+    const ofStreams = [...[full, crowded].filter((one) => one !== null), ...findingsOfGaps(status, queueOf)];
+    this.#ofStreams.update([...ofStreams, ...findingsOfTopics(cluster.metadata.topics)], now);
     return [...this.#returning.findings(now, queueOf), ...this.#ofStreams.all, ...this.groups.findings(now)];
   }
 

@@ -8,6 +8,7 @@ const titles: Readonly<Record<string, string>> = {
   'max-length': 'Max length',
   'max-length-bytes': 'Max size',
   'max-age': 'Keeps records for',
+  compacted: 'Compacted',
   overflow: 'When full',
   'delivery-limit': 'Delivery limit',
   'dead-letter-exchange': 'Dead letters to',
@@ -28,6 +29,7 @@ const titles: Readonly<Record<string, string>> = {
 };
 /** Settings that are times in milliseconds. */
 const times: ReadonlySet<string> = new Set([
+  'max-age',
   'message-ttl',
   'expires',
   'delayed-retry-min',
@@ -50,6 +52,14 @@ export function Settings({ queue }: { queue: Queue }) {
   const rows = new Map<string, readonly [value: unknown, source: string]>();
   for (const [name, value] of Object.entries(byPolicy ?? {})) rows.set(name, [value, source]);
   for (const [name, value] of Object.entries(declared)) rows.set(name.replace(/^x-/, ''), [value, 'declared']);
+  if (queue.retention !== undefined) {
+    // The settings of the stream's topic count too, so its arguments and policies may say something else.
+    const { milliseconds, bytes, compacted } = queue.retention;
+    for (const name of ['max-age', 'max-length-bytes', 'compact-after', 'tombstone-age']) rows.delete(name);
+    rows.set('max-age', [milliseconds ?? 'an unlimited time', 'retention']);
+    if (bytes !== null) rows.set('max-length-bytes', [bytes, 'retention']);
+    if (compacted) rows.set('compacted', ['to the latest record of each key', 'retention']);
+  }
   return html`<div class="panel"><h2>Settings in force</h2>
     ${rows.size === 0 && html`<p class="pad muted">All defaults.</p>`}
     <dl class="kv">${[...rows].map(

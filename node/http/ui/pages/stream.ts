@@ -90,10 +90,8 @@ function Summary({ stream, at }: { stream: Queue; at: number }) {
 const unlimited =
   'The stream keeps everything, until the disk is full. A policy with max-age or max-length-bytes removes old records.';
 
-const isLimited = ({ effective_policy_definition: policy, arguments: declared }: Queue): boolean => {
-  const limits = { ...policy, ...declared };
-  return ['max-age', 'max-length-bytes', 'x-max-age', 'x-max-length-bytes'].some((name) => name in limits);
-};
+const isLimited = ({ retention }: Queue): boolean =>
+  retention === undefined || retention.milliseconds !== null || retention.bytes !== null || retention.compacted;
 
 /** A reader that is less behind than this many seconds of records has no problem. */
 const behindSeconds = 5;

@@ -55,6 +55,12 @@ export interface Queue {
   readonly arguments?: Readonly<Record<string, unknown>>;
   readonly policy?: Known<string>;
   readonly operator_policy?: Known<string>;
+  /** Of a stream: the limits that apply. Null: no limit. */
+  readonly retention?: {
+    readonly milliseconds: number | null;
+    readonly bytes: number | null;
+    readonly compacted: boolean;
+  };
   readonly effective_policy_definition?: Known<Readonly<Record<string, unknown>>>;
   readonly consumer_details?: readonly Consumer[];
   /** Offset of a stream's oldest record. `first_time`: when that was stored, in milliseconds since 1970. `next_offset`: what the next record gets. */
