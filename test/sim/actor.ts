@@ -3,7 +3,7 @@
 //
 // State owned: its connection, and the timer of the next attempt. It must never reuse a session's name, by which the history distinguishes them.
 
-import type { Cluster, MetadataCommand, MetadataView } from '../../cluster/index.ts';
+import type { Cluster, MetadataCommand, MetadataView, Retention } from '../../cluster/index.ts';
 import type { Clock, Net, Random, Timer } from '../../cluster/ports.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import type { History } from '../history.ts';
@@ -33,7 +33,9 @@ export interface ClientWorld {
   request(node: number, run: (broker: BrokerApi) => void): void;
   /** Calls the cluster's functions in the process of a node, as its broker would. False if the node does not serve. */
   inProcess(node: number, run: (cluster: Cluster) => void): boolean;
-  /** Whether this node serves, and knows that the latest machine version is in force: before that, new features do nothing. */
+  /** The limits that this node's replica of a stream applies. Null: it has no replica of the group. Undefined: the replica lacks the stream. */
+  limitsAt(node: number, group: number, uid: number): Retention | null | undefined;
+  /** Whether this node serves, and knows that the latest machine version of the first start is in force: before that, new features do nothing. */
   hasNewFeatures(node: number): boolean;
 }
 

@@ -1,6 +1,7 @@
 // A simulated machine, and the process of a node on it. Types only: the world makes, starts and ends them.
 
 import type { Cluster, Membership } from '../../cluster/index.ts';
+import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import type { WatchedReplica } from '../../cluster/options.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import type { Listener } from '../../node/listener/listener.ts';
@@ -15,6 +16,8 @@ export interface NodeProcess {
   replicas: ReadonlyMap<number, WatchedReplica>;
   amqp: Listener | null;
   broker: BrokerApi | null;
+  /** The machine versions that it knows. */
+  readonly versions: MachineVersions;
   /** Clients are accepted. */
   isServing: boolean;
 }

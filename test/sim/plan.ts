@@ -24,6 +24,7 @@ import { repeating } from './workloads/repeating.ts';
 import { sequencing } from './workloads/sequencing.ts';
 import { streaming } from './workloads/streaming.ts';
 import { tenants } from './workloads/tenants.ts';
+import { topics } from './workloads/topics.ts';
 import { transactions } from './workloads/transactions.ts';
 import { working } from './workloads/working.ts';
 
@@ -55,6 +56,8 @@ export interface Plan {
   readonly zones: number;
   /** The work limits of an entry; the same on all nodes. */
   readonly versions: MachineVersions;
+  /** When nodes begin to be upgraded to records of topics, by their clocks. Null: they know all versions from the start. */
+  readonly upgradeMilliseconds: number | null;
   readonly workloads: readonly Workload[];
   /** Time with faults, by the nodes' clocks. */
   readonly busyMilliseconds: number;
@@ -86,6 +89,8 @@ const workingSeeds = 4;
 const rareSeeds = 3;
 /** One seed in this many has streams. */
 const streamingSeeds = 4;
+/** One seed in this many changes topics, across an upgrade. */
+const topicsSeeds = 8;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -122,7 +127,11 @@ export function planOf(options: SeedOptions): Plan {
     chosen.push(streaming, sequencing, compacting);
     versions = withStreams(versions, forStreams);
   }
+  const forTopics = createMemoryRandom(Math.imul(options.seed, 0x6c8e_9cf5));
+  const hasTopics = forTopics.integer(topicsSeeds) === 0;
+  if (hasTopics) chosen.push(topics);
   return {
+    upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,
     streams: options.streams === true,
     encrypted: options.encrypted === true,
     seed: options.seed,

@@ -91,6 +91,7 @@ class Run {
       nodes: plan.nodes,
       limits: plan.limits,
       versions: plan.versions,
+      isBeforeUpgrade: plan.upgradeMilliseconds !== null,
       zones: plan.zones,
       encrypted: plan.encrypted,
       clocksAgree: plan.workloads.some(({ clocksAgree }) => clocksAgree),
@@ -175,6 +176,8 @@ class Run {
   }
 
   async #injectFaults(): Promise<void> {
+    const { upgradeMilliseconds } = this.#plan;
+    if (upgradeMilliseconds !== null) this.#world.time.after(upgradeMilliseconds, () => this.#world.upgrade());
     this.#faults.start();
     await this.#until(() => false, this.#plan.busyMilliseconds / stretch);
   }
@@ -183,6 +186,7 @@ class Run {
     const world = this.#world;
     this.#markDisks();
     this.#faults.heal();
+    world.finishUpgrade();
     world.startAll();
     const election = world.electionMilliseconds;
     await this.#untilOr(

@@ -20,8 +20,10 @@ import {
   openCluster,
   type Ports,
   processName,
+  type Retention,
 } from '../../cluster/index.ts';
 import { metadataGroup } from '../../cluster/machine/groups.ts';
+import { StreamMachine } from '../../cluster/machine/streams/stream-machine.ts';
 import { latestVersion, type MachineVersions } from '../../cluster/machine/versions.ts';
 import { contactMillisecondsOf } from '../../cluster/options.ts';
 import type { Random } from '../../cluster/ports.ts';
@@ -56,6 +58,8 @@ export interface WorldOptions {
   readonly nodes: number;
   readonly limits: ClusterLimits;
   readonly versions: MachineVersions;
+  /** Nodes lack the versions with records of topics until `upgrade` is called. Default: false. */
+  readonly isBeforeUpgrade?: boolean;
   /** The nodes are spread over this many zones. Default: they have none. */
   readonly zones?: number;
   /** See `SeedOptions`. Default: false. */
@@ -84,6 +88,13 @@ const uuidOf = (node: number) => `uuid-${node}`;
 const addressOf = (node: number) => ({ host: hostOf(node), port: 25_672 });
 const diskLatency = { leastMilliseconds: 0.1, mostMilliseconds: 0.4, bytesPerMillisecond: 500_000 };
 
+const upgradeStepMilliseconds = 1_000;
+
+function withoutTopics(versions: MachineVersions): MachineVersions {
+  const count = versions.metadata.findIndex(({ hasTopics }) => hasTopics === true);
+  return { ...versions, shard: versions.shard.slice(0, count), metadata: versions.metadata.slice(0, count) };
+}
+
 export class World implements FaultTarget, ClientWorld {
   readonly time = createMemoryClock();
   /** For clients, faults, network and disks. */
@@ -107,9 +118,14 @@ export class World implements FaultTarget, ClientWorld {
   readonly #removed = new Map<number, Machine>();
   readonly #clients: string[] = [];
   readonly #nodeRandom: Random;
+  /** The machine versions that nodes know at first, and those of a process that starts now. */
+  readonly #firstVersions: MachineVersions;
+  #versions: MachineVersions;
 
   constructor(options: WorldOptions) {
     this.#options = options;
+    this.#firstVersions = options.isBeforeUpgrade === true ? withoutTopics(options.versions) : options.versions;
+    this.#versions = this.#firstVersions;
     this.#limits = { ...options.limits };
     this.limits = this.#limits;
     this.trace = options.trace;
@@ -164,6 +180,29 @@ export class World implements FaultTarget, ClientWorld {
       if (process === null) this.restart(node);
       else if (clock.isPaused) this.resume(node);
     }
+  }
+
+  /** From now on processes start with all versions. Those that run are restarted one after the other. */
+  upgrade(): void {
+    this.#versions = this.#options.versions;
+    const old = this.#oldNodes();
+    const next = old.find((node) => this.state(node) === 'up');
+    if (next !== undefined) {
+      this.kill(next);
+      this.restart(next);
+    }
+    if (old.length > 0) this.clock.after(upgradeStepMilliseconds, () => this.upgrade());
+  }
+
+  /** Kills the processes that `upgrade` has not restarted yet. */
+  finishUpgrade(): void {
+    for (const node of this.#oldNodes()) this.kill(node);
+  }
+
+  #oldNodes(): number[] {
+    return [...this.#machines.values()].flatMap(({ node, process }) =>
+      process !== null && process.versions !== this.#versions ? node : [],
+    );
   }
 
   /** Ends all processes. */
@@ -274,8 +313,14 @@ export class World implements FaultTarget, ClientWorld {
   hasNewFeatures(node: number): boolean {
     const process = this.#machines.get(node)?.process;
     return (
-      process?.isServing === true && process.cluster?.metadata.machineVersion === latestVersion(this.#options.versions)
+      process?.isServing === true &&
+      (process.cluster?.metadata.machineVersion ?? 0) >= latestVersion(this.#firstVersions)
     );
+  }
+
+  limitsAt(node: number, group: number, uid: number): Retention | null | undefined {
+    const machine = this.#machines.get(node)?.process?.replicas.get(group)?.machine;
+    return machine instanceof StreamMachine ? machine.stream(uid)?.limits : null;
   }
 
   groups(): readonly number[] {
@@ -327,7 +372,14 @@ export class World implements FaultTarget, ClientWorld {
   restart(node: number): void {
     const machine = this.#machines.get(node);
     if (machine === undefined || machine.process !== null) return;
-    const process: NodeProcess = { cluster: null, replicas: new Map(), amqp: null, broker: null, isServing: false };
+    const process: NodeProcess = {
+      cluster: null,
+      replicas: new Map(),
+      amqp: null,
+      broker: null,
+      versions: this.#versions,
+      isServing: false,
+    };
     machine.process = process;
     this.trace.line(hostOf(node), 'starts');
     this.#run(machine, process).catch((error: Error) => this.#exited(machine, process, error));
@@ -437,7 +489,7 @@ export class World implements FaultTarget, ClientWorld {
         contacts: others.map(addressOf),
         secret,
         ...transport,
-        machineVersions: this.#options.versions,
+        machineVersions: machine.process!.versions,
         report: (level, event, details) => this.#logged(node, level, event, details),
       },
       ports,
@@ -548,7 +600,7 @@ export class World implements FaultTarget, ClientWorld {
       withDeath,
       encryption: { key: this.#keyOf(machine), oldKey: null },
       limits: this.limits,
-      machineVersions: this.#options.versions,
+      machineVersions: machine.process!.versions,
     };
   }
 }
