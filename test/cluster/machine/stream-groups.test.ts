@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { ResultCode } from '../../../cluster/machine/commands.ts';
-import { firstStreamGroup, planGroups } from '../../../cluster/machine/metadata/group-plan.ts';
+import { firstStreamGroups, planGroups } from '../../../cluster/machine/metadata/group-plan.ts';
 import { streamsKind } from '../../../cluster/machine/metadata/group-table.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { machineVersions, since } from '../../../cluster/machine/versions.ts';
@@ -20,7 +20,7 @@ class StreamBench extends Bench {
     for (let node = 1; node <= nodes; node++) this.run({ ...openNode(1, node), ...knows } as MetadataCommand);
     this.version = since.streams;
     this.run({ kind: 'raiseVersion', version: since.streams });
-    for (const command of firstStreamGroup(this.machine, this.seen)) this.run(command);
+    for (const command of firstStreamGroups(this.machine, this.seen)) this.run(command);
     this.settle();
   }
 
