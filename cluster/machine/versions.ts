@@ -140,6 +140,10 @@ export const since = {
   firstPlaces: 12,
   /** A stream forgets no idempotent producer that may still repeat a batch, and refuses new ones instead: `ResultCode.tooManyProducers`. */
   borrowedProducers: 12,
+  /** Consumer groups keep negative offsets, the leader epochs of offsets, and their protocol type while they have no members. */
+  groupDetails: 14,
+  /** A node asks the coordinator of a consumer group for its offsets. */
+  offsetQuestions: 14,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -8,6 +8,7 @@
 
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { ResultCode } from '../commands.ts';
+import { isInForce } from '../versions.ts';
 
 /** What coordinators ask for. */
 export type GroupCommand =
@@ -21,13 +22,16 @@ export type GroupCommand =
       readonly generation: number;
       /** Null: the group has no members. */
       readonly members: string | null;
+      /** As in `StoredGroup`. Absent: ''. Since `groupDetails`. */
+      readonly protocolType?: string;
     }
   | {
       readonly kind: 'commit';
       readonly name: string;
       /** The present version. */
       readonly version: number;
-      readonly offsets: readonly (readonly [stream: number, offset: number, note: string])[];
+      /** Negative offsets, and epochs, since `groupDetails`. Without an epoch it is −1. */
+      readonly offsets: readonly (readonly [stream: number, offset: number, note: string, epoch?: number])[];
     }
   | {
       readonly kind: 'drop';
@@ -41,15 +45,20 @@ export type GroupCommand =
     };
 
 export interface StoredOffset {
+  /** Negative: no place in the stream, so it has no lag. kafkajs commits −1 or −2 to begin anew. */
   readonly offset: number;
   /** What the consumer has stored with it. */
   readonly note: string;
+  /** The leader epoch that the consumer has named; −1: none. */
+  readonly epoch: number;
 }
 
 export interface StoredGroup {
   readonly version: number;
   readonly generation: number;
   readonly members: string | null;
+  /** Of a group without members: that of its last ones. Otherwise '', because `members` has it. */
+  readonly protocolType: string;
   readonly changedAt: number;
   /** By the uid of the stream. */
   readonly offsets: ReadonlyMap<number, StoredOffset>;
@@ -59,6 +68,7 @@ interface Group extends StoredGroup {
   version: number;
   generation: number;
   members: string | null;
+  protocolType: string;
   changedAt: number;
   readonly offsets: Map<number, StoredOffset>;
 }
@@ -95,7 +105,14 @@ export class ConsumerGroups {
     const known = this.#groups.get(name);
     if (command.kind === 'drop') return this.#drop(known, command);
     if (known === undefined && this.#groups.size >= groupsMax) return ResultCode.rejected;
-    const group = known ?? { version: 0, generation: -1, members: null, changedAt: now, offsets: new Map() };
+    const group = known ?? {
+      version: 0,
+      generation: -1,
+      members: null,
+      protocolType: '',
+      changedAt: now,
+      offsets: new Map(),
+    };
     if (command.version !== group.version) return ResultCode.inequivalent;
     if (command.kind === 'save') {
       if (command.next < this.#versionMin) return ResultCode.inequivalent;
@@ -104,9 +121,11 @@ export class ConsumerGroups {
       group.version = command.next;
       group.generation = command.generation;
       group.members = command.members;
+      group.protocolType = command.protocolType ?? '';
     } else {
       if (group.offsets.size + command.offsets.length > offsetsMax) return ResultCode.rejected;
-      for (const [stream, offset, note] of command.offsets) group.offsets.set(stream, { offset, note });
+      for (const [stream, offset, note, epoch = -1] of command.offsets)
+        group.offsets.set(stream, { offset, note, epoch });
     }
     group.changedAt = now;
     this.#groups.set(name, group);
@@ -126,46 +145,57 @@ export class ConsumerGroups {
     return ResultCode.ok;
   }
 
-  serialise(writer: ByteWriter): void {
+  serialise(writer: ByteWriter, machineVersion: number): void {
+    const hasDetails = isInForce('groupDetails', machineVersion);
     writer.u64(this.#versionMin);
     writer.u32(this.#groups.size);
-    for (const [name, { version, generation, members, changedAt, offsets }] of this.#groups) {
+    for (const [name, { version, generation, members, protocolType, changedAt, offsets }] of this.#groups) {
       writer.text(name);
       writer.u64(version);
       writer.i32(generation);
       writer.u64(changedAt);
       writer.u8(members === null ? 0 : 1);
       if (members !== null) writer.text(members);
+      if (hasDetails) writer.text(protocolType);
       writer.u32(offsets.size);
-      for (const [stream, { offset, note }] of offsets) {
+      for (const [stream, { offset, note, epoch }] of offsets) {
         writer.u32(stream);
-        writer.u64(offset);
+        writer.u64(Math.abs(offset));
         writer.text(note);
+        if (!hasDetails) continue;
+        writer.u8(offset < 0 ? 1 : 0);
+        writer.i32(epoch);
       }
     }
   }
 
-  *restore(reader: ByteReader): Steps {
+  *restore(reader: ByteReader, machineVersion: number): Steps {
+    const hasDetails = isInForce('groupDetails', machineVersion);
     this.#versionMin = reader.u64();
     for (let left = reader.u32(); left > 0; left--) {
       if (reader.isTired) yield;
       const name = yield* reader.longText();
       const [version, generation, changedAt] = [reader.u64(), reader.i32(), reader.u64()];
       const members = reader.u8() === 1 ? yield* reader.longText() : null;
+      const protocolType = hasDetails ? yield* reader.longText() : '';
       const offsets = new Map<number, StoredOffset>();
       for (let count = reader.u32(); count > 0; count--) {
         if (reader.isTired) yield;
-        offsets.set(reader.u32(), { offset: reader.u64(), note: reader.text() });
+        const [stream, amount] = [reader.u32(), reader.u64()];
+        const note = yield* reader.longText();
+        const offset = hasDetails && reader.u8() === 1 ? -amount : amount;
+        offsets.set(stream, { offset, note, epoch: hasDetails ? reader.i32() : -1 });
       }
-      this.#groups.set(name, { version, generation, members, changedAt, offsets });
+      this.#groups.set(name, { version, generation, members, protocolType, changedAt, offsets });
     }
   }
 }
 
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+const isInt32 = (value: unknown): boolean => typeof value === 'number' && (value | 0) === value;
 
-/** Null: the text is none of a group's commands. */
-export function parseGroupCommand(json: string): GroupCommand | null {
+/** Null: the text is none of a group's commands in this version. */
+export function parseGroupCommand(json: string, machineVersion: number): GroupCommand | null {
   let value: Record<string, unknown>;
   try {
     value = JSON.parse(json) as Record<string, unknown>;
@@ -173,16 +203,20 @@ export function parseGroupCommand(json: string): GroupCommand | null {
     return null;
   }
   if (typeof value !== 'object' || value === null || typeof value.name !== 'string') return null;
-  const { kind, generation, members, offsets, streams } = value;
-  const isGeneration = isCount(generation) || generation === -1;
+  const hasDetails = isInForce('groupDetails', machineVersion);
+  // Earlier versions ignore fields that they do not know.
+  if (!hasDetails) delete value.protocolType;
+  const { kind, generation, members, protocolType = '', offsets, streams } = value;
+  const isGeneration = (isCount(generation) || generation === -1) && (!hasDetails || isInt32(generation));
   const isValid =
     kind === 'save'
       ? isCount(value.version) &&
         isCount(value.next) &&
         isGeneration &&
+        typeof protocolType === 'string' &&
         (members === null || typeof members === 'string')
       : kind === 'commit'
-        ? isCount(value.version) && Array.isArray(offsets) && offsets.every(isOffset)
+        ? isCount(value.version) && Array.isArray(offsets) && offsets.every((entry) => isOffset(entry, hasDetails))
         : kind === 'drop' &&
           isCount(value.version) &&
           isCount(value.unchangedSince) &&
@@ -190,10 +224,10 @@ export function parseGroupCommand(json: string): GroupCommand | null {
   return isValid ? (value as unknown as GroupCommand) : null;
 }
 
-const isOffset = (entry: unknown): boolean =>
+const isOffset = (entry: unknown, hasDetails: boolean): boolean =>
   Array.isArray(entry) &&
-  entry.length === 3 &&
+  (entry.length === 3 || (hasDetails && entry.length === 4 && isInt32(entry[3]))) &&
   isCount(entry[0]) &&
   entry[0] < 2 ** 32 &&
-  isCount(entry[1]) &&
+  (hasDetails ? Number.isSafeInteger(entry[1]) : isCount(entry[1])) &&
   typeof entry[2] === 'string';

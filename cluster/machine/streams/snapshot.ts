@@ -93,7 +93,7 @@ export function* restoreTables(
     if (reader.u8() === 1) yield* (stream.producers = new Producers()).restore(reader);
     const sequences = isInForce('borrowedProducers', version) ? readPlaces(reader) : null;
     if (sequences !== null) stream.refusedProducers = { at: reader.u64(), sequences };
-    if (reader.u8() === 1) yield* (stream.groups = new ConsumerGroups()).restore(reader);
+    if (reader.u8() === 1) yield* (stream.groups = new ConsumerGroups()).restore(reader, version);
     if (reader.u8() === 1) yield* (stream.repeats = new Repeats()).restore(reader);
     streams.set(stream.uid, stream);
   }
@@ -134,7 +134,7 @@ function writeStream(writer: ByteWriter, stream: Stream, version: number): void 
   if (isInForce('borrowedProducers', version)) writePlaces(writer, refusedProducers?.sequences ?? null);
   if (refusedProducers !== null) writer.u64(refusedProducers.at);
   writer.u8(groups === null ? 0 : 1);
-  groups?.serialise(writer);
+  groups?.serialise(writer, version);
   writer.u8(repeats === null ? 0 : 1);
 }
 

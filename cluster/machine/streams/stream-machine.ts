@@ -539,7 +539,8 @@ export class StreamMachine implements Machine {
         return ResultCode.ok;
       }
       case CommandKind.consumerGroup: {
-        const [stream, command] = [streams.get(readGroupStream(payload, at)), parseGroupCommand(readJson(payload, at))];
+        const stream = streams.get(readGroupStream(payload, at));
+        const command = parseGroupCommand(readJson(payload, at), this.#version);
         if (command === null) return ResultCode.refused;
         if (stream === undefined) return ResultCode.noQueue;
         stream.groups ??= new ConsumerGroups();

@@ -8,6 +8,7 @@ import { restoreInSteps } from '../../../cluster/machine/restoring.ts';
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
 import { ConsumerGroups } from '../../../cluster/machine/streams/consumer-groups.ts';
+import { since } from '../../../cluster/machine/versions.ts';
 import { Bench, bind, declareQueue, formedOf, openNode } from './metadata-support.ts';
 import { randomFrom } from './shard-random.ts';
 import { type Command, consume, create, nodeOrigin, Script } from './shard-support.ts';
@@ -120,18 +121,23 @@ describe('a text that is longer than the reserve of a reader is restored from sm
     expect(bytesOf(machine).equals(bytes)).toBe(true);
   });
 
-  it('in the name and the members of a consumer group', () => {
+  it('in each text of a consumer group', () => {
     const [groups, restored] = [new ConsumerGroups(), new ConsumerGroups()];
-    groups.apply({ kind: 'save', name: long, version: 0, next: 1, generation: 1, members: long }, 1);
+    groups.apply(
+      { kind: 'save', name: long, version: 0, next: 1, generation: 1, members: long, protocolType: long },
+      1,
+    );
+    groups.apply({ kind: 'commit', name: long, version: 1, offsets: [[7, 0, long]] }, 1);
     const writer = new ByteWriter();
-    groups.serialise(writer);
+    groups.serialise(writer, since.groupDetails);
     const reader = new ByteReader(null, 1024);
     function* steps() {
-      yield* restored.restore(reader);
+      yield* restored.restore(reader, since.groupDetails);
       return () => {};
     }
     feed(restoreInSteps(reader, steps()), Buffer.concat(writer.pieces()), () => 64 * 1024);
-    expect(restored.get(long)?.members === long).toBe(true);
+    const { members, protocolType, offsets } = restored.get(long)!;
+    expect([members, protocolType, offsets.get(7)?.note].map((text) => text === long)).toEqual([true, true, true]);
   });
 });
 

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../../cluster/machine/bytes.ts';
 import { ResultCode } from '../../../../cluster/machine/commands.ts';
 import { ConsumerGroups, nextVersion, parseGroupCommand } from '../../../../cluster/machine/streams/consumer-groups.ts';
+import { since } from '../../../../cluster/machine/versions.ts';
 
 const { ok, inequivalent, inUse, notFound } = ResultCode;
 const save = (version: number, members: string | null = 'm') =>
@@ -13,14 +14,22 @@ const commit = (version: number, offset: number) =>
 const drop = (version: number, streams: readonly number[] | null, unchangedSince = 1_000) =>
   ({ kind: 'drop', name: 'g', version, streams, unchangedSince }) as const;
 
-/** As a replica has them that installs a snapshot. */
-function copyOf(groups: ConsumerGroups): ConsumerGroups {
+const [older, detailed] = [since.groupDetails - 1, since.groupDetails];
+
+function bytesOf(groups: ConsumerGroups, version: number): Buffer {
   const writer = new ByteWriter();
-  groups.serialise(writer);
+  groups.serialise(writer, version);
+  return Buffer.concat(writer.pieces());
+}
+
+/** As a replica has them that installs a snapshot. */
+function copyOf(groups: ConsumerGroups, version: number = detailed): ConsumerGroups {
   const restored = new ConsumerGroups();
-  for (const _ of restored.restore(new ByteReader(Buffer.concat(writer.pieces()))));
+  for (const _ of restored.restore(new ByteReader(bytesOf(groups, version)), version));
   return restored;
 }
+
+const parse = (command: unknown, version: number) => parseGroupCommand(JSON.stringify(command), version);
 
 describe('a consumer group', () => {
   it('refuses what an earlier coordinator has sent, members and offsets', () => {
@@ -30,7 +39,7 @@ describe('a consumer group', () => {
     expect([groups.apply(save(1), 3), groups.apply(commit(2, 9), 4)]).toEqual([ok, ok]);
     expect([groups.apply(commit(1, 6), 5), groups.apply(save(1), 6)]).toEqual([inequivalent, inequivalent]);
     expect(groups.get('g')).toMatchObject({ version: 2, generation: 1, members: 'm', changedAt: 4 });
-    expect(groups.get('g')!.offsets.get(7)).toEqual({ offset: 9, note: 'ä' });
+    expect(groups.get('g')!.offsets.get(7)).toEqual({ offset: 9, note: 'ä', epoch: -1 });
   });
 
   it('refuses what was sent ahead by a coordinator that did not know of another one', () => {
@@ -41,7 +50,7 @@ describe('a consumer group', () => {
     // Both have continued from the same version, and the first one's commands come late.
     const late = [{ ...save(0), next: first }, commit(first, 5), { ...save(first), next: nextVersion(first, 4) }];
     expect(late.map((command) => groups.apply(command, 3))).toEqual([inequivalent, inequivalent, inequivalent]);
-    expect(groups.get('g')!.offsets.get(7)).toEqual({ offset: 9, note: 'ä' });
+    expect(groups.get('g')!.offsets.get(7)).toEqual({ offset: 9, note: 'ä', epoch: -1 });
   });
 
   it('that was deleted is not made again by what an earlier coordinator has sent', () => {
@@ -69,21 +78,47 @@ describe('a consumer group', () => {
     expect([groups.get('g')!.offsets.size, groups.apply(drop(2, null, 70), 90), groups.size]).toEqual([0, ok, 0]);
   });
 
-  it('is in a snapshot as it was', () => {
+  it('is in a snapshot as it was, with negative offsets, epochs and its protocol type', () => {
     const groups = new ConsumerGroups();
-    for (const command of [save(0), commit(1, 5), save(1, null)]) groups.apply(command, 9);
+    const offsets = [
+      [1, -1, '', 3],
+      [2, Number.MIN_SAFE_INTEGER, 'n', -(2 ** 31)],
+      [3, Number.MAX_SAFE_INTEGER, '', 2 ** 31 - 1],
+      [4, 0, ''],
+    ];
+    for (const command of [save(0), { ...commit(1, 5), offsets }, { ...save(1, null), protocolType: 'consumer' }])
+      groups.apply(parse(command, detailed)!, 9);
+    const { protocolType, offsets: stored } = groups.get('g')!;
+    expect([protocolType, stored.get(1)]).toEqual(['consumer', { offset: -1, note: '', epoch: 3 }]);
     expect([...copyOf(groups).entries()]).toEqual([...groups.entries()]);
+  });
+
+  it('has none of these before machine version 14, and the bytes that earlier releases read', () => {
+    const groups = new ConsumerGroups();
+    expect(parse(commit(1, -1), older)).toBeNull();
+    expect(parse({ ...commit(1, 5), offsets: [[7, 5, '', 0]] }, older)).toBeNull();
+    for (const command of [save(0), commit(1, 5), { ...save(1, null), protocolType: 'consumer' }])
+      groups.apply(parse(command, older)!, 9);
+    const group = ['01000000', '67', '0200000000000000', '01000000', '0900000000000000', '00'];
+    const offset = ['07000000', '0500000000000000', '02000000c3a4'];
+    const expected = ['0000000000000000', '01000000', ...group, '01000000', ...offset];
+    expect(bytesOf(groups, older).toString('hex')).toBe(expected.join(''));
+    expect([...copyOf(groups, older).entries()]).toEqual([...groups.entries()]);
   });
 });
 
-it('malformed commands are none', () => {
-  expect(parseGroupCommand(JSON.stringify(save(0)))).toEqual(save(0));
+it('malformed commands are none, nor are those with a value that a snapshot cannot hold', () => {
+  expect(parse(save(0), detailed)).toEqual(save(0));
   for (const broken of [
     { ...save(0), version: -1 },
-    { ...commit(0, 1), offsets: [[7, -1, '']] },
+    { ...save(0), generation: 2 ** 31 },
+    { ...save(0), protocolType: null },
+    commit(0, -(2 ** 53)),
+    { ...commit(0, 1), offsets: [[7, 1, '', 2 ** 31]] },
+    { ...commit(0, 1), offsets: [[7, 1, '', null]] },
     { kind: 'drop', name: 'g' },
     5,
   ])
-    expect(parseGroupCommand(JSON.stringify(broken))).toBeNull();
-  expect(parseGroupCommand('{')).toBeNull();
+    expect(parse(broken, detailed)).toBeNull();
+  expect(parseGroupCommand('{', detailed)).toBeNull();
 });
