@@ -36,6 +36,7 @@ import {
 } from './requests/configs.ts';
 import { answerCreatePartitions, answerCreateTopics, answerDeleteTopics } from './requests/creating.ts';
 import { answerFetch } from './requests/fetching.ts';
+import { answerOffsetCommit, answerOffsetDelete, answerOffsetFetch } from './requests/group-offsets.ts';
 import {
   answerCoordinator,
   answerDeleteGroups,
@@ -44,9 +45,6 @@ import {
   answerJoinGroup,
   answerLeaveGroup,
   answerListGroups,
-  answerOffsetCommit,
-  answerOffsetDelete,
-  answerOffsetFetch,
   answerSyncGroup,
 } from './requests/groups.ts';
 import { answerCluster, answerMetadata } from './requests/metadata.ts';

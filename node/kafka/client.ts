@@ -22,6 +22,8 @@ export interface KafkaOptions extends BatchLimits {
   readonly handshakeRequestsMax: number;
   /** Protocols that one member of a group may offer. */
   readonly groupProtocolsMax: number;
+  /** Longest wait of a request for the coordinator of its group. */
+  readonly coordinatorMilliseconds: number;
   /** Most records in one answer, except for a larger batch. */
   readonly fetchBytesMax: number;
   /** Partitions of topics whose client does not say how many. */

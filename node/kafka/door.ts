@@ -75,6 +75,7 @@ export const kafkaDoor: ConnectionDoor = {
       requestPartitionsMax: settings['kafka.request.partitions.max'],
       handshakeRequestsMax: settings['kafka.handshake.requests.max'],
       groupProtocolsMax: settings['kafka.group.protocols.max'],
+      coordinatorMilliseconds: settings['kafka.coordinator.milliseconds'],
       requestsBytesMax: settings['kafka.requests.bytes.max'],
       fetchBytesMax: settings['kafka.fetch.bytes.max'],
       ...batchLimits(settings),

@@ -112,6 +112,12 @@ export const kafkaSettings = {
     'a batch of a Kafka client with more records, or ten times as many headers, is refused',
   ),
   'kafka.record.headers.max': integer(2_000, 100, 100_000, 'a record of a Kafka client with more headers is refused'),
+  'kafka.coordinator.milliseconds': integer(
+    10_000,
+    100,
+    600_000,
+    'a Kafka client that asks for the coordinator or the offsets of its group waits this long for the end of an election',
+  ),
   'kafka.group.bytes.max': bytes(
     4 * MiB,
     64 * KiB,

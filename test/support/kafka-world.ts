@@ -68,6 +68,7 @@ export class KafkaWorld {
         requestPartitionsMax: 10_000,
         handshakeRequestsMax: 20,
         groupProtocolsMax: 100,
+        coordinatorMilliseconds: 10_000,
         requestsBytesMax: 16 * 1024 * 1024,
         fetchBytesMax: 1024 * 1024,
         ...testLimits,

@@ -3,8 +3,16 @@
 // State owned: slots that are being made; the coordinator of this node.
 
 import { crc32 } from 'node:zlib';
-import { type Cluster, nextVersion, Refusal, ResultCode } from '../../../cluster/index.ts';
-import type { ConsumerGroups, GroupCommand, GroupOutcome, GroupSlot, GroupStore, LiveGroups } from './groups-api.ts';
+import { type Cluster, isInForce, nextVersion, Refusal, ResultCode } from '../../../cluster/index.ts';
+import type {
+  ConsumerGroups,
+  GroupCommand,
+  GroupOffsets,
+  GroupOutcome,
+  GroupSlot,
+  GroupStore,
+  LiveGroups,
+} from './groups-api.ts';
 
 /** Slots of a virtual host. A group stays in its slot for ever, so their number never changes. */
 const slotsPerVhost = 16;
@@ -14,9 +22,13 @@ export const groupSlotPrefix = 'amq.kafka.groups-';
 /** True for a stream of the broker's own, which lists of queues leave out. */
 export const keepsGroups = ({ name }: { readonly name: string }): boolean => name.startsWith(groupSlotPrefix);
 
+const offsetsQuestion = 'offsets of a consumer group';
+
 const outcomes: ReadonlyMap<number, GroupOutcome> = new Map([
   [ResultCode.ok, 'stored'],
   [ResultCode.inequivalent, 'outdated'],
+  // A new leader may not know yet which machine version is in force.
+  [ResultCode.refused, 'outdated'],
   [ResultCode.inUse, 'in-use'],
   [ResultCode.rejected, 'full'],
 ]);
@@ -36,10 +48,18 @@ export class ClusterGroupStore implements GroupStore {
 
   serve(groups: LiveGroups): void {
     this.live = groups;
+    this.#cluster.answer(offsetsQuestion, async (body) => {
+      const { vhost, name } = body as { readonly vhost: string; readonly name: string };
+      const offsets = await new Promise<GroupOffsets | null>((resolve) => groups.readOffsets(vhost, name, resolve));
+      return offsets === null ? null : [...offsets];
+    });
   }
 
   get node(): number {
     return this.#cluster.node;
+  }
+  get keepsDetails(): boolean {
+    return isInForce('groupDetails', this.#cluster.metadata.machineVersion);
   }
   now(): number {
     return this.#wall();
@@ -102,6 +122,22 @@ export class ClusterGroupStore implements GroupStore {
   }
   whenUpToDate({ group }: GroupSlot, done: (isUpToDate: boolean) => void): void {
     this.#cluster.pipe(group).whenUpToDate(this, (result) => done(result !== null));
+  }
+
+  async askOffsets(slot: GroupSlot, name: string, milliseconds: number): Promise<GroupOffsets | 'not-here' | null> {
+    if (!isInForce('offsetQuestions', this.#cluster.metadata.machineVersion)) return 'not-here';
+    const node = this.coordinatorOf(slot);
+    if (node === 0) return null;
+    try {
+      const question = { vhost: slot.vhost, name };
+      const { answers, missing } = await this.#cluster.ask(offsetsQuestion, question, { milliseconds, nodes: [node] });
+      if (missing[0]?.reason === 'tooLarge') return 'not-here';
+      const entries = (answers[0]?.value ?? null) as GroupOffsets | null;
+      return entries === null ? null : new Map(entries);
+    } catch (error) {
+      if (error instanceof RangeError) return 'not-here';
+      throw error;
+    }
   }
 
   change({ group, stream }: GroupSlot, command: GroupCommand, done: (outcome: GroupOutcome) => void): void {

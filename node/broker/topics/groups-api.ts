@@ -3,7 +3,7 @@
 // Each virtual host has a fixed number of slots, and the name of a group decides which one it is in. A slot is a stream, so the cluster has placed it for ever, and
 // the node that leads it coordinates its groups.
 
-import type { ConsumerGroups, GroupCommand } from '../../../cluster/index.ts';
+import type { ConsumerGroups, GroupCommand, StoredGroup } from '../../../cluster/index.ts';
 
 export type { ConsumerGroups, GroupCommand, StoredGroup } from '../../../cluster/index.ts';
 
@@ -41,6 +41,8 @@ export interface LiveGroups {
   names(vhost: string): Iterable<string>;
   /** Null: this node does not coordinate the group. */
   describe(vhost: string, name: string, reply: (group: LiveGroup | null) => void): void;
+  /** The offsets of a group, with all that were stored before this call. Null: this node does not coordinate it. */
+  readOffsets(vhost: string, name: string, reply: (offsets: GroupOffsets | null) => void): void;
   /** Sets where the group continues. It must have no members. */
   setOffsets(vhost: string, name: string, offsets: CommittedOffsets, reply: (outcome: GroupOutcome) => void): void;
   /** Deletes a group without members. */
@@ -49,8 +51,12 @@ export interface LiveGroups {
 
 export type CommittedOffsets = Extract<GroupCommand, { readonly kind: 'commit' }>['offsets'];
 
+export type GroupOffsets = StoredGroup['offsets'];
+
 export interface GroupStore {
   readonly node: number;
+  /** False until all nodes can keep negative offsets, their epochs, and the protocol type of an empty group: commands must have none of them. */
+  readonly keepsDetails: boolean;
   /** Lets people and tools see and change the groups of this node's coordinator, through any node. */
   serve(groups: LiveGroups): void;
   /** Milliseconds since 1970, by the cluster's time. */
@@ -70,6 +76,11 @@ export interface GroupStore {
   groupsOf(slot: GroupSlot): ConsumerGroups | undefined;
   /** Calls `done` once `groupsOf` has everything that was stored before this call. False: that takes too long. */
   whenUpToDate(slot: GroupSlot, done: (isUpToDate: boolean) => void): void;
+  /**
+   * Asks the group's coordinator for `LiveGroups.readOffsets`. Null: none answers within this time. `not-here`: only the coordinator can tell them, because a
+   * node runs an older release, or the name or the offsets are too large for a question.
+   */
+  askOffsets(slot: GroupSlot, name: string, milliseconds: number): Promise<GroupOffsets | 'not-here' | null>;
   /** The version after this one, for a coordinator of this term. */
   nextVersion(version: number, term: number): number;
   change(slot: GroupSlot, command: GroupCommand, done: (outcome: GroupOutcome) => void): void;

@@ -2,6 +2,7 @@
 //
 //   join ──► all members have joined ──► sync: the leader says who reads what ──► heartbeats, until somebody joins or leaves
 
+import type { StoredGroup } from '../../broker/topics/groups-api.ts';
 import type { ErrorCode } from '../errors.ts';
 
 /** How a member would divide the work. `metadata` is for the group's leader. */
@@ -61,6 +62,9 @@ export interface DescribedMember extends MemberName {
   readonly metadata: Buffer;
   readonly assignment: Buffer;
 }
+
+/** What the next coordinator needs of a group. */
+export type SavedGroup = Pick<StoredGroup, 'generation' | 'members' | 'protocolType'>;
 
 export interface GroupLimits {
   readonly membersMax: number;

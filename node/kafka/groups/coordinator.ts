@@ -8,6 +8,7 @@ import type { Clock, Timer } from '../../../cluster/index.ts';
 import type {
   CommittedOffsets,
   GroupCommand,
+  GroupOffsets,
   GroupOutcome,
   GroupSlot,
   GroupStore,
@@ -17,7 +18,7 @@ import type {
 } from '../../broker/topics/groups-api.ts';
 import { cutText } from '../../message/table.ts';
 import { ErrorCode } from '../errors.ts';
-import type { GroupLimits } from './api.ts';
+import type { GroupLimits, SavedGroup } from './api.ts';
 import { readAssignment } from './assignment.ts';
 import { Group } from './group.ts';
 
@@ -27,6 +28,7 @@ const clientBytesMax = 255;
 /** An empty group is forgotten after this time, with its offsets; as in Kafka. */
 const emptyMilliseconds = 7 * 24 * 3600 * 1000;
 const sweepMilliseconds = 10 * 60_000;
+const newGroup: SavedGroup = { generation: 0, members: null, protocolType: '' };
 
 export interface CoordinatorContext {
   readonly store: GroupStore;
@@ -47,6 +49,8 @@ interface Held {
   version: number;
   /** This node has saved the group, so that earlier coordinators can store no offsets any more. */
   isClaimed: boolean;
+  /** Saves the group as this node found it: in the middle of a rebalance the members in memory have no assignments. */
+  claim(): void;
   /** Commands without an outcome: until then, what is stored is older than the group in memory. */
   pending: number;
 }
@@ -104,7 +108,7 @@ export class Coordinator implements LiveGroups {
 
   #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Group {
     const { store, clock, limits, unique } = this.#context;
-    const send = async (generation: number, members: string | null): Promise<ErrorCode> => {
+    const send = async ({ generation, members, protocolType }: SavedGroup): Promise<ErrorCode> => {
       const { version } = held;
       const command = {
         kind: 'save',
@@ -113,6 +117,7 @@ export class Coordinator implements LiveGroups {
         next: store.nextVersion(version, term),
         generation,
         members,
+        ...(store.keepsDetails ? { protocolType } : {}),
       } as const;
       if (this.#isTooLarge(command)) return ErrorCode.messageTooLarge;
       held.version = command.next;
@@ -126,14 +131,29 @@ export class Coordinator implements LiveGroups {
         }),
       );
     };
-    const save = (generation: number, members: string | null) =>
-      this.#contained<ErrorCode>(slot.vhost, name, send(generation, members), ErrorCode.notCoordinator);
+    const save = (saved: SavedGroup) =>
+      this.#contained<ErrorCode>(slot.vhost, name, send(saved), ErrorCode.notCoordinator);
     const newId = (client: string) => `${cutText(client, clientBytesMax)}-${unique()}`;
     const context = { limits, save, now: () => clock.now(), newId };
-    const group = new Group(context, stored?.generation ?? -1, stored?.members ?? null);
-    const held: Held = { name, slot, term, group, version: stored?.version ?? 0, isClaimed: false, pending: 0 };
+    const found = { ...(stored ?? newGroup) };
+    const group = new Group(context, found);
+    const claim = () => void save(found);
+    const held: Held = { name, slot, term, group, version: stored?.version ?? 0, isClaimed: false, claim, pending: 0 };
     this.#groups.set(keyOf(slot.vhost, name), held);
     return group;
+  }
+
+  /** False: offsets must not be negative, and have no epochs. */
+  get keepsDetails(): boolean {
+    return this.#context.store.keepsDetails;
+  }
+
+  /** Asks the node that coordinates a group for its offsets. Null: none answers within this time. */
+  async askOffsets(vhost: string, name: string, milliseconds: number): Promise<GroupOffsets | ErrorCode | null> {
+    const slot = await this.#slotOf(vhost, name);
+    if (slot === 'no-room') return ErrorCode.coordinatorNotAvailable;
+    const offsets = slot === null ? null : await this.#context.store.askOffsets(slot, name, milliseconds);
+    return offsets === 'not-here' ? ErrorCode.notCoordinator : offsets;
   }
 
   /** Stores offsets for a group that was just found. */
@@ -141,7 +161,7 @@ export class Coordinator implements LiveGroups {
     const held = this.#groups.get(keyOf(slot.vhost, name));
     if (held?.group !== group) return Promise.resolve('outdated');
     // Both are stored in this order, or neither is.
-    if (!held.isClaimed) void group.save();
+    if (!held.isClaimed) held.claim();
     const command = { kind: 'commit', name, version: held.version, offsets } as const;
     return !held.isClaimed || this.#isTooLarge(command) ? Promise.resolve('too-large') : this.#change(slot, command);
   }
@@ -152,7 +172,7 @@ export class Coordinator implements LiveGroups {
     if (held?.group !== group) return 'outdated';
     // Otherwise a late commit of an earlier coordinator could bring the offsets back.
     const mustClaim = streams !== null && stored !== undefined;
-    if (mustClaim && !held.isClaimed) void group.save();
+    if (mustClaim && !held.isClaimed) held.claim();
     if (mustClaim && !held.isClaimed) return 'too-large';
     const { version } = held;
     const unchangedSince = Number.MAX_SAFE_INTEGER;
@@ -228,6 +248,11 @@ export class Coordinator implements LiveGroups {
     void this.#contained(vhost, name, described, null).then(reply);
   }
 
+  readOffsets(vhost: string, name: string, reply: (offsets: GroupOffsets | null) => void): void {
+    const read = this.find(vhost, name, true).then((found) => (typeof found === 'number' ? null : offsetsOf(found)));
+    void this.#contained(vhost, name, read, null).then(reply);
+  }
+
   setOffsets(vhost: string, name: string, offsets: CommittedOffsets, reply: (outcome: GroupOutcome) => void): void {
     const changed = this.#changeEmpty(vhost, name, (found) => this.commit(found, name, offsets));
     void this.#contained(vhost, name, changed, 'unknown').then(reply);
@@ -264,6 +289,8 @@ export class Coordinator implements LiveGroups {
     }
   }
 }
+
+export const offsetsOf = ({ stored }: Found): GroupOffsets => stored?.offsets ?? new Map();
 
 const liveGroup = (group: Group): LiveGroup => ({
   state: group.phase,

@@ -18,9 +18,11 @@ import type {
   Joined,
   MemberName,
   Protocol,
+  SavedGroup,
   Sync,
   Synced,
 } from './api.ts';
+import { isSameSubscription, ofConsumers, readAssignment, readSubscription } from './assignment.ts';
 import { chooseProtocol, readMembers, type StoredMember, writeMembers } from './stored-members.ts';
 
 const sessionMillisecondsMin = 6_000;
@@ -31,8 +33,8 @@ export interface GroupContext {
   /** Monotonic milliseconds. */
   now(): number;
   newId(clientId: string): string;
-  /** Stores the generation and its members; null: there are none. Resolves with the error for the members, or `none`. */
-  save(generation: number, members: string | null): Promise<ErrorCode>;
+  /** Resolves with the error for the members, or `none`. */
+  save(group: SavedGroup): Promise<ErrorCode>;
 }
 
 interface Member extends StoredMember {
@@ -65,7 +67,8 @@ const refusedSync = (error: ErrorCode): Synced => ({ error, protocolType: null, 
 export class Group {
   phase: GroupPhase = 'Empty';
   generation: number;
-  protocolType = '';
+  /** A group without members keeps that of its last ones. */
+  protocolType: string;
   protocol = '';
   #leader = '';
   readonly #context: GroupContext;
@@ -77,10 +80,11 @@ export class Group {
   /** While preparing: not earlier than this. */
   #notBefore = 0;
 
-  /** `members`: as another coordinator has stored them; null: none. */
-  constructor(context: GroupContext, generation: number, members: string | null) {
+  constructor(context: GroupContext, { generation, members, protocolType }: SavedGroup) {
     this.#context = context;
-    this.generation = generation;
+    // Earlier releases stored −1 for a group that never had members.
+    this.generation = Math.max(0, generation);
+    this.protocolType = protocolType;
     if (members === null) return;
     const stored = readMembers(members);
     this.phase = 'Stable';
@@ -99,6 +103,25 @@ export class Group {
   }
   members(): DescribedMember[] {
     return [...this.#members.values()];
+  }
+
+  /** The topics that the members subscribe to. Null: a subscription cannot be read, or all together are too large to read at once. */
+  subscribedTopics(): ReadonlySet<string> | null {
+    const topics = new Set<string>();
+    let bytes = 0;
+    for (const { protocols, assignment } of this.#members.values()) {
+      // The subscription of a member that was taken over is not stored, but each topic of the group is in some assignment.
+      const subscription = protocols[0]?.metadata;
+      bytes += (subscription ?? assignment).length;
+      if (bytes > this.#context.limits.bytesMax) return null;
+      const own =
+        subscription === undefined
+          ? readAssignment(assignment).map(([topic]) => topic)
+          : readSubscription(subscription);
+      if (own === null) return null;
+      for (const topic of own) topics.add(topic);
+    }
+    return topics;
   }
 
   // ---- join
@@ -168,21 +191,37 @@ export class Group {
     this.#awaitOthers(member, reply);
   }
 
-  /** A static member is back under a new id. If it wants the same as before, it goes on where it was. */
+  /** A static member is back under a new id. It continues with its assignment, as long as that fits. */
   #replace(member: Member, id: string, request: Join, reply: (answer: Joined) => void): void {
     member.joining?.(refusedJoin(ErrorCode.fencedInstanceId, member.member));
     member.syncing?.(refusedSync(ErrorCode.fencedInstanceId));
     const old = member.member;
-    const before = member.wishes;
     this.#members.delete(old);
     Object.assign(member, this.#wishesOf(request), { member: id, joining: null, syncing: null });
     this.#members.set(id, member);
     const wasLeader = this.#leader === old;
     if (wasLeader) this.#leader = id;
-    if (this.phase !== 'Stable' || member.wishes !== before) return this.#awaitOthers(member, reply);
+    if (this.phase !== 'Stable' || !this.#keepsAssignment(member)) return this.#awaitOthers(member, reply);
     // A leader that read its own name here would assign anew.
     const answer = { ...this.#joined(member), leader: wasLeader ? old : this.#leader, members: [] };
-    void this.save().then((error) => reply(error === ErrorCode.none ? answer : refusedJoin(error, id)));
+    void this.#save().then((error) => reply(error === ErrorCode.none ? answer : refusedJoin(error, id)));
+  }
+
+  /** True if the group keeps its protocol, and a consumer its topics. The rest of a member's metadata differs after each restart. */
+  #keepsAssignment({ protocols, metadata }: Member): boolean {
+    if (this.#chooseProtocol() !== this.protocol) return false;
+    return this.protocolType !== ofConsumers || isSameSubscription(metadata, this.#metadataIn(protocols));
+  }
+
+  #chooseProtocol(): string | null {
+    return chooseProtocol(
+      Array.from(this.#members.values(), ({ protocols }) => protocols),
+      this.protocol,
+    );
+  }
+
+  #metadataIn(protocols: readonly Protocol[]): Buffer {
+    return protocols.find(({ name }) => name === this.protocol)?.metadata ?? nothing;
   }
 
   #awaitOthers(member: Member, reply: (answer: Joined) => void): void {
@@ -219,12 +258,11 @@ export class Group {
     const present = [...this.#members.values()].filter(({ joining }) => joining !== null);
     if (present.length === 0) return this.#wait();
     this.generation++;
-    this.protocol = chooseProtocol([...this.#members.values()].map(({ protocols }) => protocols))!;
+    this.protocol = this.#chooseProtocol()!;
     if (!present.some(({ member }) => member === this.#leader)) this.#leader = present[0]!.member;
     this.phase = 'CompletingRebalance';
     this.#wait();
-    for (const member of this.#members.values())
-      member.metadata = member.protocols.find(({ name }) => name === this.protocol)?.metadata ?? nothing;
+    for (const member of this.#members.values()) member.metadata = this.#metadataIn(member.protocols);
     for (const member of present) {
       const reply = member.joining!;
       member.joining = null;
@@ -248,8 +286,8 @@ export class Group {
   #empty(): void {
     this.phase = 'Empty';
     this.generation++;
-    this.protocolType = this.protocol = this.#leader = '';
-    void this.save();
+    this.protocol = this.#leader = '';
+    void this.#save();
   }
 
   // ---- sync
@@ -269,7 +307,7 @@ export class Group {
     const assigned = new Map(request.assignments.map((one) => [one.member, one.assignment]));
     for (const each of this.#members.values()) each.assignment = assigned.get(each.member) ?? nothing;
     const { generation } = this;
-    void this.save().then((error) => {
+    void this.#save().then((error) => {
       const isSaved = error === ErrorCode.none;
       // Somebody may have joined meanwhile.
       if (this.generation !== generation || this.phase !== 'CompletingRebalance') return;
@@ -285,18 +323,18 @@ export class Group {
   #synced({ assignment }: Member): Synced {
     const { protocolType, protocol } = this;
     // Some consumers fail on an assignment without bytes.
-    const whole = assignment.length === 0 && protocolType === 'consumer' ? noPartitions : assignment;
+    const whole = assignment.length === 0 && protocolType === ofConsumers ? noPartitions : assignment;
     return { error: ErrorCode.none, protocolType, protocol, assignment: whole };
   }
 
   /** Stores the group as it is. */
-  save(): Promise<ErrorCode> {
-    const { protocolType, protocol } = this;
+  #save(): Promise<ErrorCode> {
+    const { generation, protocolType, protocol } = this;
     const members = [...this.#members.values()].map(
       ({ protocols: _, deadline: __, joining: ___, syncing: ____, ...stored }) => stored,
     );
     const text = members.length === 0 ? null : writeMembers({ protocolType, protocol, leader: this.#leader, members });
-    return this.#context.save(this.generation, text);
+    return this.#context.save({ generation, members: text, protocolType: text === null ? protocolType : '' });
   }
 
   // ---- members

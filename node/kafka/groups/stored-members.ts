@@ -48,8 +48,8 @@ export function readMembers(text: string): StoredMembers {
   return { ...group, members: rows };
 }
 
-/** The protocol that all members have, and that most of them prefer. Members without protocols take any. Null: there is none. */
-export function chooseProtocol(all: readonly (readonly Protocol[])[]): string | null {
+/** The protocol that all members have, and that most of them prefer. Members without protocols take any. `present` wins a tie. Null: there is none. */
+export function chooseProtocol(all: readonly (readonly Protocol[])[], present = ''): string | null {
   const known = all.filter((protocols) => protocols.length > 0);
   const names = known.map((protocols) => new Set(protocols.map(({ name }) => name)));
   const common = [...(names[0] ?? [])].filter((name) => names.every((one) => one.has(name)));
@@ -58,7 +58,7 @@ export function chooseProtocol(all: readonly (readonly Protocol[])[]): string | 
     const first = protocols.find(({ name }) => votes.has(name));
     if (first !== undefined) votes.set(first.name, votes.get(first.name)! + 1);
   }
-  let chosen: string | null = null;
+  let chosen = votes.has(present) ? present : null;
   for (const [name, count] of votes) if (chosen === null || count > votes.get(chosen)!) chosen = name;
   return chosen;
 }

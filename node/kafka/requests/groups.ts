@@ -1,9 +1,8 @@
 // Requests of consumer groups. Each is for the node that coordinates the group; others answer with 16, and the client looks for that node.
 
 import type { GroupOutcome } from '../../broker/topics/groups-api.ts';
-import { BrokerError } from '../../errors.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
-import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
+import { ErrorCode, noTransactions } from '../errors.ts';
 import type { Found } from '../groups/coordinator.ts';
 import { noPause, operationsUnknown } from '../messages/api.ts';
 import type { findCoordinator } from '../messages/connecting.ts';
@@ -14,27 +13,26 @@ import type {
   joinGroup,
   leaveGroup,
   listGroups,
-  offsetCommit,
-  offsetDelete,
-  offsetFetch,
   syncGroup,
 } from '../messages/groups.ts';
 import { brokersFor } from './brokers.ts';
-import { mapTopics } from './lists.ts';
 
-const noteLengthMax = 4096;
 const ofTransactions = 1;
-/** How long a client waits for the end of an election. */
-const electionMilliseconds = 10_000;
 const lookMilliseconds = 50;
+/** READ, DELETE and DESCRIBE, as bits by their numbers in ACLs: the right to read a group's name allows all three. */
+const groupOperations = (1 << 3) | (1 << 6) | (1 << 8);
 const firstWithNullProtocol = 7;
 const noRoom = 'consumer groups need 16 streams in the virtual host: delete some queues, or raise its limit max-queues';
 
 /** Finds a group for its client, or the error. `isFresh`: what was stored before may not be missing. */
-async function groupFor(client: KafkaClient, name: string, isFresh = false): Promise<Found | ErrorCode> {
+export async function groupFor(client: KafkaClient, name: string, isFresh = false): Promise<Found | ErrorCode> {
   if (client.topics.groupRefusal(name) !== null) return ErrorCode.groupAuthorizationFailed;
   return client.coordinator.find(client.vhost, name, isFresh);
 }
+
+/** Resolves when it is time to look for a coordinator again. */
+export const awaitNextLook = (client: KafkaClient): Promise<void> =>
+  new Promise((resolve) => void client.after(lookMilliseconds, resolve));
 
 export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (client, { key, kind, keys }, version) => {
   const find = async (name: string) => {
@@ -61,10 +59,10 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (clien
   if (missing !== undefined) {
     for (
       let waited = 0;
-      waited < electionMilliseconds && isMissing(await find(missing.key));
+      waited < client.options.coordinatorMilliseconds && isMissing(await find(missing.key));
       waited += lookMilliseconds
     )
-      await new Promise<void>((resolve) => void client.after(lookMilliseconds, resolve));
+      await awaitNextLook(client);
     coordinators = await client.turns.map(names, find);
   }
   const [first] = coordinators;
@@ -127,40 +125,7 @@ export const answerLeaveGroup: HandlerOf<typeof leaveGroup> = async (client, req
   return { pause: noPause, error: version < 3 ? left[0]!.error : ErrorCode.none, members: left };
 };
 
-export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = async (client, request) => {
-  const { group: name, generation, topics } = request;
-  // Other requests must not change the group between the check of the member and its commit.
-  const named = await mapTopics(client, topics, 'read', (_, topic) =>
-    topic instanceof BrokerError ? codeOf(topic) : topic,
-  );
-  const found = await groupFor(client, name);
-  const problem = typeof found === 'number' ? found : found.group.commitProblem(request, generation);
-  const offsets: [number, number, string][] = [];
-  const answers = topics.map((asked, at) => {
-    const topic = named[at]!;
-    const partitions = asked.partitions.map(({ partition, offset, note }) => {
-      const place = typeof topic === 'number' ? undefined : topic.partitions[partition];
-      let error: ErrorCode = problem;
-      if (typeof topic === 'number') error = topic;
-      else if (place === undefined || offset < 0) error = ErrorCode.unknownTopicOrPartition;
-      else if (!Number.isSafeInteger(offset)) error = ErrorCode.offsetOutOfRange;
-      else if ((note ?? '').length > noteLengthMax) error = ErrorCode.offsetMetadataTooLarge;
-      else if (problem === ErrorCode.none) offsets.push([place.uid, offset, note ?? '']);
-      return { partition, error };
-    });
-    return { name: asked.name, partitions };
-  });
-  if (typeof found === 'number' || offsets.length === 0) return { pause: noPause, topics: answers };
-  const error = errorOf[await client.coordinator.commit(found, name, offsets)];
-  const whole = (one: { readonly partition: number; readonly error: ErrorCode }) =>
-    one.error === ErrorCode.none ? { ...one, error } : one;
-  return {
-    pause: noPause,
-    topics: answers.map((topic) => ({ ...topic, partitions: topic.partitions.map(whole) })),
-  };
-};
-
-const errorOf: Readonly<Record<GroupOutcome, ErrorCode>> = {
+export const errorOf: Readonly<Record<GroupOutcome, ErrorCode>> = {
   stored: ErrorCode.none,
   outdated: ErrorCode.notCoordinator,
   'in-use': ErrorCode.nonEmptyGroup,
@@ -170,52 +135,11 @@ const errorOf: Readonly<Record<GroupOutcome, ErrorCode>> = {
   unknown: ErrorCode.coordinatorNotAvailable,
 };
 
-type AskedTopics = readonly { readonly name: string; readonly partitions: readonly number[] }[] | null;
-
-export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, request, version) => {
-  const fetchOf = async (name: string, topics: AskedTopics) => {
-    const found = await groupFor(client, name, true);
-    const error = typeof found === 'number' ? found : ErrorCode.none;
-    const stored = typeof found === 'number' ? undefined : found.stored;
-    const committed = (uid: number | undefined, partition: number) => {
-      const { offset = -1, note = '' } = (uid === undefined ? undefined : stored?.offsets.get(uid)) ?? {};
-      return { partition, offset, epoch: -1, note, error };
-    };
-    if (topics !== null)
-      return {
-        group: name,
-        error,
-        topics: await mapTopics(client, topics, 'see', (asked, topic) => {
-          const places = topic instanceof BrokerError ? [] : topic.partitions;
-          return {
-            name: asked.name,
-            partitions: asked.partitions.map((number) => committed(places[number]?.uid, number)),
-          };
-        }),
-      };
-    const all = new Map<string, ReturnType<typeof committed>[]>();
-    for (const uid of stored?.offsets.keys() ?? []) {
-      const place = client.topics.placeOf(uid);
-      if (place === null) continue;
-      const partitions = all.get(place.topic) ?? [];
-      all.set(place.topic, [...partitions, committed(uid, place.partition)]);
-    }
-    return { group: name, error, topics: Array.from(all, ([topic, partitions]) => ({ name: topic, partitions })) };
-  };
-  const groups = version < 8 ? [{ group: request.group, topics: request.topics }] : request.groups;
-  const answers = await client.turns.map(groups, ({ group, topics }) => fetchOf(group, topics));
-  return {
-    pause: noPause,
-    topics: answers[0]?.topics ?? [],
-    error: answers[0]?.error ?? ErrorCode.none,
-    groups: answers,
-  };
-};
-
-export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (client, { groups }) => {
+export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (client, { groups, asksOperations }) => {
   const described = client.turns.map(groups, async (name) => {
     const found = await groupFor(client, name);
-    const head = { group: name, operations: operationsUnknown };
+    const operations = asksOperations && typeof found !== 'number' ? groupOperations : operationsUnknown;
+    const head = { group: name, operations };
     if (typeof found === 'number')
       return { ...head, error: found, phase: '', protocolType: '', protocol: '', members: [] };
     const { phase, protocolType, protocol } = found.group;
@@ -228,13 +152,13 @@ export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (cli
 
 export const answerListGroups: HandlerOf<typeof listGroups> = async (client, { phases }) => {
   const groups: { group: string; protocolType: string; phase: string }[] = [];
-  const wanted = new Set(phases);
+  const wanted = new Set(phases.map((phase) => phase.trim().toLowerCase()));
   for (const name of client.coordinator.names(client.vhost)) {
     if (!client.topics.seesGroup(name)) continue;
     const found = await groupFor(client, name);
     if (typeof found === 'number') continue;
     const { phase, protocolType } = found.group;
-    if (phases.length === 0 || wanted.has(phase)) groups.push({ group: name, protocolType, phase });
+    if (phases.length === 0 || wanted.has(phase.toLowerCase())) groups.push({ group: name, protocolType, phase });
   }
   return { pause: noPause, error: ErrorCode.none, groups };
 };
@@ -250,29 +174,4 @@ export const answerDeleteGroups: HandlerOf<typeof deleteGroups> = async (client,
     return { group: name, error };
   });
   return { pause: noPause, groups: await removed };
-};
-
-export const answerOffsetDelete: HandlerOf<typeof offsetDelete> = async (client, { group: name, topics }) => {
-  const places = await mapTopics(client, topics, 'read', (asked, topic) => {
-    return asked.partitions.map((partition) => {
-      const place = topic instanceof BrokerError ? undefined : topic.partitions[partition];
-      return { partition, uid: place?.uid };
-    });
-  });
-  const found = await groupFor(client, name, true);
-  const streams = [...new Set(places.flat().flatMap(({ uid }) => (uid === undefined ? [] : [uid])))];
-  let error: ErrorCode = typeof found === 'number' ? found : ErrorCode.none;
-  if (typeof found !== 'number')
-    error =
-      found.group.phase === 'Empty'
-        ? errorOf[await client.coordinator.drop(found, name, streams)]
-        : ErrorCode.groupSubscribedToTopic;
-  const answers = topics.map((asked, at) => ({
-    name: asked.name,
-    partitions: places[at]!.map(({ partition, uid }) => ({
-      partition,
-      error: uid === undefined ? ErrorCode.unknownTopicOrPartition : error,
-    })),
-  }));
-  return { error, pause: noPause, topics: answers };
 };

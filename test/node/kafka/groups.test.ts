@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RequestClient } from '../../../node/broker/client.ts';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
-import type { Join, Joined, Synced } from '../../../node/kafka/groups/api.ts';
+import type { Join, Joined, SavedGroup, Synced } from '../../../node/kafka/groups/api.ts';
 import { Group } from '../../../node/kafka/groups/group.ts';
 import { findCoordinator } from '../../../node/kafka/messages/connecting.ts';
 import {
@@ -16,6 +16,7 @@ import {
   syncGroup,
 } from '../../../node/kafka/messages/groups.ts';
 import { createTopics } from '../../../node/kafka/messages/topics.ts';
+import { assignmentOf, subscriptionOf } from '../../support/consumer-formats.ts';
 import { type KafkaSpeaker, KafkaWorld } from '../../support/kafka-world.ts';
 
 const {
@@ -35,7 +36,7 @@ const {
 class Table {
   now = 1_000;
   group: Group;
-  stored: { readonly generation: number; readonly members: string | null } = { generation: -1, members: null };
+  stored: SavedGroup = { generation: 0, members: null, protocolType: '' };
   isCoordinator = true;
   readonly #delay: number;
   #ids = 0;
@@ -45,13 +46,13 @@ class Table {
     this.group = this.#open();
   }
   #open(): Group {
-    const save = async (generation: number, members: string | null) => {
-      if (this.isCoordinator) this.stored = { generation, members };
+    const save = async (saved: SavedGroup) => {
+      if (this.isCoordinator) this.stored = saved;
       return this.isCoordinator ? none : notCoordinator;
     };
     const limits = { membersMax: 4, bytesMax: 1024 * 1024, delayMilliseconds: this.#delay };
     const context = { limits, save, now: () => this.now, newId: (client: string) => `${client}-${++this.#ids}` };
-    return new Group(context, this.stored.generation, this.stored.members);
+    return new Group(context, this.stored);
   }
 
   /** Another node continues. */
@@ -98,15 +99,15 @@ class Table {
   beat = (member: string, generation: number) => this.group.heartbeat({ member, instance: null }, generation);
 }
 
-/** A group of `c-1`, which leads, and `c-2`, in generation 1. */
+/** A group of `c-1`, which leads, and `c-2`, in generation 2. */
 async function pair(): Promise<Table> {
   const table = new Table();
   table.join('');
   const second = table.join('');
   const first = table.join('c-1');
-  expect([first.answer?.generation, second.answer?.generation]).toEqual([1, 1]);
-  const synced = table.sync('c-2', 1);
-  await table.sync('c-1', 1, { 'c-1': 'a', 'c-2': 'b' });
+  expect([first.answer?.generation, second.answer?.generation]).toEqual([2, 2]);
+  const synced = table.sync('c-2', 2);
+  await table.sync('c-1', 2, { 'c-1': 'a', 'c-2': 'b' });
   expect(`${(await synced).assignment}`).toBe('b');
   return table;
 }
@@ -118,33 +119,33 @@ describe('a group', () => {
     table.pass(900);
     expect([a.answer, b.answer]).toEqual([null, null]);
     table.pass(200);
-    expect(a.answer).toMatchObject({ error: none, generation: 0, protocol: 'range', leader: 'c-1', member: 'c-1' });
+    expect(a.answer).toMatchObject({ error: none, generation: 1, protocol: 'range', leader: 'c-1', member: 'c-1' });
     expect(a.answer!.members.map(({ member }) => member)).toEqual(['c-1', 'c-2']);
     expect(b.answer).toMatchObject({ leader: 'c-1', member: 'c-2', members: [] });
-    const waiting = table.sync('c-2', 0);
-    expect((await table.sync('c-1', 0, { 'c-1': 'all' })).assignment.toString()).toBe('all');
+    const waiting = table.sync('c-2', 1);
+    expect((await table.sync('c-1', 1, { 'c-1': 'all' })).assignment.toString()).toBe('all');
     // A consumer without partitions gets an assignment all the same.
     expect((await waiting).assignment.length).toBe(10);
-    expect([table.group.phase, table.beat('c-1', 0), table.beat('c-2', 0)]).toEqual(['Stable', none, none]);
+    expect([table.group.phase, table.beat('c-1', 1), table.beat('c-2', 1)]).toEqual(['Stable', none, none]);
   });
 
   it('divides anew when a member comes, leaves or is silent, and tells the others by their heartbeats', async () => {
     const table = await pair();
     const third = table.join('');
-    expect([table.beat('c-1', 1), table.group.phase]).toEqual([rebalanceInProgress, 'PreparingRebalance']);
-    expect((await table.sync('c-1', 1)).error).toBe(rebalanceInProgress);
+    expect([table.beat('c-1', 2), table.group.phase]).toEqual([rebalanceInProgress, 'PreparingRebalance']);
+    expect((await table.sync('c-1', 2)).error).toBe(rebalanceInProgress);
     table.join('c-1');
     table.join('c-2');
-    expect(third.answer).toMatchObject({ generation: 2, leader: 'c-1' });
+    expect(third.answer).toMatchObject({ generation: 3, leader: 'c-1' });
     expect(table.group.leave({ member: 'c-3', instance: null })).toBe(none);
-    expect(table.beat('c-2', 2)).toBe(rebalanceInProgress);
+    expect(table.beat('c-2', 3)).toBe(rebalanceInProgress);
     table.join('c-1');
     // The second member sends heartbeats, but does not join in time.
     for (let second = 0; second < 6; second++) {
-      table.beat('c-2', 2);
+      table.beat('c-2', 3);
       table.pass(1_000);
     }
-    expect([table.beat('c-2', 3), table.group.generation]).toEqual([unknownMemberId, 3]);
+    expect([table.beat('c-2', 4), table.group.generation]).toEqual([unknownMemberId, 4]);
     table.pass(11_000);
     expect([table.group.phase, table.stored.members]).toEqual(['Empty', null]);
   });
@@ -153,12 +154,12 @@ describe('a group', () => {
     const table = await pair();
     const problem = (member: string, generation: number) =>
       table.group.commitProblem({ member, instance: null }, generation);
-    expect([problem('c-1', 1), problem('c-1', 0), problem('x', 1)]).toEqual([none, illegalGeneration, unknownMemberId]);
+    expect([problem('c-1', 2), problem('c-1', 1), problem('x', 2)]).toEqual([none, illegalGeneration, unknownMemberId]);
     expect(problem('', -1)).toBe(unknownMemberId);
     table.join('c-1');
-    expect(problem('c-2', 1)).toBe(none);
+    expect(problem('c-2', 2)).toBe(none);
     table.join('c-2');
-    expect(problem('c-2', 2)).toBe(rebalanceInProgress);
+    expect(problem('c-2', 3)).toBe(rebalanceInProgress);
     expect(new Table().group.commitProblem({ member: '', instance: null }, -1)).toBe(none);
   });
 
@@ -181,7 +182,7 @@ describe('a group', () => {
     const table = new Table();
     table.join('');
     table.pass(6_000);
-    expect([table.group.phase, table.beat('c-1', 0)]).toEqual(['PreparingRebalance', rebalanceInProgress]);
+    expect([table.group.phase, table.beat('c-1', 1)]).toEqual(['PreparingRebalance', rebalanceInProgress]);
   });
 });
 
@@ -190,19 +191,39 @@ const protocols = (...names: readonly string[]) => names.map((name) => ({ name, 
 describe('a static member', () => {
   it('is back without a new division, and its earlier process is fenced', async () => {
     const table = new Table();
-    expect(table.join('', { instance: 'i' }).answer).toMatchObject({ member: 'i-1', generation: 0 });
-    const named = { member: 'i-1', instance: 'i', generation: 0, protocolType: null, protocol: null };
+    expect(table.join('', { instance: 'i' }).answer).toMatchObject({ member: 'i-1', generation: 1 });
+    const named = { member: 'i-1', instance: 'i', generation: 1, protocolType: null, protocol: null };
     await new Promise((resolve) =>
       table.group.sync({ ...named, assignments: [{ member: 'i-1', assignment: Buffer.from('p') }] }, resolve),
     );
     const again = table.join('', { instance: 'i' });
     await Promise.resolve();
     // As a leader it would divide anew, so it must not find its own name.
-    await expect.poll(() => again.answer).toMatchObject({ member: 'i-2', generation: 0, leader: 'i-1', members: [] });
-    expect(table.group.heartbeat({ member: 'i-1', instance: 'i' }, 0)).toBe(fencedInstanceId);
-    expect(table.group.heartbeat({ member: 'i-2', instance: 'i' }, 0)).toBe(none);
+    await expect.poll(() => again.answer).toMatchObject({ member: 'i-2', generation: 1, leader: 'i-1', members: [] });
+    expect(table.group.heartbeat({ member: 'i-1', instance: 'i' }, 1)).toBe(fencedInstanceId);
+    expect(table.group.heartbeat({ member: 'i-2', instance: 'i' }, 1)).toBe(none);
     expect(table.join('i-1', { instance: 'i' }).answer?.error).toBe(fencedInstanceId);
     expect(table.group.members()[0]!.assignment.toString()).toBe('p');
+  });
+
+  const offer = (topics: readonly string[], data: string, names = ['range', 'sticky']) =>
+    names.map((name) => ({ name, metadata: subscriptionOf(topics, data) }));
+
+  it.each([
+    ['with other data and its topics in another order', offer(['u', 't'], 'new'), false, none],
+    ['with other data at another coordinator', offer(['t', 'u'], 'new'), true, none],
+    ['with other topics', offer(['t', 'v'], 'old'), false, rebalanceInProgress],
+    ['with fewer topics', offer(['t'], 'old'), true, rebalanceInProgress],
+    ['and changes the vote on the protocol', offer(['t', 'u'], 'old', ['sticky', 'range']), false, rebalanceInProgress],
+  ])('that restarts %s rebalances the group only if the assignment no longer fits', async (_, again, moves, error) => {
+    const table = new Table(100);
+    table.join('', { instance: 'a', protocols: offer(['t', 'u'], 'old') });
+    table.join('', { instance: 'b', protocols: offer(['t'], '', ['sticky', 'range']) });
+    table.pass(100);
+    await table.sync('a-1', 1);
+    if (moves) table.move();
+    table.join('', { instance: 'a', protocols: again });
+    expect(table.beat('b-2', 1)).toBe(error);
   });
 });
 
@@ -211,18 +232,43 @@ describe('another coordinator', () => {
     const table = await pair();
     table.now += 60_000;
     table.move();
-    expect([table.beat('c-1', 1), table.beat('c-2', 1)]).toEqual([none, none]);
-    expect((await table.sync('c-2', 1)).assignment.toString()).toBe('b');
+    expect([table.beat('c-1', 2), table.beat('c-2', 2)]).toEqual([none, none]);
+    expect((await table.sync('c-2', 2)).assignment.toString()).toBe('b');
     table.pass(9_000);
     expect(table.group.phase).toBe('Stable');
     expect(table.join('c-2').answer?.error ?? none).toBe(none);
+  });
+
+  it('knows the topics of the members by their assignments, until they join again', async () => {
+    const table = new Table();
+    const join = (member: string, metadata: Buffer) => table.join(member, { protocols: [{ name: 'range', metadata }] });
+    join('', subscriptionOf(['t', 'missing']));
+    await table.sync('c-1', 1, { 'c-1': `${assignmentOf('t', 0)}` });
+    expect(table.group.subscribedTopics()).toEqual(new Set(['t', 'missing']));
+    table.move();
+    expect(table.group.subscribedTopics()).toEqual(new Set(['t']));
+    join('c-1', subscriptionOf(['u']));
+    expect(table.group.subscribedTopics()).toEqual(new Set(['u']));
+    for (const unreadable of [Buffer.from('x'), subscriptionOf(['u'], 'x'.repeat(1024 * 1024))]) {
+      join('c-1', unreadable);
+      expect(table.group.subscribedTopics()).toBeNull();
+    }
+  });
+
+  it('knows the protocol type of a group whose members have left', () => {
+    const table = new Table();
+    table.join('');
+    table.group.leave({ member: 'c-1', instance: null });
+    table.move();
+    expect(table.group).toMatchObject({ phase: 'Empty', protocolType: 'consumer', protocol: '' });
+    expect(table.join('', { protocolType: 'connect' }).answer).toMatchObject({ error: none, protocolType: 'connect' });
   });
 
   it('is where members are sent, if this one finds out late', async () => {
     const table = new Table();
     table.join('');
     table.isCoordinator = false;
-    expect((await table.sync('c-1', 0, { 'c-1': 'x' })).error).toBe(notCoordinator);
+    expect((await table.sync('c-1', 1, { 'c-1': 'x' })).error).toBe(notCoordinator);
   });
 });
 

@@ -17,7 +17,9 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
   const sent: (() => void)[] = [];
   const store: GroupStore = {
     node: 1,
+    keepsDetails: true,
     serve() {},
+    askOffsets: async () => null,
     slotOf: (_vhost, _name, done) => done(slot),
     slots: () => [slot],
     coordinatorOf: () => 1,
@@ -53,7 +55,7 @@ it('deleted offsets are not brought back by a commit that an earlier coordinator
   const [first, second] = [coordinatorOf(groups, 4), coordinatorOf(groups, 5)];
   void first.coordinator.commit(await first.find(), 'g', [[stream, 5, '']]);
   first.deliver();
-  expect(groups.get('g')!.offsets.get(stream)).toEqual({ offset: 5, note: '' });
+  expect(groups.get('g')!.offsets.get(stream)).toEqual({ offset: 5, note: '', epoch: -1 });
   const late = first.coordinator.commit(await first.find(), 'g', [[stream, 6, '']]);
   const dropped = second.coordinator.drop(await second.find(), 'g', [stream]);
   second.deliver();
@@ -74,7 +76,7 @@ it('offsets are not deleted by what an earlier coordinator has sent', async () =
   second.deliver();
   first.deliver();
   expect(await Promise.all(late)).toEqual(['outdated', 'outdated']);
-  expect(groups.get('g')!.offsets.get(stream)).toEqual({ offset: 9, note: '' });
+  expect(groups.get('g')!.offsets.get(stream)).toEqual({ offset: 9, note: '', epoch: -1 });
 });
 
 it('a coordinator whose replica moves away while it catches up sends the client on, and tells no empty offsets', async () => {
@@ -84,4 +86,19 @@ it('a coordinator whose replica moves away while it catches up sends the client 
     done(true);
   };
   expect(await coordinator.find('/', 'g', true)).toBe(ErrorCode.notCoordinator);
+});
+
+it('a coordinator that deletes offsets during a rebalance stores no member without an assignment', async () => {
+  const groups = new ConsumerGroups();
+  const [first, second] = [coordinatorOf(groups, 4), coordinatorOf(groups, 5)];
+  void first.coordinator.commit(await first.find(), 'g', [[stream, 5, '']]);
+  first.deliver();
+  const found = await second.find();
+  const times = { sessionMilliseconds: 10_000, rebalanceMilliseconds: 10_000 };
+  const wishes = { protocolType: 'consumer', protocols: [{ name: 'range', metadata: Buffer.alloc(6) }] };
+  const names = { member: '', instance: null, clientId: 'c', host: '/h' };
+  found.group.join({ ...names, ...times, ...wishes, learnsId: false }, () => {});
+  const dropped = second.coordinator.drop(found, 'g', [stream]);
+  second.deliver();
+  expect([found.group.phase, await dropped, groups.get('g')!.members]).toEqual(['CompletingRebalance', 'stored', null]);
 });

@@ -1,0 +1,24 @@
+// What Kafka's consumers tell each other through their group, in version 0.
+
+import { array, bytes, int16, int32, struct, type Type, text } from '../../node/kafka/wire/types.ts';
+import { MessageWriter } from '../../node/kafka/wire/writer.ts';
+
+const subscription = struct({ version: int16, topics: array(text), data: bytes });
+const assignment = struct({
+  version: int16,
+  topics: array(struct({ name: text, partitions: array(int32) })),
+  data: bytes,
+});
+
+export const subscriptionOf = (topics: readonly string[], data = ''): Buffer =>
+  encode(subscription, { version: 0, topics, data: Buffer.from(data) });
+
+export const assignmentOf = (name: string, ...partitions: readonly number[]): Buffer =>
+  encode(assignment, { version: 0, topics: [{ name, partitions }], data: Buffer.alloc(0) });
+
+function encode<T>(type: Type<T>, value: T): Buffer {
+  const writer = new MessageWriter(0, false);
+  type.write(writer, value);
+  // A message begins with its length.
+  return Buffer.concat(writer.finish()).subarray(4);
+}
