@@ -3,6 +3,8 @@
 //   each partition in its turn: read ──► enough bytes in all, or an error ──► answer
 //                                └─► too few: wait for new records of any partition, read that one again, until the client's time is over
 //
+// An answer keeps to the client's limits, for each partition and in all. Only its first batch may be larger, or the consumer would stand still.
+//
 // State owned: that of one request.
 
 import {
@@ -14,13 +16,12 @@ import {
   type TopicRecord,
 } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
-import { type KafkaRecord, writeBatch, writePlace } from '../../records/batch.ts';
-import { recordOf } from '../../records/mapping.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import type { fetchRecords } from '../messages/records.ts';
 import type { ValueOf } from '../wire/types.ts';
+import { packRecords } from './fetched-records.ts';
 import { mapTopics } from './lists.ts';
 
 type Request = ValueOf<(typeof fetchRecords)['request']>;
@@ -32,9 +33,12 @@ type PartitionRequest = Request['topics'][number]['partitions'][number];
 const waitMillisecondsMax = 60_000;
 /** The client's offsets are the same after records of aborted transactions were left out: there are none. */
 const committed = 1;
+/** Epochs of requests that name all their partitions: they want no session or a new one, whatever the id. This node has no sessions. */
+const fullEpochs = [-1, 0];
 
 export const answerFetch: HandlerOf<typeof fetchRecords> = async (client, request) => {
-  const error = request.session === 0 ? ErrorCode.none : ErrorCode.fetchSessionNotFound;
+  const isFull = request.session === 0 || fullEpochs.includes(request.sessionEpoch);
+  const error = isFull ? ErrorCode.none : ErrorCode.fetchSessionNotFound;
   if (error !== ErrorCode.none) return { pause: noPause, error, session: 0, topics: [] };
   const fetching = new Fetching(client, request);
   return { pause: noPause, error, session: 0, topics: await fetching.run() };
@@ -44,6 +48,7 @@ interface Wanted {
   readonly request: PartitionRequest;
   readonly place: TopicPartition;
   answer: PartitionAnswer;
+  /** What the partition takes of the request's limit. Records that were read and did not fit count too, so that the limit also bounds the reading. */
   bytes: number;
   /** Records in the answer. */
   count: number;
@@ -62,7 +67,7 @@ class Fetching {
   constructor(client: KafkaClient, request: Request) {
     this.#client = client;
     this.#request = request;
-    this.#bytesMax = Math.min(request.bytesMax, client.options.fetchBytesMax);
+    this.#bytesMax = Math.max(1, Math.min(request.bytesMax, client.options.fetchBytesMax));
   }
 
   async run(): Promise<Answer['topics']> {
@@ -72,7 +77,7 @@ class Fetching {
     });
     try {
       const topics = await this.#findPartitions();
-      for (const wanted of this.#wanted) if (!this.#isOver && this.#bytes < this.#bytesMax) await this.#read(wanted);
+      for (const wanted of this.#wanted) if (!this.#isOver) await this.#read(wanted);
       if (!this.#isEnough) await this.#wait();
       return topics.map(({ name, topic, partitions }) => ({ name, partitions: this.#answersOf(topic, partitions) }));
     } finally {
@@ -127,9 +132,9 @@ class Fetching {
 
   async #read(wanted: Wanted): Promise<void> {
     const { request, place } = wanted;
-    const bytesMax = Math.min(request.bytesMax, this.#bytesMax - this.#bytes + wanted.bytes);
     const found = await new Promise<ReadAnswer>((resolve) => {
-      const giveUp = this.#client.topics.read(place, request.offset, Math.max(1, bytesMax), resolve);
+      if (wanted.count === 0 && this.#bytes >= this.#bytesMax) return resolve([]);
+      const giveUp = this.#client.topics.read(place, request.offset, Math.max(1, this.#bytesLeftFor(wanted)), resolve);
       this.#giveUp = () => {
         giveUp();
         resolve([]);
@@ -140,12 +145,18 @@ class Fetching {
     const problem = this.#problemOf(wanted, found, state);
     this.#hasError ||= problem !== ErrorCode.none;
     const sent = problem === ErrorCode.none ? (found as readonly TopicRecord[]) : [];
-    const records = piecesOf(sent);
-    const bytes = records.reduce((sum, { length }) => sum + length, 0);
-    this.#bytes += bytes - wanted.bytes;
-    wanted.bytes = bytes;
-    wanted.count = sent.reduce((sum, { count }) => sum + count, 0);
-    wanted.answer = { ...this.#empty(request.partition, problem, state ?? unknown), records };
+    const bytesMax = this.#bytesLeftFor(wanted);
+    // A partition that is read again keeps the first batch that it has.
+    const { pieces, bytes, count, nextBytes } = packRecords(sent, bytesMax, this.#bytes === 0 || wanted.count > 0);
+    const taken = count === 0 ? nextBytes : Math.max(bytes, Math.min(bytes + nextBytes, bytesMax));
+    this.#bytes += taken - wanted.bytes;
+    wanted.bytes = taken;
+    wanted.count = count;
+    wanted.answer = { ...this.#empty(request.partition, problem, state ?? unknown), records: pieces };
+  }
+
+  #bytesLeftFor({ request, bytes }: Wanted): number {
+    return Math.min(request.bytesMax, this.#bytesMax - this.#bytes + bytes);
   }
 
   /** Null: the partition is gone, or this node cannot tell where it ends. */
@@ -211,41 +222,3 @@ class Fetching {
 }
 
 const unknown = { first: -1, next: -1 };
-
-/** The records as one batch after the other: those of Kafka's producers as they came, but for their place. */
-export function piecesOf(records: readonly TopicRecord[]): Buffer[] {
-  const pieces: Buffer[] = [];
-  for (let at = 0; at < records.length; ) {
-    const { offset, isBatch, message } = records[at]!;
-    if (isBatch) {
-      const { payload, propertiesStart, bodyStart, bodyEnd, before } = message;
-      const place = Buffer.from(payload.subarray(propertiesStart, propertiesStart + placeBytes));
-      writePlace(place, 0, offset);
-      pieces.push(place);
-      if (before.length === 0) pieces.push(payload.subarray(propertiesStart + placeBytes, bodyEnd));
-      else
-        pieces.push(
-          payload.subarray(propertiesStart + placeBytes, bodyStart),
-          ...before,
-          payload.subarray(bodyStart, bodyEnd),
-        );
-      at++;
-      continue;
-    }
-    const singles: KafkaRecord[] = [];
-    // Compaction leaves gaps.
-    const places: number[] = [];
-    for (; at < records.length && !records[at]!.isBatch; at++) {
-      const single = records[at]!;
-      if (single.offset - offset > placeMax) break;
-      singles.push(recordOf(single.message, single.time));
-      places.push(single.offset - offset);
-    }
-    pieces.push(writeBatch(singles, offset, places));
-  }
-  return pieces;
-}
-/** First offset, length and epoch. */
-const placeBytes = 16;
-/** The highest offset of a record, counted from that of its batch. */
-const placeMax = 2 ** 31 - 1;

@@ -1,18 +1,120 @@
-// How records look to consumers.
+// How records look to consumers, and how many of them an answer has.
 
-import { expect, it } from 'vitest';
-import { piecesOf } from '../../../node/kafka/requests/fetching.ts';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { ErrorCode } from '../../../node/kafka/errors.ts';
+import { fetchRecords, produce } from '../../../node/kafka/messages/records.ts';
+import { createTopics } from '../../../node/kafka/messages/topics.ts';
+import { packRecords } from '../../../node/kafka/requests/fetched-records.ts';
+import { type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
 import { messageOf } from '../../../node/records/mapping.ts';
 import { readBatch } from '../../support/batches.ts';
+import { KafkaWorld } from '../../support/kafka-world.ts';
 
-it('messages of other clients keep their offsets when compaction has removed some between them', () => {
-  const recordAt = (offset: number) => {
-    const message = messageOf({ time: 5, key: Buffer.from('k'), value: Buffer.from(`${offset}`), headers: [] }, 's');
+describe('messages of other clients', () => {
+  const recordAt = (offset: number, headers: KafkaRecord['headers'] = []) => {
+    const message = messageOf({ time: 5, key: Buffer.from('k'), value: Buffer.from(`${offset}`), headers }, 's');
     return { offset, count: 1, time: 5, isBatch: false, message };
   };
-  const found = piecesOf([3, 4, 9, 2 ** 32].map(recordAt)).flatMap((batch) => {
-    const records = readBatch(batch)!;
-    return records.map(({ place, value }) => [Number(batch.readBigInt64BE(0)) + place, `${value}`]);
+
+  it('keep their offsets when compaction has removed some between them', () => {
+    const offsets = [3, 4, 9, 2 ** 32];
+    const { pieces } = packRecords(
+      offsets.map((offset) => recordAt(offset)),
+      10_000,
+      false,
+    );
+    const found = pieces.flatMap((batch) => {
+      const records = readBatch(batch)!;
+      return records.map(({ place, value }) => [Number(batch.readBigInt64BE(0)) + place, `${value}`]);
+    });
+    expect(found).toEqual(offsets.map((offset) => [offset, `${offset}`]));
   });
-  expect(found).toEqual([3, 4, 9, 2 ** 32].map((offset) => [offset, `${offset}`]));
+
+  it('keep to each limit with their headers, but for a first one that is needed', () => {
+    const records = [0, 1, 2, 2 ** 32].map((offset) => recordAt(offset, [['ä'.repeat(60), Buffer.alloc(200)]]));
+    const counts = new Set<number>();
+    for (let bytesMax = 0; bytesMax < 2_000; bytesMax++) {
+      const { pieces, count } = packRecords(records, bytesMax, false);
+      expect(Buffer.concat(pieces).length).toBeLessThanOrEqual(bytesMax);
+      expect(pieces.flatMap((batch) => readBatch(batch)!)).toHaveLength(count);
+      expect(packRecords(records, bytesMax, true).count).toBe(Math.max(1, count));
+      counts.add(count);
+    }
+    expect([...counts]).toEqual([0, 1, 2, 3, 4]);
+  });
+});
+
+describe('an answer', () => {
+  let world: KafkaWorld;
+  const batch = writeBatch([{ time: 5, key: null, value: Buffer.alloc(930), headers: [] }], 0);
+  const send = (partition: number) => {
+    const topics = [{ name: 't', partitions: [{ partition, records: batch }] }];
+    return world.connect().ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
+  };
+  beforeAll(async () => {
+    world = await KafkaWorld.start(1, 1);
+    const topics = [{ name: 't', partitions: 4, replicas: -1, assignments: [], settings: [] }];
+    const create = () => world.connect().ask(createTopics, 7, { topics, timeout: 0, isTrial: false });
+    await vi.waitUntil(async () => (await create())!.topics[0]!.error === ErrorCode.none, 20_000);
+    for (const partition of [1, 1, 2, 2, 3, 3]) await send(partition);
+  }, 60_000);
+  afterAll(() => world.close());
+
+  /** `each`: the limit of each partition. */
+  async function ask(bytesMax: number, each: number, given: object = {}, offsets = [0, 0, 0, 0]) {
+    const place = { epoch: -1, lastEpoch: -1, first: -1, bytesMax: each };
+    const topics = [{ name: 't', partitions: offsets.map((offset, partition) => ({ partition, offset, ...place })) }];
+    const terms = { replica: -1, waitMilliseconds: 60_000, bytesMin: 1, bytesMax, isolation: 0, rack: '' };
+    const request = { ...terms, session: 0, sessionEpoch: -1, forgotten: [], topics, ...given };
+    const { error, topics: answers } = (await world.connect().ask(fetchRecords, 12, request))!;
+    const partitions = answers[0]?.partitions ?? [];
+    return {
+      error,
+      bytes: partitions.map(({ records }) => records[0]!.length),
+      ends: partitions.map(({ next }) => next),
+    };
+  }
+
+  // Kafka 4.4 answers with the same whole batches.
+  it.each([
+    [0, 0, [0, 1000, 0, 0]],
+    [-1, 5000, [0, 1000, 0, 0]],
+    [10, 5000, [0, 1000, 0, 0]],
+    [1500, 5000, [0, 1000, 0, 0]],
+    [2500, 1500, [0, 1000, 1000, 0]],
+    [3500, 5000, [0, 2000, 1000, 0]],
+    [9000, 10, [0, 1000, 0, 0]],
+    [9000, 1500, [0, 1000, 1000, 1000]],
+    [6000, 2000, [0, 2000, 2000, 2000]],
+  ])('of at most %i bytes, and %i for each partition, has %j', async (bytesMax, each, bytes) => {
+    expect(await ask(bytesMax, each)).toEqual({ error: 0, bytes, ends: [0, 2, 2, 2] });
+  });
+
+  it('does not wait for bytes that would not fit', async () => {
+    const began = Date.now();
+    expect((await ask(1500, 5000, { bytesMin: 1500 })).bytes).toEqual([0, 1000, 0, 0]);
+    expect(Date.now() - began).toBeLessThan(30_000);
+  });
+
+  it('reads no further partition once the batches that did not fit exceed its limit', async () => {
+    const reads = vi.spyOn(world.cluster.node(1).cluster, 'readStream');
+    expect((await ask(1500, 10)).bytes).toEqual([0, 1000, 0, 0]);
+    expect(reads).toHaveBeenCalledTimes(3);
+  });
+
+  it.each([
+    [-1, -1, ErrorCode.none],
+    [5, 0, ErrorCode.none],
+    [5, 1, ErrorCode.fetchSessionNotFound],
+  ])('to session %i in epoch %i has error %i', async (session, sessionEpoch, error) => {
+    expect((await ask(9000, 9000, { session, sessionEpoch })).error).toBe(error);
+  });
+
+  it('keeps to its limit with records that come while it waits', async () => {
+    const waits = vi.spyOn(world.cluster.node(1).cluster, 'awaitStream');
+    const answer = ask(2500, 5000, { bytesMin: 2500 }, [0, 2, 2, 2]);
+    await vi.waitFor(() => expect(waits).toHaveBeenCalled(), 10_000);
+    for (const partition of [3, 2, 1]) await send(partition);
+    expect((await answer).bytes).toEqual([0, 0, 1000, 1000]);
+  });
 });
