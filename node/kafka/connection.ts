@@ -425,6 +425,17 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     );
   }
 
+  /** Clients open connections ahead of use. An idle one stays as long as it would get in without a login, and may still log in as another user. */
+  handshakeTimedOut(): boolean {
+    if (this.life !== 'opening' || this.#exchange !== null) return false;
+    this.#wait((done) =>
+      logInGuest(this.#broker, this.#host.remoteAddress, ({ ok }) =>
+        done(() => (ok ? this.#host.restartHandshake() : this.#end('no login within kafka.handshake.milliseconds'))),
+      ),
+    );
+    return true;
+  }
+
   /** Begins nothing else until a login is checked. `begin` returns a function that gives up. */
   #wait(begin: (done: (then: () => void) => void) => () => void): void {
     this.#isLoggingIn = true;

@@ -77,7 +77,7 @@ export class ClientSocket implements SocketHost {
   readonly #connection: ProtocolConnection;
   /** Until running: the handshake timeout. From closing on: the timeout for the client's answer, or for its close of the socket. */
   #deadline: Timer | null = null;
-  #handshakeMilliseconds: number;
+  #handshakeMilliseconds = 0;
   #handshakeSince = 0;
   #heartbeat: Timer | null = null;
   #tickMilliseconds = 0;
@@ -119,8 +119,7 @@ export class ClientSocket implements SocketHost {
     this.#guarded = new GuardedBroker(host.broker, this.#compartment);
     this.#connection = host.open(this);
     this.#connection.output.room = host.options.socketBufferBytesMax;
-    this.#handshakeMilliseconds = host.options.handshakeMilliseconds;
-    this.resumeHandshake();
+    this.restartHandshake();
     socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
     socket.onDrain = () => this.attempt(() => this.#drained());
     socket.onClose = (error) => this.#closed(error);
@@ -298,12 +297,18 @@ export class ClientSocket implements SocketHost {
   }
 
   resumeHandshake(): void {
-    const { clock } = this.#host;
-    this.#handshakeSince = clock.now();
-    this.#deadline = clock.after(Math.max(0, this.#handshakeMilliseconds), () => this.#handshakeTimedOut());
+    this.#handshakeSince = this.#host.clock.now();
+    this.#deadline = this.after(Math.max(0, this.#handshakeMilliseconds), () => this.#handshakeTimedOut());
+  }
+
+  restartHandshake(): void {
+    this.#cancelDeadline();
+    this.#handshakeMilliseconds = this.#host.options.handshakeMilliseconds;
+    this.resumeHandshake();
   }
 
   #handshakeTimedOut(): void {
+    if (this.#connection.handshakeTimedOut?.() === true) return;
     this.#host.log.warn({ remoteAddress: this.remoteAddress, life: this.#connection.stage }, 'handshake took too long');
     this.destroy();
   }

@@ -103,6 +103,8 @@ export interface ProtocolConnection {
   drained(): void;
   /** Asks the client to disconnect. */
   shutdown(error: BrokerError): void;
+  /** The handshake timeout is over. True: the protocol either ends the connection or calls `restartHandshake`. Absent or false: the socket is closed. */
+  handshakeTimedOut?(): boolean;
   /** Closing takes too long: sends the answer now if the client waits for one. */
   answerClose(): void;
   /** The socket has closed, or must be closed. */
@@ -144,6 +146,8 @@ export interface SocketHost {
   /** The client waits for this node to check its login: the time does not count towards its handshake timeout. */
   pauseHandshake(): void;
   resumeHandshake(): void;
+  /** Gives the client the whole handshake timeout again. */
+  restartHandshake(): void;
   lifeChanged(life: ClientLife, error: BrokerError | null): void;
 }
 

@@ -60,7 +60,7 @@ export const kafkaSettings = {
     10_000,
     100,
     600_000,
-    'timeout for a Kafka client from its connection to its login; the check of its password does not count',
+    'timeout for a Kafka client that needs a login, from its connection to its login; the check of its password does not count',
   ),
   'kafka.handshake.requests.max': integer(
     20,

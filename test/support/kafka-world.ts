@@ -49,7 +49,7 @@ export class KafkaWorld {
   static async start(
     nodes: number,
     seed: number,
-    given: Partial<KafkaOptions> = {},
+    given: Partial<KafkaOptions & typeof listening> = {},
     logins?: Logins,
     bulkhead = strictBulkhead(),
     versions?: MachineVersions,

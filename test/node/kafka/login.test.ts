@@ -1,9 +1,11 @@
 // Which user and virtual host a name means, for each mechanism of SASL that sends one; who gets in without a login.
 
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { BrokerApi } from '../../../node/broker/api.ts';
-import { SettingsUser } from '../../../node/broker/logins.ts';
+import { type Logins, refusedLogin, SettingsUser } from '../../../node/broker/logins.ts';
 import { beginExchange, logInGuest } from '../../../node/kafka/login.ts';
+import { apiVersions, metadata, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
+import { KafkaWorld } from '../../support/kafka-world.ts';
 
 const tokens = {
   PLAIN: (name: string) => `\0${name}\0secret`,
@@ -48,3 +50,29 @@ test.each([
     expect(welcome).toEqual(from);
   },
 );
+
+test('an idle client without a login stays as long as it needs none, and can still log in', async () => {
+  const users = new Set(['guest', 'ann']);
+  let checks = 0;
+  const logins: Logins = {
+    login(user, _password, _remoteAddress, reply) {
+      checks++;
+      reply(users.has(user) ? { ok: true, value: { user, uid: null, tags: [] } } : refusedLogin('no such user'));
+    },
+  };
+  const world = await KafkaWorld.start(1, 1, { handshakeMilliseconds: 1_000 }, logins);
+  onTestFinished(() => world.close());
+  const [guest, ann, idle, halfway] = [world.connect(), world.connect(), world.connect(), world.connect()];
+  await guest.ask(apiVersions, 0, { software: '', softwareVersion: '' });
+  await halfway.ask(saslHandshake, 1, { mechanism: 'PLAIN' });
+  await halfway.ended;
+  await expect.poll(() => checks, { timeout: 30_000 }).toBeGreaterThanOrEqual(6);
+  const topics = { topics: [], mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+  expect((await ann.ask(saslHandshake, 1, { mechanism: 'PLAIN' }))?.error).toBe(0);
+  expect((await ann.ask(saslAuthenticate, 2, { token: Buffer.from('\0ann\0x') }))?.error).toBe(0);
+  expect(await guest.ask(metadata, 9, topics)).not.toBeNull();
+  users.delete('guest');
+  await Promise.all([idle.ended, world.connect().ended]);
+  expect(world.warnings.at(-1)).toContain('no login within kafka.handshake.milliseconds');
+  expect(await ann.ask(metadata, 9, topics)).not.toBeNull();
+});
