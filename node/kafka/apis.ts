@@ -1,6 +1,7 @@
 // All operations of the door. ApiVersions tells clients this table, and a request outside of it ends the connection.
 
 import type { HandlerOf } from './client.ts';
+import { createAcls, deleteAcls } from './messages/acls.ts';
 import type { Api } from './messages/api.ts';
 import { describeCluster, findCoordinator, metadata } from './messages/connecting.ts';
 import {
@@ -16,6 +17,7 @@ import {
   syncGroup,
 } from './messages/groups.ts';
 import { deleteRecords, fetchRecords, initProducerId, listOffsets, produce } from './messages/records.ts';
+import { alterPartitionReassignments, electLeaders, listPartitionReassignments } from './messages/replicas.ts';
 import {
   alterConfigs,
   createPartitions,
@@ -27,9 +29,9 @@ import {
   incrementalAlterConfigs,
 } from './messages/topics.ts';
 import * as refuse from './refusals.ts';
+import { answerCreateAcls, answerDeleteAcls, answerDescribeAcls } from './requests/acls.ts';
 import {
   answerAlterConfigs,
-  answerDescribeAcls,
   answerDescribeConfigs,
   answerDescribeLogDirs,
   answerIncrementalAlterConfigs,
@@ -50,6 +52,7 @@ import {
 import { answerCluster, answerMetadata } from './requests/metadata.ts';
 import { answerDeleteRecords, answerListOffsets } from './requests/offsets.ts';
 import { answerInitProducerId, answerProduce } from './requests/producing.ts';
+import { answerAlterReassignments, answerElectLeaders, answerListReassignments } from './requests/replicas.ts';
 
 /** An operation, its handler, and its answer if the handler fails. */
 export interface Served<Q = never, A = unknown> {
@@ -81,6 +84,8 @@ export const operations = {
   DeleteRecords: served(deleteRecords, answerDeleteRecords, refuse.deleteRecords),
   InitProducerId: served(initProducerId, answerInitProducerId, refuse.initProducerId),
   DescribeAcls: served(describeAcls, answerDescribeAcls, refuse.describeAcls),
+  CreateAcls: served(createAcls, answerCreateAcls, refuse.createAcls),
+  DeleteAcls: served(deleteAcls, answerDeleteAcls, refuse.deleteAcls),
   DescribeConfigs: served(describeConfigs, answerDescribeConfigs, refuse.configs),
   AlterConfigs: served(alterConfigs, answerAlterConfigs, refuse.configs),
   DescribeLogDirs: served(describeLogDirs, answerDescribeLogDirs, refuse.describeLogDirs),
@@ -88,6 +93,9 @@ export const operations = {
   DeleteGroups: served(deleteGroups, answerDeleteGroups, refuse.deleteGroups),
   OffsetDelete: served(offsetDelete, answerOffsetDelete, refuse.offsetDelete),
   IncrementalAlterConfigs: served(incrementalAlterConfigs, answerIncrementalAlterConfigs, refuse.configs),
+  ElectLeaders: served(electLeaders, answerElectLeaders, refuse.electLeaders),
+  AlterPartitionReassignments: served(alterPartitionReassignments, answerAlterReassignments, refuse.alterReassignments),
+  ListPartitionReassignments: served(listPartitionReassignments, answerListReassignments, refuse.listReassignments),
   DescribeCluster: served(describeCluster, answerCluster, refuse.describeCluster),
 } as const;
 

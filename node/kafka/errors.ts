@@ -50,6 +50,8 @@ export const ErrorCode = {
   memberIdRequired: 79,
   groupMaxSizeReached: 81,
   fencedInstanceId: 82,
+  electionNotNeeded: 84,
+  noReassignmentInProgress: 85,
   groupSubscribedToTopic: 86,
   invalidRecord: 87,
   unknownTopicId: 100,

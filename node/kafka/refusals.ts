@@ -3,11 +3,13 @@
 // Null: no answer can carry the error, so the connection ends instead.
 
 import type { ErrorCode } from './errors.ts';
+import type * as acls from './messages/acls.ts';
 import { type Api, noPause, operationsUnknown } from './messages/api.ts';
 import type * as connecting from './messages/connecting.ts';
 import { ofBrokers } from './messages/connecting.ts';
 import type * as groups from './messages/groups.ts';
 import type * as records from './messages/records.ts';
+import type * as replicas from './messages/replicas.ts';
 import type * as topics from './messages/topics.ts';
 import { noUuid } from './wire/types.ts';
 
@@ -129,6 +131,34 @@ export const describeLogDirs: RefuserOf<typeof topics.describeLogDirs> = (_, { e
   pause,
   error,
   folders: [{ error, folder: 'streams', topics: [], total: -1, usable: -1 }],
+});
+
+// ---- replicas
+
+export const electLeaders: RefuserOf<typeof replicas.electLeaders> = (request, refusal) => ({
+  pause,
+  error: refusal.error,
+  topics: forPartitions(request.topics, refusal),
+});
+export const alterReassignments: RefuserOf<typeof replicas.alterPartitionReassignments> = (request, refusal) => ({
+  ...{ pause, ...refusal },
+  ...{ mayChangeCount: request.mayChangeCount, topics: [] },
+});
+export const listReassignments: RefuserOf<typeof replicas.listPartitionReassignments> = (_, refusal) => ({
+  pause,
+  ...refusal,
+  topics: [],
+});
+
+// ---- ACLs
+
+export const createAcls: RefuserOf<typeof acls.createAcls> = (request, refusal) => ({
+  pause,
+  results: request.acls.map(() => refusal),
+});
+export const deleteAcls: RefuserOf<typeof acls.deleteAcls> = (request, refusal) => ({
+  pause,
+  results: request.filters.map(() => ({ ...refusal, deleted: [] })),
 });
 export const describeAcls: RefuserOf<typeof topics.describeAcls> = (_, refusal) => ({
   pause,

@@ -5,13 +5,7 @@ import { BrokerError } from '../../errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
-import type {
-  alterConfigs,
-  describeAcls,
-  describeConfigs,
-  describeLogDirs,
-  incrementalAlterConfigs,
-} from '../messages/topics.ts';
+import type { alterConfigs, describeConfigs, describeLogDirs, incrementalAlterConfigs } from '../messages/topics.ts';
 import { attempt, changeTopic } from './creating.ts';
 import { mapTopics, repeatsIn } from './lists.ts';
 import { describeSettings } from './settings.ts';
@@ -140,11 +134,3 @@ export const answerDescribeLogDirs: HandlerOf<typeof describeLogDirs> = async (c
   const folder = { error: ErrorCode.none, folder: 'streams', topics: await Promise.all(described) };
   return { pause: noPause, error: ErrorCode.none, folders: [{ ...folder, total: -1, usable: -1 }] };
 };
-
-export const answerDescribeAcls: HandlerOf<typeof describeAcls> = () => ({
-  pause: noPause,
-  error: ErrorCode.securityDisabled,
-  message:
-    'Users and their permissions are those of all protocols here: "warren users --help" shows how to change them',
-  resources: [],
-});

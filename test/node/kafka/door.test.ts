@@ -117,7 +117,7 @@ describe('every operation', () => {
 const blank = new Proxy({} as Record<string, unknown>, {
   get: (_, name) => {
     const lists = ['topics', 'names', 'resources', 'keys', 'forgotten', 'settings', 'groups', 'phases'];
-    if ([...lists, 'protocols', 'members', 'assignments'].includes(String(name))) return [];
+    if ([...lists, 'protocols', 'members', 'assignments', 'acls', 'filters'].includes(String(name))) return [];
     if (['transactionalId', 'name', 'principal', 'host', 'instance', 'protocol'].includes(String(name))) return null;
     if (['key', 'rack', 'group', 'member', 'protocolType'].includes(String(name))) return '';
     return name === 'acks' ? 1 : name === 'producer' ? -1n : 0;

@@ -13,9 +13,11 @@ import {
   joinGroup,
   listGroups,
   offsetCommit,
+  offsetDelete,
   offsetFetch,
 } from '../../../node/kafka/messages/groups.ts';
 import { deleteRecords, fetchRecords, listOffsets, produce } from '../../../node/kafka/messages/records.ts';
+import { alterPartitionReassignments, electLeaders } from '../../../node/kafka/messages/replicas.ts';
 import {
   createPartitions,
   createTopics,
@@ -152,6 +154,30 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
     'read',
     async (client) =>
       (await client.ask(offsetFetch, 7, { group: 't', topics: null, groups: [], isStable: false }))!.error,
+  ],
+  OffsetDelete: [
+    'read',
+    async (client) => {
+      const { error } = (await client.ask(offsetDelete, 0, { group: 't', topics: [{ name: 't', partitions: [0] }] }))!;
+      return error === ErrorCode.groupIdNotFound ? 0 : error;
+    },
+  ],
+  ElectLeaders: [
+    'configure,write,read',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [0] }];
+      const { error } = (await client.ask(electLeaders, 2, { kind: 0, topics, timeout: 0 }))!.topics[0]!.partitions[0]!;
+      return error === ErrorCode.electionNotNeeded ? 0 : error;
+    },
+  ],
+  AlterPartitionReassignments: [
+    'configure,write,read',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [{ partition: 0, replicas: null }] }];
+      const answer = await client.ask(alterPartitionReassignments, 1, { timeout: 0, mayChangeCount: true, topics });
+      const { error } = answer!.topics[0]!.partitions[0]!;
+      return error === ErrorCode.noReassignmentInProgress ? 0 : error;
+    },
   ],
   Heartbeat: [
     'read',
