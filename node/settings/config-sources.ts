@@ -23,6 +23,7 @@ import {
   type Settings,
   valueText,
 } from './index.ts';
+import { counterparts, isKafkaKey, listKafkaVariables } from './kafka-names.ts';
 import { isEntry, type Line, readLines } from './lines.ts';
 import { nearest } from './nearest.ts';
 import { isRabbitKey, type RabbitEntry, rabbitKeys, readRabbit } from './rabbitmq/index.ts';
@@ -82,7 +83,12 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   const whole = withDerivedDefaults(settings as unknown as Settings, (key) => given.has(key));
   const config = resolveConfig(whole, (key) => given.has(key));
   if ('settings' in config) {
-    const notes = [...reader.notes, ...notesOfSecretFiles(reader.secretFiles, whole), ...notesOfProcesses(config)];
+    const notes = [
+      ...reader.notes,
+      ...notesOfSecretFiles(reader.secretFiles, whole),
+      ...notesOfProcesses(config),
+      ...notesOfKafkaVariables(sources.environment),
+    ];
     return { ok: true, ...inFormerFolder(config, given, notes) };
   }
   return fail(
@@ -104,6 +110,15 @@ function notesOfProcesses({ processes }: NodeConfig): Note[] {
   if (processes === 1 || processes <= processors) return [];
   const text = `node.processes = ${processes}, but this node may use ${processors === 1 ? 'one processor' : `${processors} processors`}: more processes than that make it slower`;
   return [{ text, details: {} }];
+}
+
+/** The values may be secrets, so the note has only the names. */
+function notesOfKafkaVariables(environment: ConfigSources['environment']): Note[] {
+  const variables = listKafkaVariables(environment).map(([name, key]) =>
+    key === undefined ? name : `${name} (use ${environmentName(key)})`,
+  );
+  if (variables.length === 0) return [];
+  return [{ text: `these variables of Kafka have no effect here: ${variables.join(', ')}`, details: {} }];
 }
 
 function fail(problems: readonly string[]): ConfigResult {
@@ -219,7 +234,8 @@ class Reader {
       return values;
     }
     const entries: RabbitEntry[] = [];
-    for (const line of read.value) this.#readLine(line, path, values, entries);
+    const isOfKafka = read.value.some((line) => isEntry(line) && isOnlyOfKafka(line.key));
+    for (const line of read.value) this.#readLine(line, path, values, entries, isOfKafka);
     this.#readSecretFiles(values);
     if (entries.length > 0) this.#readRabbitEntries(entries, path, values, outside);
     const hasSecret = [...values].some(([key, { line, value }]) => line > 0 && value !== '' && isSecret(key));
@@ -227,14 +243,16 @@ class Reader {
     return values;
   }
 
-  #readLine(line: Line, path: string, values: Values, entries: RabbitEntry[]): void {
+  /** `isOfKafka`: the file is a server.properties, so keys such as `log.dir`, which RabbitMQ has too, are Kafka's. */
+  #readLine(line: Line, path: string, values: Values, entries: RabbitEntry[], isOfKafka: boolean): void {
     const source = `${path} line ${line.number}`;
     if (!isEntry(line)) return void this.problems.push(`${source}: ${line.problem}`);
     const { key: name, text } = line;
     const key = findKey(name);
     const variable = keyOfVariable(name, text);
     if (key !== null) this.#give(values, key, text, source, line.number);
-    else if (isRabbitKey(name)) entries.push({ key: name, text, line: line.number });
+    else if (isRabbitKey(name) && !(isOfKafka && isKafkaKey(name)))
+      entries.push({ key: name, text, line: line.number });
     else if (variable) this.problems.push(`${name} (${source}): is written ${variable} in a file`);
     else this.problems.push(unknownKey(name, source));
   }
@@ -351,9 +369,14 @@ function isSecret(key: Key): boolean {
   return spec.kind === 'text' && spec.secret;
 }
 
+const isOnlyOfKafka = (name: string): boolean => findKey(name) === null && !isRabbitKey(name) && isKafkaKey(name);
+
 function unknownKey(name: string, source: string): string {
+  const counterpart = counterparts.get(name);
+  if (counterpart !== undefined) return `${name} (${source}): is a setting of Kafka, use ${counterpart}`;
   const near = nearest(name, [...Object.keys(keys), ...formerNames.keys(), ...rabbitKeys]);
   if (near !== null) return `unknown key "${name}" (${source}): did you mean ${findKey(near) ?? near}?`;
+  if (isKafkaKey(name)) return `${name} (${source}): is a setting of Kafka that Warren's nodes lack, remove it`;
   const family = Object.keys(keys).filter((key) => key.split('.')[0] === name.split('.')[0]);
   const hint = family.length > 0 ? `known are ${family.join(', ')}` : '"warren node --help all" lists all keys';
   return `unknown key "${name}" (${source}): ${hint}`;
