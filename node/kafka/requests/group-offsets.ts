@@ -95,6 +95,7 @@ async function askCoordinators(client: KafkaClient, groups: readonly FetchedGrou
           'a request for offsets that no coordinator has answered within kafka.coordinator.milliseconds',
         );
       one.offsets = offsets;
+      // The rest of a long list keeps its errors.
       if (isLate) return;
     }
   } finally {
