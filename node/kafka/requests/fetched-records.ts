@@ -1,9 +1,9 @@
 // Turns the records of one partition into the batches of an answer to Fetch, as far as they fit. PURE.
 
-import { batchHeadBytes } from '../../../cluster/index.ts';
 import type { TopicRecord } from '../../broker/topics/api.ts';
 import { type KafkaRecord, writeBatch, writePlace } from '../../records/batch.ts';
 import { recordOf } from '../../records/mapping.ts';
+import { addedBytesMax } from '../../records/sizes.ts';
 
 export interface PackedRecords {
   readonly pieces: readonly Buffer[];
@@ -18,10 +18,6 @@ export interface PackedRecords {
 const placeBytes = 16;
 /** The highest offset of a record, counted from that of its batch. */
 const placeMax = 2 ** 31 - 1;
-/** The most bytes of a record's attributes, time, offset, and its four lengths and counts. */
-const recordHeadBytesMax = 36;
-/** The most bytes of the two lengths of a header. */
-const headerHeadBytesMax = 10;
 
 /**
  * Batches of Kafka's producers stay as they came, but for their place. Messages of other clients are joined into batches. `needsOne`: the first batch or message
@@ -52,11 +48,11 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
     const singles: KafkaRecord[] = [];
     // Compaction leaves gaps.
     const places: number[] = [];
-    for (let batchBytes = batchHeadBytes; at < records.length && !records[at]!.isBatch; at++, count++) {
+    for (let batchBytes = 0; at < records.length && !records[at]!.isBatch; at++, count++) {
       const { offset, message, time } = records[at]!;
       if (offset - first.offset > placeMax) break;
       const record = recordOf(message, time);
-      batchBytes += recordBytesMax(record);
+      batchBytes += addedBytesMax(record, singles.length === 0);
       if (!fits(batchBytes)) break;
       singles.push(record);
       places.push(offset - first.offset);
@@ -77,9 +73,3 @@ function piecesOfBatch({ offset, message }: TopicRecord): Buffer[] {
 }
 
 const bytesOf = (pieces: readonly Buffer[]): number => pieces.reduce((sum, { length }) => sum + length, 0);
-
-const recordBytesMax = ({ key, value, headers }: KafkaRecord): number =>
-  headers.reduce(
-    (sum, [name, content]) => sum + headerHeadBytesMax + Buffer.byteLength(name) + (content?.length ?? 0),
-    recordHeadBytesMax + (key?.length ?? 0) + (value?.length ?? 0),
-  );
