@@ -7,11 +7,11 @@ import { type Cluster, isInForce, nextVersion, Refusal, ResultCode } from '../..
 import type {
   ConsumerGroups,
   GroupCommand,
-  GroupOffsets,
   GroupOutcome,
   GroupSlot,
   GroupStore,
   LiveGroups,
+  ToldOffsets,
 } from './groups-api.ts';
 
 /** Slots of a virtual host. A group stays in its slot for ever, so their number never changes. */
@@ -50,8 +50,8 @@ export class ClusterGroupStore implements GroupStore {
     this.live = groups;
     this.#cluster.answer(offsetsQuestion, async (body) => {
       const { vhost, name } = body as { readonly vhost: string; readonly name: string };
-      const offsets = await new Promise<GroupOffsets | null>((resolve) => groups.readOffsets(vhost, name, resolve));
-      return offsets === null ? null : [...offsets];
+      const offsets = await new Promise<ToldOffsets>((resolve) => groups.readOffsets(vhost, name, resolve));
+      return offsets instanceof Map ? [...offsets] : offsets;
     });
   }
 
@@ -124,20 +124,18 @@ export class ClusterGroupStore implements GroupStore {
     this.#cluster.pipe(group).whenUpToDate(this, (result) => done(result !== null));
   }
 
-  async askOffsets(slot: GroupSlot, name: string, milliseconds: number): Promise<GroupOffsets | 'not-here' | null> {
-    if (!isInForce('offsetQuestions', this.#cluster.metadata.machineVersion)) return 'not-here';
+  askOffsets(slot: GroupSlot, name: string, milliseconds: number, done: (offsets: ToldOffsets) => void): void {
+    if (!isInForce('offsetQuestions', this.#cluster.metadata.machineVersion)) return done('ask-coordinator');
     const node = this.coordinatorOf(slot);
-    if (node === 0) return null;
-    try {
-      const question = { vhost: slot.vhost, name };
-      const { answers, missing } = await this.#cluster.ask(offsetsQuestion, question, { milliseconds, nodes: [node] });
-      if (missing[0]?.reason === 'tooLarge') return 'not-here';
-      const entries = (answers[0]?.value ?? null) as GroupOffsets | null;
-      return entries === null ? null : new Map(entries);
-    } catch (error) {
-      if (error instanceof RangeError) return 'not-here';
-      throw error;
-    }
+    if (node === 0) return done(null);
+    this.#cluster.ask(offsetsQuestion, { vhost: slot.vhost, name }, { milliseconds, nodes: [node] }).then(
+      ({ answers, missing }) => {
+        const told = missing[0]?.reason === 'tooLarge' ? 'ask-coordinator' : (answers[0]?.value ?? null);
+        done(Array.isArray(told) ? new Map(told) : (told as ToldOffsets));
+      },
+      // The question is too large.
+      () => done('ask-coordinator'),
+    );
   }
 
   change({ group, stream }: GroupSlot, command: GroupCommand, done: (outcome: GroupOutcome) => void): void {

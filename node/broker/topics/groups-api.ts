@@ -41,8 +41,8 @@ export interface LiveGroups {
   names(vhost: string): Iterable<string>;
   /** Null: this node does not coordinate the group. */
   describe(vhost: string, name: string, reply: (group: LiveGroup | null) => void): void;
-  /** The offsets of a group, with all that were stored before this call. Null: this node does not coordinate it. */
-  readOffsets(vhost: string, name: string, reply: (offsets: GroupOffsets | null) => void): void;
+  /** The offsets of a group, with all that were stored before this call. For other nodes. */
+  readOffsets(vhost: string, name: string, reply: (offsets: ToldOffsets) => void): void;
   /** Sets where the group continues. It must have no members. */
   setOffsets(vhost: string, name: string, offsets: CommittedOffsets, reply: (outcome: GroupOutcome) => void): void;
   /** Deletes a group without members. */
@@ -52,6 +52,11 @@ export interface LiveGroups {
 export type CommittedOffsets = Extract<GroupCommand, { readonly kind: 'commit' }>['offsets'];
 
 export type GroupOffsets = StoredGroup['offsets'];
+/**
+ * Null: no coordinator has answered. `ask-coordinator`: the client must ask there itself, because a node runs an older release, or the name or the offsets are
+ * too large for a question.
+ */
+export type ToldOffsets = GroupOffsets | 'ask-coordinator' | null;
 
 export interface GroupStore {
   readonly node: number;
@@ -76,11 +81,8 @@ export interface GroupStore {
   groupsOf(slot: GroupSlot): ConsumerGroups | undefined;
   /** Calls `done` once `groupsOf` has everything that was stored before this call. False: that takes too long. */
   whenUpToDate(slot: GroupSlot, done: (isUpToDate: boolean) => void): void;
-  /**
-   * Asks the group's coordinator for `LiveGroups.readOffsets`. Null: none answers within this time. `not-here`: only the coordinator can tell them, because a
-   * node runs an older release, or the name or the offsets are too large for a question.
-   */
-  askOffsets(slot: GroupSlot, name: string, milliseconds: number): Promise<GroupOffsets | 'not-here' | null>;
+  /** Asks the group's coordinator for `LiveGroups.readOffsets`, and waits for this time at most. */
+  askOffsets(slot: GroupSlot, name: string, milliseconds: number, done: (offsets: ToldOffsets) => void): void;
   /** The version after this one, for a coordinator of this term. */
   nextVersion(version: number, term: number): number;
   change(slot: GroupSlot, command: GroupCommand, done: (outcome: GroupOutcome) => void): void;

@@ -15,6 +15,7 @@ import type {
   LiveGroup,
   LiveGroups,
   StoredGroup,
+  ToldOffsets,
 } from '../../broker/topics/groups-api.ts';
 import { cutText } from '../../message/table.ts';
 import { ErrorCode } from '../errors.ts';
@@ -152,8 +153,10 @@ export class Coordinator implements LiveGroups {
   async askOffsets(vhost: string, name: string, milliseconds: number): Promise<GroupOffsets | ErrorCode | null> {
     const slot = await this.#slotOf(vhost, name);
     if (slot === 'no-room') return ErrorCode.coordinatorNotAvailable;
-    const offsets = slot === null ? null : await this.#context.store.askOffsets(slot, name, milliseconds);
-    return offsets === 'not-here' ? ErrorCode.notCoordinator : offsets;
+    if (slot === null) return null;
+    const { store } = this.#context;
+    const offsets = await new Promise<ToldOffsets>((resolve) => store.askOffsets(slot, name, milliseconds, resolve));
+    return offsets === 'ask-coordinator' ? ErrorCode.notCoordinator : offsets;
   }
 
   /** Stores offsets for a group that was just found. */
@@ -248,8 +251,15 @@ export class Coordinator implements LiveGroups {
     void this.#contained(vhost, name, described, null).then(reply);
   }
 
-  readOffsets(vhost: string, name: string, reply: (offsets: GroupOffsets | null) => void): void {
-    const read = this.find(vhost, name, true).then((found) => (typeof found === 'number' ? null : offsetsOf(found)));
+  readOffsets(vhost: string, name: string, reply: (offsets: ToldOffsets) => void): void {
+    const read = this.find(vhost, name, true).then((found) => {
+      if (typeof found === 'number') return null;
+      const offsets = offsetsOf(found);
+      // An answer to another node is encoded at once, which would hold up other clients.
+      let length = 0;
+      for (const { note } of offsets.values()) length += note.length;
+      return length > this.#context.limits.bytesMax ? 'ask-coordinator' : offsets;
+    });
     void this.#contained(vhost, name, read, null).then(reply);
   }
 

@@ -19,7 +19,7 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
     node: 1,
     keepsDetails: true,
     serve() {},
-    askOffsets: async () => null,
+    askOffsets() {},
     slotOf: (_vhost, _name, done) => done(slot),
     slots: () => [slot],
     coordinatorOf: () => 1,
@@ -101,4 +101,15 @@ it('a coordinator that deletes offsets during a rebalance stores no member witho
   const dropped = second.coordinator.drop(found, 'g', [stream]);
   second.deliver();
   expect([found.group.phase, await dropped, groups.get('g')!.members]).toEqual(['CompletingRebalance', 'stored', null]);
+});
+
+it('a coordinator gives other nodes no offsets whose notes exceed the limit of a commit', async () => {
+  const { coordinator, find, deliver } = coordinatorOf(new ConsumerGroups(), 4);
+  const told: unknown[] = [];
+  for (const uid of [1, 2]) {
+    void coordinator.commit(await find(), 'g', [[uid, 5, 'n'.repeat(600_000)]]);
+    deliver();
+    told.push(await new Promise((resolve) => coordinator.readOffsets('/', 'g', resolve)));
+  }
+  expect(told).toEqual([expect.any(Map), 'ask-coordinator']);
 });
