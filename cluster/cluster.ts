@@ -35,7 +35,7 @@ import type { Clock, Ports } from './ports.ts';
 import { limitsOfProcess } from './process-share.ts';
 import type { AnswerQuestion } from './questions/answerer.ts';
 import type { Answers, AskOptions } from './questions/questions.ts';
-import type { StreamAnswer, StreamStart, StreamStatus, Streams } from './streams/api.ts';
+import type { StreamAnswer, StreamStart, StreamStatus, Streams, TimeAnswer, TimeQuestion } from './streams/api.ts';
 import type { StreamGap } from './streams/missing-ranges.ts';
 import { Segments } from './streams/segments.ts';
 import { isStream } from './streams/stream-service.ts';
@@ -603,6 +603,9 @@ class NodeCluster implements Cluster {
     done: (answer: StreamAnswer) => void,
   ): void {
     this.#host.streams.readStream(group, uid, from, bytesMax, isWanted, done);
+  }
+  searchStream(owner: object, question: TimeQuestion, isWanted: () => boolean): Promise<TimeAnswer> {
+    return this.#host.streams.searchStream(owner, question, isWanted);
   }
   awaitStream(group: number, uid: number, from: number, readable: () => void): () => void {
     return this.#host.streams.awaitStream(group, uid, from, readable);

@@ -126,6 +126,8 @@ export type {
   StreamStart,
   StreamStatus,
   Streams,
+  TimeAnswer,
+  TimeTarget,
 } from './streams/api.ts';
 export type { StreamGap } from './streams/missing-ranges.ts';
 export type { KeyedRecord, RecordFormat } from './streams/record-format.ts';

@@ -198,8 +198,21 @@ export interface StreamLimits {
   /** A node that leaves the cluster and is silent for so long has lost its disk: records that it alone may have count as lost. */
   readonly leftMilliseconds: number;
   readonly compaction: CompactionLimits;
+  readonly search: SearchLimits;
   /** The log of streams is one of its own. */
   readonly log: ClusterLimits['log'];
+}
+
+/** Of searches by the records' own times. */
+export interface SearchLimits {
+  /** A search that takes longer ends without an answer. */
+  readonly milliseconds: number;
+  /** Searches of one session that run at a time. */
+  readonly searchesMax: number;
+  /** All searches together, and the indexing of segments, leave the event loop to others after this time. */
+  readonly turnMilliseconds: number;
+  /** The share of the time in which segments are indexed, while no search lacks their index; in (0, 1]. */
+  readonly indexShare: number;
 }
 
 export interface CompactionLimits {
@@ -400,6 +413,7 @@ export const defaultLimits: ClusterLimits = {
       partsMax: 256,
       copyMilliseconds: 120_000,
     },
+    search: { milliseconds: 20_000, searchesMax: 4, turnMilliseconds: 5, indexShare: 0.05 },
     log: { ...log, pressureBytes: 1024 * mib, scrubBytesPerSecond: 2 * mib },
   },
   log,

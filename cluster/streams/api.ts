@@ -72,6 +72,25 @@ export interface StreamStatus {
   readonly places: Readonly<Record<string, number>>;
 }
 
+/** The first record whose own time is this one or later, in milliseconds since 1970; or the first record with the highest time. */
+export type TimeTarget = number | 'highest';
+
+/** A search among the offsets [first, next) of a stream, as `streamStatus` has them. */
+export interface TimeQuestion extends Pick<StreamStatus, 'uid' | 'first' | 'next'> {
+  readonly group: number;
+  readonly target: TimeTarget;
+}
+
+export interface TimedRecord {
+  readonly offset: number;
+  /** The record's own time (`RecordFormat.eachTime`). */
+  readonly time: number | bigint;
+  readonly lostFrom?: undefined;
+}
+
+/** `none`: there is no such record. Lost records may have had it. Null: the stream was deleted, or the search took too long; a later one gets further. */
+export type TimeAnswer = TimedRecord | 'none' | LostRecords | null;
+
 export interface Streams {
   /** The state of a stream. Undefined: there is none, or no node answers in time. `done` may be called before this returns. */
   streamStatus(group: number, uid: number, done: (status: StreamStatus | undefined) => void): void;
@@ -87,6 +106,8 @@ export interface Streams {
     isWanted: () => boolean,
     done: (answer: StreamAnswer) => void,
   ): void;
+  /** Finds a record by its own time. A few searches of one `owner` run at a time, and each ends with null once `isWanted` returns false. */
+  searchStream(owner: object, question: TimeQuestion, isWanted: () => boolean): Promise<TimeAnswer>;
   /**
    * Calls `readable` once, in a later turn, when the stream has a record at `from` or beyond, or was deleted; it may also be called without reason. So
    * read again, and wait again if there is nothing. Returns a function that stops the waiting.

@@ -1,4 +1,4 @@
-// What compaction must know of records. Their formats are the broker's affair, so it passes this in (`ClusterOptions.recordFormat`). Types only.
+// What compaction and the search by time must know of records. Their formats are the broker's affair, so it passes this in (`ClusterOptions.recordFormat`). Types only.
 
 import type { MessageView } from '../machine/message-view.ts';
 import type { StreamRecord } from './api.ts';
@@ -19,4 +19,6 @@ export interface RecordFormat {
   read(record: StreamRecord): readonly KeyedRecord[] | null;
   /** One message with these records of several batches. Its last offset is that of the last record. */
   join(records: readonly KeyedRecord[]): MessageView;
+  /** Passes on the offset and the own time of each record of a message, by ascending offsets. A time is a bigint only if a number would lose digits. */
+  eachTime(record: StreamRecord, visit: (offset: number, time: number | bigint) => void): void;
 }

@@ -133,11 +133,14 @@ export function decodeTrailer(bytes: Buffer, size: number, { group, range }: Seg
 /** The rows of an index, as they are in the file: a few kilobytes for a segment. */
 export class SegmentIndex {
   readonly length: number;
+  /** Covers the checksums of all blocks, so it tells segments apart. */
+  readonly sum: number;
   readonly #view: DataView;
 
   constructor(bytes: Buffer, sum: number) {
     if (crc32(bytes) !== sum) throw new SegmentError('its index is damaged');
     this.length = bytes.length / rowBytes;
+    this.sum = sum;
     this.#view = viewOf(bytes);
   }
 

@@ -2,7 +2,7 @@
 //
 //   written beside, synced, renamed → read, rewritten, copied by others → removed, once nobody reads it
 //
-// State owned: which segments there are, the indexes of those read lately, and who reads each.
+// State owned: which segments there are, the indexes of those read lately, the times of their records (`segment-times.ts`), and who reads each.
 //
 // Invariants: a file under its name is whole and durable, and never changes: a rewritten one replaces it. A file that is being read is removed only afterwards, also
 // if its segment is gone or replaced. A damaged one is set aside until there is a sound one in its place, because it may have the last copy of some records.
@@ -29,6 +29,7 @@ import {
   SegmentIndex,
   trailerBytes,
 } from './segment-format.ts';
+import { SegmentTimes, TimeFiles } from './segment-times.ts';
 import { Turns } from './turns.ts';
 
 export const segmentsFolder = 'streams/ranges';
@@ -49,6 +50,8 @@ class Segment implements SegmentId {
   /** The file is from before encryption was turned on, or off. Null: that is not known yet. */
   isOutdated: boolean | null = null;
   opened: Promise<Opened> | null = null;
+  /** Null until `findTimes` has them. */
+  times: SegmentTimes | null = null;
 
   constructor({ group, range }: SegmentId, path: string) {
     this.group = group;
@@ -94,10 +97,12 @@ export class Segments {
   readonly #outdatedLeaving = new Set<Segment>();
   #isThere = false;
   readonly #turns: Turns;
+  readonly #timeFiles: TimeFiles;
 
   constructor(context: SegmentsContext) {
     this.#context = context;
     this.#turns = new Turns(context.readsMax);
+    this.#timeFiles = new TimeFiles(context.disk, context.encryption);
   }
 
   /** Finds the segments that earlier processes wrote, by their names alone. */
@@ -107,9 +112,8 @@ export class Segments {
       if (error.code === 'ENOENT') return null;
       throw error;
     });
-    if (names === null) return;
-    this.#isThere = true;
-    for (const name of names) {
+    this.#isThere = names !== null;
+    for (const name of names ?? []) {
       const [, group, range, damaged] = /^(\d+)-(\d+)\.range(\.damaged)?$/.exec(name) ?? [];
       const id = { group: Number(group), range: Number(range) };
       if (damaged !== undefined) this.#aside.set(pathOf(id), id);
@@ -117,6 +121,7 @@ export class Segments {
       // Half-written, or about to replace another.
       else if (name.endsWith('.tmp')) await disk.remove(`${segmentsFolder}/${name}`);
     }
+    await this.#timeFiles.start((id) => this.has(id));
   }
 
   has({ group, range }: SegmentId): boolean {
@@ -205,6 +210,8 @@ export class Segments {
     const { disk } = this.#context;
     if (!this.#isThere) await this.#makeFolders();
     const old = this.#groups.get(id.group)?.get(id.range);
+    // The file of times may be from before encryption was turned on, or off, like the old segment.
+    await this.#timeFiles.remove(id);
     // Readers of the old file go on with it: its name alone is given to the new one.
     await replaceFile(disk, pathOf(id), async (file) => {
       await fill(file);
@@ -335,12 +342,32 @@ export class Segments {
     return this.#using(id, ({ file }) => this.#turns.run(() => readPart(file, at, length)));
   }
 
-  async #using<T>(id: SegmentId, use: (opened: Opened) => Promise<T>): Promise<T | null> {
+  /** The times of a segment's records. Null: they are not known yet. Undefined: the segment is not here. */
+  timesOf({ group, range }: SegmentId): SegmentTimes | null | undefined {
+    return this.#groups.get(group)?.get(range)?.times;
+  }
+
+  /** Reads the times of a segment from their file. Without a sound one, `highestTime` gets each block, and the file is written. */
+  async findTimes(id: SegmentId, highestTime: (block: Buffer) => Promise<number>): Promise<void> {
+    await this.#using(id, async (opened, segment) => {
+      segment.times = await this.#timeFiles.read(id, opened.index.sum);
+      if (segment.times !== null) return;
+      const [rows, times]: [BlockRow[], number[]] = [[], []];
+      await eachBlockOf(opened, this.#context.clock, async (row, block) => {
+        rows.push(row);
+        times.push(await highestTime(block));
+      });
+      segment.times = SegmentTimes.of(rows, times, opened.index.sum);
+      if (!segment.isGone) await this.#timeFiles.write(id, segment.times);
+    });
+  }
+
+  async #using<T>(id: SegmentId, use: (opened: Opened, segment: Segment) => Promise<T>): Promise<T | null> {
     const segment = this.#groups.get(id.group)?.get(id.range);
     if (segment === undefined) return null;
     segment.readers++;
     try {
-      return await use(await this.#opened(segment));
+      return await use(await this.#opened(segment), segment);
     } catch (error) {
       if (!(error instanceof SegmentError)) throw error;
       await this.#setAside(segment, error);
@@ -405,7 +432,8 @@ export class Segments {
     if (ranges.size === 0) this.#groups.delete(id.group);
     this.#leave(segment);
     if (segment.isOutdated !== false) this.#outdatedLeaving.add(segment);
-    await removeIfPresent(this.#context.disk, segment.path).finally(() => this.#outdatedLeaving.delete(segment));
+    const removals = [removeIfPresent(this.#context.disk, segment.path), this.#timeFiles.remove(id)];
+    await Promise.all(removals).finally(() => this.#outdatedLeaving.delete(segment));
   }
 
   async #setAside(segment: Segment, error: SegmentError): Promise<void> {
@@ -422,6 +450,7 @@ export class Segments {
       if (!isMissing && !isWithoutRoom(failure as Error)) throw failure;
     }
     damaged(segment, error);
+    await this.#timeFiles.remove(segment);
   }
 
   async close(): Promise<void> {

@@ -5,6 +5,7 @@
 //   waiters.ts        tells of new records       first-group.ts   makes the first group of streams
 //   wholeness.ts      which replicas have all records            loads.ts   how full groups are
 //   compactor.ts      removes records that later ones replace      salvage.ts   saves ranges from a log that a snapshot replaces
+//   time-search.ts    finds records by their own times             time-index.ts   knows which ones a search need not read
 //
 // State owned: places of named readers until they are sent.
 
@@ -18,8 +19,9 @@ import { StreamMachine, type StreamsRestoring } from '../machine/streams/stream-
 import type { ClusterLimits } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Clock } from '../ports.ts';
+import type { Questions } from '../questions/questions.ts';
 import { Answerer, type AnswererContext } from './answerer.ts';
-import type { StreamAnswer, StreamStart, StreamStatus, Streams } from './api.ts';
+import type { StreamAnswer, StreamStart, StreamStatus, Streams, TimeAnswer, TimeQuestion } from './api.ts';
 import { Asker, type AskerContext } from './asker.ts';
 import { Compactor } from './compactor.ts';
 import { Keeper, type KeeperContext, type StreamReplica } from './keeper.ts';
@@ -30,6 +32,8 @@ import type { RecordFormat } from './record-format.ts';
 import { Salvage, type SalvageContext } from './salvage.ts';
 import type { Segments } from './segments.ts';
 import { decodePiece, decodeQuestion, encodePiece, type StreamQuestion } from './stream-wire.ts';
+import { type Stretch, type StretchQuestion, TimeIndex } from './time-index.ts';
+import { TimeSearches } from './time-search.ts';
 import { Waiters } from './waiters.ts';
 import { Wholeness } from './wholeness.ts';
 
@@ -45,7 +49,8 @@ export interface StreamServiceContext {
   readonly asker: Pick<AskerContext, 'sources' | 'send'>;
   readonly answerer: Pick<AnswererContext, 'send' | 'bufferedBytes'>;
   readonly keeper: Pick<KeeperContext, 'report' | 'failed' | 'fatal' | 'isForeign' | 'holders'>;
-  /** Null: no stream is compacted. */
+  readonly questions: Pick<Questions, 'ask' | 'answer'>;
+  /** Null: no stream is compacted, and the time of a record is that of its storing. */
   readonly format: RecordFormat | null;
   /** An empty machine for this group. */
   createMachine(group: number): Machine;
@@ -58,6 +63,8 @@ const awaitMilliseconds = 30_000;
 const placesMilliseconds = 1_000;
 /** Gaps that a node describes. */
 const gapsMax = 100;
+const stretchQuestion = 'streams.stretch';
+const storedTimes: Pick<RecordFormat, 'eachTime'> = { eachTime: ({ offset, time }, visit) => visit(offset, time) };
 const nothing: readonly Buffer[] = [Buffer.alloc(0)];
 
 interface Place {
@@ -81,6 +88,8 @@ export class StreamService implements Streams {
   readonly #wholeness: Wholeness;
   readonly #loads: Loads;
   readonly #compactor: Compactor | null;
+  readonly #timeIndex: TimeIndex;
+  readonly #searches: TimeSearches;
 
   constructor(context: StreamServiceContext) {
     this.#context = context;
@@ -157,6 +166,15 @@ export class StreamService implements Streams {
       fetchBytes: (node, group, range, at, length) =>
         this.#asker.askNode(node, group, { kind: 'bytes', range, at, length }),
     });
+    const timing = { limits: limits.streams.search, clock, format: format ?? storedTimes };
+    this.#timeIndex = new TimeIndex({ ...timing, segments, replicas: () => this.#replicas(), machine, failed, fatal });
+    context.questions.answer(stretchQuestion, (question) => this.#timeIndex.stretch(question as StretchQuestion));
+    this.#searches = new TimeSearches({
+      ...timing,
+      retryMilliseconds: limits.feed.retryMilliseconds,
+      readStream: this.readStream.bind(this),
+      stretch: (question) => this.#stretch(question),
+    });
   }
 
   // ---- what the broker calls ----
@@ -227,6 +245,23 @@ export class StreamService implements Streams {
     });
   }
 
+  searchStream(owner: object, question: TimeQuestion, isWanted: () => boolean): Promise<TimeAnswer> {
+    return this.#searches.find(owner, question, isWanted);
+  }
+
+  /** Asks the replica here, and then each other one once. */
+  async #stretch(question: StretchQuestion): Promise<Stretch | null> {
+    const { asker, limits, questions } = this.#context;
+    const here = this.#timeIndex.stretch(question);
+    if (here !== null) return here;
+    for (const node of asker.sources(question.group)) {
+      const options = { nodes: [node], milliseconds: limits.feed.queryMilliseconds };
+      const [answer] = (await questions.ask(stretchQuestion, question, options)).answers;
+      if (answer !== undefined && answer.value !== null) return answer.value as Stretch;
+    }
+    return null;
+  }
+
   awaitStream(group: number, uid: number, from: number, readable: () => void): () => void {
     return this.#waiters.wait(group, uid, from, readable);
   }
@@ -277,6 +312,7 @@ export class StreamService implements Streams {
   drive(): void {
     this.#keeper.drive();
     this.#keeper.scrub();
+    this.#timeIndex.drive();
     const led = this.#replicas().filter(({ group }) => group.leads);
     for (const replica of led) this.#closeOld(replica);
     this.#loads.drive(led, this.#groupsToPlan());
@@ -306,6 +342,7 @@ export class StreamService implements Streams {
 
   stop(): void {
     this.#keeper.stop();
+    this.#timeIndex.stop();
     this.#compactor?.stop();
   }
 

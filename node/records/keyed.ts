@@ -13,6 +13,7 @@ import {
   writeBatch,
 } from './batch.ts';
 import { recordOf } from './mapping.ts';
+import { createTimeReader } from './times.ts';
 
 interface Content {
   readonly record: WrittenRecord;
@@ -66,6 +67,8 @@ export const createRecordFormat = (limits: BatchLimits): RecordFormat => ({
       before: [],
     };
   },
+
+  eachTime: createTimeReader(limits.unpackedBytesMax),
 });
 
 function keyed(record: WrittenRecord, offset: number, bytes: number, wasPacked: boolean): KeyedRecord {

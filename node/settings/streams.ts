@@ -63,6 +63,19 @@ export const streamSettings = {
     86_400_000,
     'how often a node looks for a compacted stream to clean',
   ),
+  'streams.search.milliseconds': integer(
+    20_000,
+    100,
+    3_600_000,
+    'a search by time that takes longer gets an error, after which clients retry',
+  ),
+  'streams.searches.max': integer(4, 1, 1_024, 'partitions that one connection searches by time at once'),
+  'streams.index.percent': integer(
+    5,
+    1,
+    100,
+    'share of the time in which a process indexes segments for searches by time; at least 50 while a search lacks the index',
+  ),
 } as const satisfies Table;
 
 /** `log`: the limits of the other log. */
@@ -83,6 +96,12 @@ export const streamLimits = (settings: Values<typeof streamSettings>, log: Clust
       rangeBytesMax: 64 * MiB,
       partsMax: 256,
       copyMilliseconds: 120_000,
+    },
+    search: {
+      milliseconds: settings['streams.search.milliseconds'],
+      searchesMax: settings['streams.searches.max'],
+      turnMilliseconds: 5,
+      indexShare: settings['streams.index.percent'] / 100,
     },
     log: {
       ...log,

@@ -14,6 +14,7 @@ import { createKafkaServer } from '../../node/kafka/server.ts';
 import { MessageReader } from '../../node/kafka/wire/reader.ts';
 import { MessageWriter } from '../../node/kafka/wire/writer.ts';
 import type { Listener } from '../../node/listener/listener.ts';
+import { createRecordFormat } from '../../node/records/keyed.ts';
 import { testLimits } from './batches.ts';
 import { createBroker } from './broker-client.ts';
 import { strictBulkhead } from './bulkhead.ts';
@@ -43,6 +44,7 @@ export class KafkaWorld {
   private constructor(nodes: number, seed: number) {
     this.cluster = new MemoryCluster(nodes, seed, { shards: 2 });
     this.cluster.groupKinds = groupKinds;
+    this.cluster.properties = { ...this.cluster.properties, recordFormat: createRecordFormat(testLimits) };
     this.cluster.doorsOf = (node) => ({ kafka: addressOf(node) });
   }
 

@@ -62,6 +62,7 @@ export function createStreams(wiring: Wiring): StreamService {
         return lease.isFresh && !isHere;
       },
     },
+    questions: parts.questions,
     format: options.recordFormat ?? null,
     createMachine: (group) => parts.replicas.createMachine(group),
     pipe: (group) => parts.origin.pipe(group),

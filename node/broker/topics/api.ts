@@ -6,7 +6,7 @@
 // Every node serves every partition: it passes batches on to the leader, and reads from its own replica or another node. Clients save a hop if they ask the
 // leader, whom `TopicPartition.leader` names.
 
-import type { Arguments, LostRecords, TopicSettings } from '../../../cluster/index.ts';
+import type { Arguments, LostRecords, TimeAnswer, TimeTarget, TopicSettings } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
@@ -125,6 +125,11 @@ export interface PartitionState {
   readonly bytes: number;
 }
 
+/** A door's interest in an answer. */
+export interface Interest {
+  readonly isOver: boolean;
+}
+
 /** A message, or a batch of Kafka's format, which takes several offsets and whose properties are its head. */
 export interface TopicRecord {
   readonly offset: number;
@@ -172,6 +177,13 @@ export interface BrokerTopics {
   state(partition: TopicPartition, reply: (state: PartitionState | null) => void): void;
   /** Calls `done` once `state` has everything that was confirmed before this call. False: that takes too long. */
   whenUpToDate(group: number, done: (isUpToDate: boolean) => void): void;
+  /** Finds a record by its own time, among those that `state` has named. The search ends early once `interest` is over. */
+  findTime(
+    partition: TopicPartition,
+    state: PartitionState,
+    target: TimeTarget,
+    interest?: Interest,
+  ): Promise<TimeAnswer>;
   /**
    * Reads records from an offset or a time on, until they have about `bytesMax` bytes; at least one if there is one. Returns a function that gives up.
    */

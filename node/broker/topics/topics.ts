@@ -10,6 +10,8 @@ import {
   retentionOf,
   type StreamAnswer,
   type StreamRecord,
+  type TimeAnswer,
+  type TimeTarget,
   topicBounds,
 } from '../../../cluster/index.ts';
 import type { OperationName } from '../../access/operations.ts';
@@ -22,6 +24,7 @@ import { metadataUnavailable } from '../unavailable.ts';
 import type {
   Appended,
   BrokerTopics,
+  Interest,
   PartitionState,
   ReadAnswer,
   ShownSetting,
@@ -147,6 +150,16 @@ export class SessionTopics implements BrokerTopics {
   whenUpToDate(group: number, done: (isUpToDate: boolean) => void): void {
     const { cluster } = this.#session.broker;
     cluster.pipe(group).whenUpToDate(this.#session, (result) => done(result !== null));
+  }
+
+  findTime(
+    { group, uid }: TopicPartition,
+    { first, next }: PartitionState,
+    target: TimeTarget,
+    interest?: Interest,
+  ): Promise<TimeAnswer> {
+    const isWanted = () => interest?.isOver !== true;
+    return this.#session.broker.cluster.searchStream(this.#session, { group, uid, first, next, target }, isWanted);
   }
 
   read(

@@ -36,6 +36,7 @@ const format: RecordFormat = {
   join() {
     throw new Error('there are no batches');
   },
+  eachTime: ({ offset, time }, visit) => visit(offset, time),
 };
 
 class World {

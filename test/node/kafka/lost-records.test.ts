@@ -34,6 +34,7 @@ test('a fetch gets an error at which clients stop, and a search by time leads to
   Object.assign(cluster, {
     readStream: ((_group, _uid, _from, _bytesMax, _isWanted, done) =>
       done({ lostFrom: 0, next: 1 })) satisfies typeof cluster.readStream,
+    searchStream: (async () => ({ lostFrom: 0, next: 1 })) satisfies typeof cluster.searchStream,
   });
   expect(await fetched(0)).toEqual([ErrorCode.corruptMessage, false]);
   const topics = [{ name: 'events', partitions: [{ partition: 0, epoch: -1, time: 500 }] }];
