@@ -167,7 +167,16 @@ export class StreamService implements Streams {
         this.#asker.askNode(node, group, { kind: 'bytes', range, at, length }),
     });
     const timing = { limits: limits.streams.search, clock, format: format ?? storedTimes };
-    this.#timeIndex = new TimeIndex({ ...timing, segments, replicas: () => this.#replicas(), machine, failed, fatal });
+    this.#timeIndex = new TimeIndex({
+      ...timing,
+      segments,
+      log: reader.log,
+      waitMilliseconds: limits.feed.queryMilliseconds / 2,
+      replicas: () => this.#replicas(),
+      machine,
+      failed,
+      fatal,
+    });
     context.questions.answer(stretchQuestion, (question) => this.#timeIndex.stretch(question as StretchQuestion));
     this.#searches = new TimeSearches({
       ...timing,
@@ -252,7 +261,7 @@ export class StreamService implements Streams {
   /** Asks the replica here, and then each other one once. */
   async #stretch(question: StretchQuestion): Promise<Stretch | null> {
     const { asker, limits, questions } = this.#context;
-    const here = this.#timeIndex.stretch(question);
+    const here = await this.#timeIndex.stretch(question);
     if (here !== null) return here;
     for (const node of asker.sources(question.group)) {
       const options = { nodes: [node], milliseconds: limits.feed.queryMilliseconds };

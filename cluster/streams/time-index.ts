@@ -1,41 +1,35 @@
 // Tells a search by time which records it need not read. In the background it gives each segment of this node its times (`segment-times.ts`): from their file,
-// or by reading all records.
+// or by reading all records. `log-times.ts` has the times of the records that are in no segment yet.
 //
 // State owned: the running task, one at a time, pauses after failures, and the groups in which a search has met a segment without times.
 //
 // Invariant: records whose times are not known are never skipped. So the index decides how long a search takes, and never what it finds.
 
 import { endOf } from '../machine/streams/ranges.ts';
-import type { StreamMachine } from '../machine/streams/stream-machine.ts';
-import type { ReportFailure, SearchLimits } from '../options.ts';
-import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
-import type { StreamRecord, TimeTarget } from './api.ts';
+import type { RecordPlace, StreamMachine } from '../machine/streams/stream-machine.ts';
+import { isDiskFailure, isWithoutRoom } from '../ports.ts';
+import type { StreamRecord, TimeQuestion } from './api.ts';
 import type { StreamReplica } from './keeper.ts';
-import type { RecordFormat } from './record-format.ts';
+import { highestTimeOf, LogTimes, type LogTimesContext, unknownTime } from './log-times.ts';
 import { readBlock, type SegmentId } from './segment-format.ts';
 import type { Span } from './segment-times.ts';
 import type { Segments } from './segments.ts';
 import { Setbacks } from './setbacks.ts';
 
-export interface TimeIndexContext {
-  readonly limits: SearchLimits;
-  readonly clock: Clock;
+export interface TimeIndexContext extends LogTimesContext {
   readonly segments: Segments;
-  readonly format: Pick<RecordFormat, 'eachTime'>;
+  /** How long an answer waits for the times of records in the log. */
+  readonly waitMilliseconds: number;
   /** The replicas of this node that have their state. */
   replicas(): readonly StreamReplica[];
   /** The machine of a readable replica here. */
   machine(group: number): StreamMachine | undefined;
-  readonly failed: ReportFailure;
   fatal(error: Error): void;
 }
 
 /** Asks what a search must read next, from an offset on. Nodes send it to each other as JSON. */
-export interface StretchQuestion {
-  readonly group: number;
-  readonly uid: number;
+export interface StretchQuestion extends Omit<TimeQuestion, 'first'> {
   readonly from: number;
-  readonly target: TimeTarget;
 }
 
 /** The offsets [first, end) that a search must read next. The records that it skips are earlier than the time that it seeks. */
@@ -58,6 +52,7 @@ class Interrupted extends Error {}
 export class TimeIndex {
   readonly #context: TimeIndexContext;
   readonly #setbacks: Setbacks;
+  readonly #logTimes: LogTimes;
   readonly #urgent = new Set<number>();
   #isBusy = false;
   #isStopped = false;
@@ -67,36 +62,53 @@ export class TimeIndex {
   constructor(context: TimeIndexContext) {
     this.#context = context;
     this.#setbacks = new Setbacks(context.clock);
+    this.#logTimes = new LogTimes(context);
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** Null: this node has no readable replica with the stream. */
-  stretch({ group, uid, from, target }: StretchQuestion): Stretch | null {
+  /** Null: this node has no readable replica with the stream. An empty stretch: ask again from there. */
+  async stretch({ group, uid, from, next, target }: StretchQuestion): Promise<Stretch | null> {
     const machine = this.#context.machine(group);
     const stream = machine?.stream(uid);
     if (machine === undefined || stream === undefined) return null;
     let first = Math.max(from, stream.first);
     let peak: Span | null = null;
-    for (let parts = 0; parts < skippedPartsMax; parts++) {
+    for (let parts = 0; parts < skippedPartsMax && first < next; parts++) {
       const place = machine.findOffset(stream, first);
       // This replica may be behind the one that the search has its end from.
-      if (place === undefined) return { first, end: Number.MAX_SAFE_INTEGER, peak };
-      const times =
-        place.kind === 'segment' ? this.#context.segments.timesOf({ group, range: place.range }) : undefined;
-      if (times === null) this.#urgent.add(group);
-      for (const span of times?.spans(uid, first) ?? []) {
+      if (place === undefined) return { first, end: next, peak };
+      for (const span of this.#spans(group, uid, place, first)) {
         // The highest time of a span may be that of a record before `first`.
-        const mustRead = target === 'highest' ? span.first < first : span.highestTime >= target;
-        if (mustRead) return { first, end: span.end, peak };
+        const isUnsure = span.first < first || span.highestTime === unknownTime;
+        if (target === 'highest' ? isUnsure : span.highestTime >= target) return { first, end: span.end, peak };
         if (peak === null || span.highestTime > peak.highestTime) peak = span;
         first = span.end;
       }
-      if (first < endOf(place.part)) return { first, end: endOf(place.part), peak };
+      if (first >= Math.min(next, endOf(place.part))) continue;
+      if (place.kind === 'segment') return { first, end: endOf(place.part), peak };
+      await this.#awaitBriefly(this.#logTimes.pass(machine, place.range));
+      break;
     }
     return { first, end: first, peak };
+  }
+
+  #spans(group: number, uid: number, place: RecordPlace, offset: number): Iterable<Span> {
+    if (place.kind === 'log') return this.#logTimes.spans(place.part, place.range, offset);
+    const times = this.#context.segments.timesOf({ group, range: place.range });
+    if (times === null) this.#urgent.add(group);
+    return times?.spans(uid, offset) ?? [];
+  }
+
+  /** The node that has asked must get its answer in time. */
+  #awaitBriefly(pass: Promise<void>): Promise<void> {
+    const { clock, waitMilliseconds } = this.#context;
+    return new Promise((resolve, reject) => {
+      const timer = clock.after(waitMilliseconds, resolve);
+      pass.finally(() => timer.cancel()).then(resolve, reject);
+    });
   }
 
   /** Indexes the next segment, and those after it. Called every now and then. */
@@ -148,11 +160,8 @@ export class TimeIndex {
     const records: StreamRecord[] = [];
     readBlock(block, 0, 0, (record) => records.push(record));
     let highest = Number.NEGATIVE_INFINITY;
-    const note = (_offset: number, time: number | bigint) => {
-      highest = Math.max(highest, Number(time));
-    };
     for (const record of records) {
-      format.eachTime(record, note);
+      highest = Math.max(highest, highestTimeOf(format, record));
       if (clock.now() - this.#workingSince >= limits.turnMilliseconds) await this.#rest(id);
     }
     return highest;

@@ -87,7 +87,7 @@ class Search {
     const { group, uid, target, first, next } = this.#question;
     for (let from = first; from < next; ) {
       if (!this.#isOpen()) return null;
-      const { asked } = await this.#step(() => ({ asked: this.#context.stretch({ group, uid, from, target }) }));
+      const { asked } = await this.#step(() => ({ asked: this.#context.stretch({ group, uid, from, next, target }) }));
       const stretch = (await asked) ?? { first: from, end: next, peak: null };
       const { peak } = stretch;
       if (target === 'highest' && peak !== null && this.#isBeyondFound(peak.highestTime)) {
@@ -113,7 +113,8 @@ class Search {
   /** Looks at the records with the offsets [first, end). Undefined: the search continues. */
   async #scan(first: number, end: number): Promise<TimeAnswer | undefined> {
     for (let from = first; from < end; ) {
-      const piece = await this.#read(from);
+      // A stretch in the log is one row, and a larger read would take the entries of many.
+      const piece = await this.#read(from, from === first ? 1 : readBytes);
       if (piece === null || piece.lostFrom !== undefined) return piece;
       const records = piece.records.filter(({ offset }) => offset < end);
       for (let at = 0; at < records.length; ) {
@@ -150,7 +151,7 @@ class Search {
   }
 
   /** Null: the stream was deleted, or the search is over. */
-  #read(from: number): Promise<StreamAnswer> {
+  #read(from: number, bytesMax: number): Promise<StreamAnswer> {
     const { clock, readStream, retryMilliseconds } = this.#context;
     const { group, uid } = this.#question;
     let timer: Timer | undefined;
@@ -161,7 +162,7 @@ class Search {
         else resolve(null);
       };
       watch();
-      this.#step(() => readStream(group, uid, from, readBytes, this.#isOpen, resolve)).catch(reject);
+      this.#step(() => readStream(group, uid, from, bytesMax, this.#isOpen, resolve)).catch(reject);
     }).finally(() => timer?.cancel());
   }
 

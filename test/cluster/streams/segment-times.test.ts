@@ -105,12 +105,18 @@ it.each([
     segments,
     format,
     replicas,
+    log: { read: fail },
+    waitMilliseconds: 1_000,
     machine: () => machine,
     failed: fail,
     fatal: fail,
   });
   if (isAsked)
-    expect(index.stretch({ group: 5, uid: 1, from: 0, target: 7 })).toEqual({ first: 0, end: 500, peak: null });
+    expect(await index.stretch({ group: 5, uid: 1, from: 0, next: 500, target: 7 })).toEqual({
+      first: 0,
+      end: 500,
+      peak: null,
+    });
   const began = clock.now();
   index.drive();
   expect(await memory.runUntil(() => segments.timesOf(id) !== null, 60_000)).toBe(true);

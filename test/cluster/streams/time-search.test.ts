@@ -181,6 +181,33 @@ test('a search reads only about a MiB of a large segment', async () => {
   for (const target of ['highest', 70, 200] as const) expect(await looksOf(() => search(1, target))).toBeLessThan(20);
 });
 
+test('records in the log are read once for all searches, also new ones and those that came in parts', async () => {
+  await start(1, 64 * 1024 * 1024);
+  await publishMixed(100);
+  expect(await looksOf(() => search(1, 2 ** 49))).toBe(100);
+  await publishMixed(10);
+  expect(await looksOf(() => search(1, 2 ** 49))).toBe(10);
+  for (const target of ['highest', times.get(next - 20)!] as const)
+    expect(await looksOf(() => search(1, target))).toBe(1);
+  await publishBatch([8e9, 9e9], 400_000);
+  await publishMixed(10);
+  await compare([1]);
+  await trim(next - 15);
+  await compare([1]);
+});
+
+test('a search reads the records in the log itself if the pass over them has failed', async () => {
+  await start(1, 64 * 1024 * 1024);
+  await publishMixed(50);
+  const failures: string[] = [];
+  cluster.onFailed = (work) => void failures.push(work);
+  eachTime.mockImplementationOnce(() => {
+    throw new Error('a bug');
+  });
+  await compare([1]);
+  expect(failures).toEqual(['indexing']);
+});
+
 test('a search finds no record that compaction has removed', async () => {
   await start(3, 4_000, { 'x-compact-after': 0, 'x-tombstone-age': 1_000 });
   const keyOf = (offset: number) => `${offset % 5 === 0 ? offset : offset % 7}`;
