@@ -37,7 +37,7 @@ const readBytesMax = 1024 * 1024;
 
 interface PendingRow extends Row {
   readonly uid: number;
-  /** Those of the earlier rows of its part. */
+  /** The highest times of the earlier rows of the part. */
   readonly times: number[];
 }
 

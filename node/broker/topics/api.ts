@@ -125,11 +125,6 @@ export interface PartitionState {
   readonly bytes: number;
 }
 
-/** A door's interest in an answer. */
-export interface Interest {
-  readonly isOver: boolean;
-}
-
 /** A message, or a batch of Kafka's format, which takes several offsets and whose properties are its head. */
 export interface TopicRecord {
   readonly offset: number;
@@ -177,13 +172,13 @@ export interface BrokerTopics {
   state(partition: TopicPartition, reply: (state: PartitionState | null) => void): void;
   /** Calls `done` once `state` has everything that was confirmed before this call. False: that takes too long. */
   whenUpToDate(group: number, done: (isUpToDate: boolean) => void): void;
-  /** Finds a record by its own time, among those that `state` has named. The search ends early once `interest` is over. */
+  /** Finds a record by its own time, among those that `state` has named. Returns a function that gives up: the search then ends early, with null. */
   findTime(
     partition: TopicPartition,
     state: PartitionState,
     target: TimeTarget,
-    interest?: Interest,
-  ): Promise<TimeAnswer>;
+    reply: (answer: TimeAnswer) => void,
+  ): () => void;
   /**
    * Reads records from an offset or a time on, until they have about `bytesMax` bytes; at least one if there is one. Returns a function that gives up.
    */

@@ -24,7 +24,6 @@ import { metadataUnavailable } from '../unavailable.ts';
 import type {
   Appended,
   BrokerTopics,
-  Interest,
   PartitionState,
   ReadAnswer,
   ShownSetting,
@@ -156,10 +155,20 @@ export class SessionTopics implements BrokerTopics {
     { group, uid }: TopicPartition,
     { first, next }: PartitionState,
     target: TimeTarget,
-    interest?: Interest,
-  ): Promise<TimeAnswer> {
-    const isWanted = () => interest?.isOver !== true;
-    return this.#session.broker.cluster.searchStream(this.#session, { group, uid, first, next, target }, isWanted);
+    reply: (answer: TimeAnswer) => void,
+  ): () => void {
+    const session = this.#session;
+    let isWanted = true;
+    const fail = (error: unknown) => {
+      reply(null);
+      session.attempt(() => {
+        throw error;
+      });
+    };
+    session.broker.cluster.searchStream(session, { group, uid, first, next, target }, () => isWanted).then(reply, fail);
+    return () => {
+      isWanted = false;
+    };
   }
 
   read(

@@ -1,6 +1,7 @@
 // Finds offsets: the first and the next one, the first record of a time, and the one with the highest time.
 
-import type { Interest, PartitionState, TopicPartition } from '../../broker/topics/api.ts';
+import type { TimeAnswer } from '../../../cluster/index.ts';
+import type { PartitionState, TopicPartition } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Int64 } from '../../records/varints.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
@@ -29,10 +30,6 @@ export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, {
     }
     return asked;
   };
-  const interest = { isOver: false };
-  const forget = client.onGone(() => {
-    interest.isOver = true;
-  });
   const answers = mapTopics(client, topics, 'see', async ({ name, partitions }, topic) => {
     const found = partitions.map(async ({ partition, time }) => {
       const answer = (error: ErrorCode, { offset, time: at }: Found) => ({
@@ -46,12 +43,12 @@ export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, {
       const place = topic.partitions[partition];
       if (place === undefined) return answer(ErrorCode.unknownTopicOrPartition, none);
       const isKnown = time === Place.first || (await whenUpToDate(place.group));
-      const offset = isKnown ? await find(client, place, time, interest) : null;
+      const offset = isKnown ? await find(client, place, time) : null;
       return offset === null ? answer(ErrorCode.leaderNotAvailable, none) : answer(ErrorCode.none, offset);
     });
     return { name, partitions: await Promise.all(found) };
   });
-  return { pause: noPause, topics: await answers.finally(forget) };
+  return { pause: noPause, topics: await answers };
 };
 
 export const answerDeleteRecords: HandlerOf<typeof deleteRecords> = async (client, { topics }) => {
@@ -81,18 +78,17 @@ const stateOf = (client: KafkaClient, place: TopicPartition): Promise<PartitionS
   new Promise((resolve) => client.topics.state(place, resolve));
 
 /** Null: no node can tell at the moment. */
-async function find(
-  client: KafkaClient,
-  place: TopicPartition,
-  time: number,
-  interest: Interest,
-): Promise<Found | null> {
+async function find(client: KafkaClient, place: TopicPartition, time: number): Promise<Found | null> {
   const state = await stateOf(client, place);
   if (state === null) return null;
   if (time === Place.first) return { offset: state.first, time: -1 };
   if (time === Place.next) return { offset: state.next, time: -1 };
   const target = time === Place.highestTime ? 'highest' : time;
-  const found = await client.topics.findTime(place, state, target, interest);
+  let forget = () => {};
+  const found = await new Promise<TimeAnswer>((resolve) => {
+    forget = client.onGone(client.topics.findTime(place, state, target, resolve));
+  });
+  forget();
   if (found === null) return null;
   if (found === 'none') return none;
   // A client that begins at lost records hears of the loss.
