@@ -58,6 +58,7 @@ export { orderArgument, settingsComponent, settingsIn } from './machine/metadata
 export type * from './machine/metadata/topic-types.ts';
 export { partitionBinding, partitionName, topicExchange } from './machine/metadata/topics.ts';
 export { predeclaredExchanges } from './machine/metadata/topology.ts';
+export { holdParameter, holdParameters, type UpgradeHold, upgradeHoldOf } from './machine/metadata/upgrade-hold.ts';
 export type {
   Arguments,
   ArgumentValue,

@@ -17,6 +17,7 @@ import type { MetadataLease } from '../lease/metadata-lease.ts';
 import { LogError } from '../log/index.ts';
 import type { EntryData, GroupWrite, RecoveredGroup } from '../log/types.ts';
 import { isVolatileGroup } from '../machine/groups.ts';
+import { isUpgradeHeld } from '../machine/metadata/upgrade-hold.ts';
 import type { MetadataMachine } from '../machine/metadata.ts';
 import type { MetadataCommand } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
@@ -185,8 +186,9 @@ export class Host {
         if (this.#stopped) return;
         for (const group of behind)
           if (group.halted !== null || group.isLearning || group.hasCaughtUp) behind.delete(group);
-        // Changes that need a later machine version are refused until that version is in force.
-        const isRaising = this.metadata.knownVersion > this.metadata.machineVersion;
+        // Changes that need a later machine version are refused until that version is in force. During a hold that takes hours.
+        const { metadata } = this;
+        const isRaising = metadata.knownVersion > metadata.machineVersion && !isUpgradeHeld(metadata);
         if ((behind.size === 0 && !isRaising) || clock.now() >= until) resolve();
         else clock.after(catchUpPollMilliseconds, look);
       };

@@ -21,28 +21,23 @@
 import type { Group } from '../group/group.ts';
 import type { BatchHeader } from '../machine/batch.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
-import type { MetadataMachine } from '../machine/metadata.ts';
 import type { MetadataCommand } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
-import type { ClusterLimits, ReportEvent } from '../options.ts';
-import type { Pipe } from '../origin/pipe.ts';
+import type { ClusterLimits } from '../options.ts';
 import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { LeaderBatches } from './leader-batches.ts';
+import { type RaiserContext, VersionRaiser } from './version-raiser.ts';
 
-export interface DutiesContext {
+export interface DutiesContext extends RaiserContext {
   /** This process. */
   readonly node: number;
   readonly nodes: NodeMap;
   readonly limits: ClusterLimits;
-  readonly metadata: MetadataMachine;
   /** The shards that have a replica here. */
   readonly shards: ReadonlyMap<number, ShardMachine>;
   readonly peers: Peers;
-  /** This node's pipe to the metadata. */
-  readonly pipe: Pipe;
   readonly commands: LeaderBatches;
-  readonly report: ReportEvent;
 }
 
 /** What this node has done as the leader of `term`. */
@@ -65,12 +60,12 @@ export class Duties {
   readonly #removing = new Set<number>();
   /** Nodes with a pending `fenceNode` request. */
   readonly #fencing = new Set<number>();
-  /** A `raiseVersion` request is pending. */
-  #isRaising = false;
+  readonly #raiser: VersionRaiser;
 
   constructor(groups: ReadonlyMap<number, Group>, context: DutiesContext) {
     this.#groups = groups;
     this.#context = context;
+    this.#raiser = new VersionRaiser(context);
   }
 
   /** If the batch names a metadata version, all metadata rows up to that version must precede it in the shard's log. */
@@ -97,7 +92,7 @@ export class Duties {
       group.retryWaiting();
     }
     // The version is raised at once when the last node has opened, because features of a later version are refused until then.
-    if (this.#groups.get(metadataGroup)!.leads) this.#raiseVersion();
+    if (this.#groups.get(metadataGroup)!.leads) this.#raiser.drive();
   }
 
   /**
@@ -156,7 +151,7 @@ export class Duties {
       if (shard !== undefined) this.#driveRemovals(shard);
       this.#reportApplied(group);
     }
-    if (this.#groups.get(metadataGroup)!.leads) this.#raiseVersion();
+    if (this.#groups.get(metadataGroup)!.leads) this.#raiser.drive();
   }
 
   /** Every tick: counts how long groups are led, appends rows, and finds silent nodes. */
@@ -267,18 +262,6 @@ export class Duties {
       // A single node may be behind a firewall that refuses in the name of others, and so are all its processes.
       nodes.count(peers.witnessesOf(node, incarnation, nodeRefusedMilliseconds, self)) >= 2
     );
-  }
-
-  /** Brings a higher machine version into force once every node knows it, as after the last step of a rolling upgrade. */
-  #raiseVersion(): void {
-    const { metadata, report } = this.#context;
-    const version = metadata.knownVersion;
-    if (version <= metadata.machineVersion || this.#isRaising) return;
-    this.#isRaising = true;
-    report('info', 'all nodes know a later machine version, it comes into force', { version });
-    this.#ask({ kind: 'raiseVersion', version }, () => {
-      this.#isRaising = false;
-    });
   }
 
   /** `replied(false)`: the fate of the request is unknown. */

@@ -5,6 +5,7 @@
 // leaders write entries of that version. A machine's state has the highest version that it has applied. That version is in its snapshot, and applies
 // to later entries of lower versions too.
 
+import { type HeldView, isUpgradeHeld } from './metadata/upgrade-hold.ts';
 import {
   eighthStoreBounds,
   fifthStoreBounds,
@@ -151,17 +152,21 @@ export type Novelty = keyof typeof since;
 export const isInForce = (novelty: Novelty, machineVersion: number): boolean => machineVersion >= since[novelty];
 
 /** What the metadata says about the cluster's nodes, as `MetadataView` has it. */
-export interface KnownNodes {
+export interface KnownNodes extends HeldView {
   members(): Iterable<{ readonly node: number; readonly name: string; readonly state: string }>;
   nodes(): Iterable<{ readonly node: number; readonly machineVersion: number }>;
 }
 
-/** The error for a request that comes before its version is in force. It names the nodes that are in the way. */
+/** The error for a request that comes before its version is in force. It names the nodes that are in the way, and a hold of the upgrade. */
 export function notYetInForce(novelty: Novelty, what: string, metadata: KnownNodes): string {
   const known = new Map(Array.from(metadata.nodes(), ({ node, machineVersion }) => [node, machineVersion]));
   const isOlder = (node: number) => (known.get(node) ?? 0) < since[novelty];
   const older = [...metadata.members()].filter(({ node, state }) => state !== 'gone' && isOlder(node));
   const names = older.map(({ name }) => name).join(', ');
+  if (isUpgradeHeld(metadata)) {
+    const first = names === '' ? '' : `every node runs this release (not yet: ${names}) and `;
+    return `${what} is available once ${first}the hold of the upgrade has ended: "warren upgrade finish" ends it`;
+  }
   const missing = names === '' ? 'try again in a moment' : `not yet: ${names}`;
   return `${what} is available once every node runs this release (${missing})`;
 }

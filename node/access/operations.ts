@@ -293,6 +293,7 @@ export const operations = {
         'GET overview',
         'GET findings',
         'GET cluster-name',
+        'GET upgrade',
         'GET nodes',
         'GET nodes/:node',
         'GET nodes/:node/memory',
@@ -314,7 +315,7 @@ export const operations = {
         'GET health/checks/certificate-expiration/:within/:unit',
         'GET health/checks/quorum-queues-without-elected-leaders/vhost/:vhost/pattern/:pattern',
       ],
-      cli: ['status', 'version'],
+      cli: ['status', 'version', 'upgrade status'],
     },
   }),
   'check the machines of the cluster': look({
@@ -360,6 +361,7 @@ export const operations = {
         'PUT global-parameters/:name',
         'DELETE global-parameters/:name',
       ],
+      cli: ['upgrade hold', 'upgrade finish'],
     },
   }),
 

@@ -675,6 +675,36 @@ export const commands: Readonly<Record<string, Command>> = {
     notes: ["NODE is a node's name or number. NAME is a name that no node of the cluster ever had."],
     load: async () => (await import('./commands/cluster.ts')).cluster,
   },
+  upgrade: {
+    group: 'maintain',
+    about: 'where an upgrade stands; holds it, so that nodes can go back, and finishes it',
+    asksNode: true,
+    actions: {
+      status: { words: '', about: 'shows the release of each node, whether nodes can go back, and the hold' },
+      hold: {
+        words: '',
+        about: 'keeps new features off after the last node is replaced, so that each node can still go back',
+        flags: {
+          hours: {
+            value: 'COUNT',
+            about: 'the hold ends once all nodes have run the new release so long; default: 24',
+          },
+        },
+      },
+      finish: {
+        words: '',
+        about: 'ends the hold: once all nodes are replaced, new features begin and no node can go back',
+      },
+    },
+    examples: [
+      ['upgrade hold --hours 48', 'before the first node is replaced'],
+      ['upgrade finish', 'when the new release has proved itself'],
+    ],
+    notes: [
+      'Each start of a node, and each new hold, lets the hours begin again. Works with nodes of release 0.2 too.',
+    ],
+    load: async () => (await import('./commands/upgrade.ts')).upgrade,
+  },
   rebuild: {
     group: 'maintain',
     about: "rebuilds a node's replica of a Raft group from its peers",

@@ -48,6 +48,7 @@ import { ResourceWatch } from './resources.ts';
 import { Returning } from './returning.ts';
 import { findingOfFullStreams, findingOfProducers, findingsOfGaps } from './stream-findings.ts';
 import { findingsOfTopics } from './topic-findings.ts';
+import { upgradeConditions } from './upgrade.ts';
 
 export interface StatisticsOptions {
   readonly intervalMilliseconds: number;
@@ -179,10 +180,11 @@ export class NodeStatistics {
     const ofProcesses = processes === null ? [] : processConditions(processes);
     const errors = errorConditions(status.name, bulkhead.errors, now - this.#options.errorMilliseconds);
     const files = fileConditions(nodeOfProcess(status.name), this.#sources.refusedFiles());
-    this.#conditions.update(
-      [...conditionsOf(status, cluster.isFresh), ...certificate, ...ofPeers, ...ofProcesses, ...errors, ...files],
-      now,
-    );
+    const ofCluster = [
+      ...conditionsOf(status, cluster.isFresh),
+      ...upgradeConditions(status.clusterName, cluster.metadata),
+    ];
+    this.#conditions.update([...ofCluster, ...certificate, ...ofPeers, ...ofProcesses, ...errors, ...files], now);
     return this.#conditions.all;
   }
 

@@ -17,7 +17,16 @@ export function createDuties({ context, parts, report }: Wiring): Duties {
   const { metadata, groups, shards } = parts.replicas;
   const { nodes, peers, batches: commands } = parts;
   const pipe = parts.origin.pipe(metadataGroup);
-  return new Duties(groups, { node, nodes, limits, metadata, shards, peers, pipe, commands, report });
+  const now = (least: number) => parts.time.stamp(context.ports.clock.now(), least);
+  const isRunning = (member: number, incarnation: number) => {
+    if (member === node) return incarnation === parts.origin.incarnation;
+    const { incarnation: heard = 0, leaving = false } = peers.get(member) ?? {};
+    // A fenced process opens a later incarnation than the one by which its peers know it.
+    return (
+      heard > 0 && heard <= incarnation && !leaving && peers.silentMilliseconds(member) < limits.suspectMilliseconds
+    );
+  };
+  return new Duties(groups, { node, nodes, limits, metadata, shards, peers, pipe, commands, report, now, isRunning });
 }
 
 export function createOutbox({ context, host, parts }: Wiring): OutboxDriver {

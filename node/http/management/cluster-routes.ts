@@ -1,7 +1,8 @@
-// Routes for the cluster as a whole: overview, nodes, definitions.
+// Routes for the cluster as a whole: name, upgrade, nodes, definitions.
 
 import { BrokerError } from '../../errors.ts';
 import { figuresByNode } from '../../statistics/nodes.ts';
+import { upgradeOf } from '../../statistics/upgrade.ts';
 import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
 import type { Context, Requester } from './context.ts';
 import { exportDefinitions } from './definitions.ts';
@@ -38,6 +39,22 @@ export function clusterRoutes(context: Context): Route[] {
       await context.change(request, { kind: 'setParameter', ...parameter });
       return done;
     }),
+    route(
+      'GET',
+      'upgrade',
+      'where an [upgrade](upgrade.md#hold-an-upgrade) stands: `state` is `none`, `replacing`, `held` or `finishing`; `older_nodes`; the `hold` with its `hours` and its end, `until`',
+      () => {
+        const { state, older, hold } = upgradeOf(cluster.metadata);
+        const until = hold?.wait ? new Date(hold.wait.until).toISOString() : null;
+        const { machineVersion } = cluster.metadata;
+        return ok({
+          state,
+          machine_version: machineVersion,
+          older_nodes: older,
+          hold: hold && { hours: hold.hours, until },
+        });
+      },
+    ),
     route('GET', 'nodes', 'all nodes', async ({ query }) =>
       listed(query, describeNodes(cluster, await statistics.figures())),
     ),

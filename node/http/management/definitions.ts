@@ -3,6 +3,7 @@
 
 import {
   type Cluster,
+  holdParameters,
   type MetadataView,
   type QueueRecord,
   settingsComponent,
@@ -60,7 +61,7 @@ export async function exportDefinitions(
     global_parameters: await rowsOf(
       parameters.parameters(null),
       describeParameter,
-      ({ name }) => name !== importedFileParameter,
+      ({ name }) => name !== importedFileParameter && !holdParameters.includes(name),
     ),
   });
   const scope = vhost ?? undefined;

@@ -140,12 +140,20 @@ describe('a silent node', () => {
       node: 1,
       nodes: new NodeMap({ members: () => [], membersVersion: 1 }),
       limits: defaultLimits,
-      metadata: { appliedIndex: 0, nodes, knownVersion: 1, machineVersion: 1 } as unknown as MetadataMachine,
+      metadata: {
+        appliedIndex: 0,
+        nodes,
+        parameters: { parameter: () => undefined },
+        knownVersion: 1,
+        machineVersion: 1,
+      } as unknown as MetadataMachine,
       shards: new Map(),
       peers,
       pipe,
       commands: new LeaderBatches(createMemoryClock(), 0, 50),
       report: () => {},
+      now: () => 0,
+      isRunning: () => true,
     };
     const duties = new Duties(new Map([[0, metadata]]), context);
     const askedAfter = (milliseconds: number) => {

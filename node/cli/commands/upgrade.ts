@@ -1,0 +1,114 @@
+// `warren upgrade`: shows where an upgrade stands, holds it, and finishes it.
+//
+// A hold is set before the first node is replaced, so this command changes it by the routes for global parameters, which release 0.2 has too.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Api, pathOf } from '../api.ts';
+import type { Call, Programs } from '../command.ts';
+import { ApiRefusal, CommandError } from '../errors.ts';
+import { durationText } from '../format.ts';
+import { readNodes } from './status.ts';
+
+/** The answer of GET /api/upgrade. */
+interface UpgradeState {
+  readonly state: 'none' | 'replacing' | 'held' | 'finishing';
+  /** Null: the node is too old to report it. */
+  readonly machine_version: number | null;
+  readonly older_nodes: readonly string[];
+  readonly hold: { readonly hours: number | null; readonly until: string | null } | null;
+}
+
+/** The name and the range of its hours are part of the HTTP API: see the manual's page on upgrades. */
+const holdParameter = 'upgrade_hold';
+const hoursMax = 8_760;
+const holdPath = pathOf('global-parameters', holdParameter);
+const usualHours = 24;
+const lookMilliseconds = 100;
+const finishMilliseconds = 30_000;
+
+export const upgrade: Programs = {
+  status: async (call) => show(call, await readState(await call.api())),
+
+  hold: async (call) => {
+    const hours = call.given.whole('hours', usualHours, 1, hoursMax);
+    const node = await call.api();
+    if ((await readState(node)).state === 'finishing')
+      throw new CommandError(
+        'too late for a hold: all nodes run the new release, and its features are coming into force',
+      );
+    // The time makes each hold a new one, whose hours count from the beginning.
+    await node.ask(holdPath, { method: 'PUT', body: { value: { hours, given: new Date().toISOString() } } });
+    return show(call, await readState(node));
+  },
+
+  finish: async (call) => {
+    const node = await call.api();
+    await unlessMissing(node.ask(holdPath, { method: 'DELETE' }));
+    const until = performance.now() + finishMilliseconds;
+    let state = await readState(node);
+    for (; state.state === 'finishing' && performance.now() < until; state = await readState(node))
+      await sleep(lookMilliseconds);
+    await show(call, state);
+    return state.state === 'finishing' ? 1 : 0;
+  },
+};
+
+async function show({ api, isJson, printer }: Call, state: UpgradeState): Promise<number> {
+  const rows = await readNodes(await api());
+  const nodes = rows.map(({ name, version = null }) => ({ name, version }));
+  if (isJson) printer.json({ ...state, nodes });
+  else {
+    for (const line of [progressText(state), holdText(state)]) printer.line(line);
+    printer.line();
+    const release = { title: 'release', of: ({ version }: (typeof nodes)[number]) => version ?? 'no answer' };
+    printer.table([{ title: 'node', of: ({ name }) => name }, release], nodes, '');
+  }
+  return 0;
+}
+
+function progressText({ state, older_nodes: older }: UpgradeState): string {
+  switch (state) {
+    case 'none':
+      return 'no upgrade is in progress: all features of this release are in force, and no node can return to a release without them';
+    case 'replacing':
+      return `the upgrade is in progress, and each node can return to the earlier release. Not replaced yet: ${older.join(', ')}`;
+    case 'held':
+      return 'all nodes are replaced, and each can return to the earlier release. New features wait for "warren upgrade finish"';
+    case 'finishing':
+      return 'all nodes are replaced, and the new features are coming into force';
+  }
+}
+
+function holdText({ state, hold }: UpgradeState): string {
+  if (hold === null)
+    return state === 'replacing'
+      ? 'no hold: the upgrade is final as soon as the last node is replaced. "warren upgrade hold" keeps the way back open'
+      : 'no hold';
+  const which = state === 'none' ? 'the next upgrade' : 'the upgrade';
+  if (hold.hours === null)
+    return `${which} is held without an end, because the global parameter ${holdParameter} has no valid hours: "warren upgrade hold" sets them`;
+  if (hold.until !== null) return `${which} is held until ${hold.until}`;
+  return `${which} is held until all nodes have run the new release for ${durationText(hold.hours * 3600)}`;
+}
+
+/** A node of release 0.2 lacks the route. As it still serves, no later version is in force, and the nodes of its release are the older ones. */
+async function readState(node: Api): Promise<UpgradeState> {
+  const state = await unlessMissing(node.read<UpgradeState>('/api/upgrade'));
+  if (state !== null) return state;
+  const parameter = await unlessMissing(node.read<{ readonly value: unknown }>(holdPath));
+  const nodes = (await readNodes(node)).filter(({ version }) => version !== undefined);
+  const [oldest] = nodes.map(({ version }) => version!).sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+  const older = nodes.filter(({ version }) => version === oldest).map(({ name }) => name);
+  const { hours } = Object(parameter?.value);
+  const isValid = typeof hours === 'number' && hours > 0 && hours <= hoursMax;
+  const isMixed = older.length < nodes.length;
+  return {
+    state: isMixed ? 'replacing' : 'none',
+    machine_version: null,
+    older_nodes: isMixed ? older : [],
+    hold: parameter === null ? null : { hours: isValid ? hours : null, until: null },
+  };
+}
+
+const unlessMissing = <T>(answer: Promise<T>): Promise<T | null> =>
+  answer.catch((error) => (error instanceof ApiRefusal && error.status === 404 ? null : Promise.reject(error)));
