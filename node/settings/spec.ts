@@ -1,6 +1,7 @@
 // The definition of a setting: its kind, default, bounds and meaning; how its text is read and written. Stateless.
 
 import { homedir } from 'node:os';
+import { readSize } from '../quantities.ts';
 
 interface Documented {
   readonly doc: string;
@@ -73,28 +74,6 @@ export const list = (value: readonly string[], itemsMax: number, pattern: RegExp
   ({ kind: 'list', default: value, pattern, allowed, itemsMax, doc }) as const;
 /** Marks a setting that operators often change. */
 export const common = <const S extends KeySpec>(spec: S) => ({ ...spec, isCommon: true }) as const;
-
-/** Bytes by unit, without its B. As in RabbitMQ and Kubernetes, G is 10⁹ and Gi is 2³⁰; capitals do not count. */
-const units: Readonly<Record<string, number>> = {
-  '': 1,
-  k: 1e3,
-  m: 1e6,
-  g: 1e9,
-  t: 1e12,
-  ki: KiB,
-  mi: MiB,
-  gi: GiB,
-  ti: 1024 * GiB,
-};
-
-/** Reads a number of bytes: `500000`, `500MB`, `2 GiB`, `1.5g`. Null: it is none. */
-export function readSize(text: string): number | null {
-  const [, digits = '', part = '', unit = ''] = /^([0-9]{1,15})(\.[0-9]{1,3})? ?([a-z]*)$/i.exec(text) ?? [];
-  const factor = units[unit.toLowerCase().replace(/b$/, '')];
-  // "1.234" alone may be 1234.
-  if (digits === '' || factor === undefined || (part !== '' && factor === 1)) return null;
-  return Math.round(Number(digits + part) * factor);
-}
 
 /** Replaces `~` or `$HOME` at the start of a path, as a shell does; nothing else does that in files, variables and `--key=~/folder`. */
 export const inHome = (path: string): string => path.replace(/^(~|\$HOME|\$\{HOME\})(?=\/|$)/, () => homedir());

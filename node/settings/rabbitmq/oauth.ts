@@ -1,8 +1,8 @@
 // Keys of rabbitmq.conf: who may log in, and tokens of an OAuth 2 provider.
 
+import { readSize } from '../../quantities.ts';
 import type { Key } from '../index.ts';
 import { oauthSettings } from '../oauth.ts';
-import { readSize } from '../spec.ts';
 import { type Rule, type Rules, same, to, unused, usually } from './rule.ts';
 
 const backends: Readonly<Record<string, string>> = {

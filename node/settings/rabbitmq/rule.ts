@@ -1,7 +1,7 @@
 // Rules that translate a key of rabbitmq.conf to settings of Warren. The tables in this folder consist of them. Stateless.
 
+import { readSize } from '../../quantities.ts';
 import type { Key } from '../index.ts';
-import { readSize } from '../spec.ts';
 
 /**
  * `sets`: the resulting settings, as text; none if Warren always behaves that way. `unused`: why the key has no effect; the log says it once.
