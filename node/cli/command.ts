@@ -73,6 +73,6 @@ export interface Given {
   text(flag: string): string | undefined;
   /** All values of a flag that may be repeated. */
   all(flag: string): readonly string[];
-  /** Throws for anything but a whole number within the bounds. */
-  whole(flag: string, usual: number, min: number, max: number): number;
+  /** Throws for anything but a whole number within the bounds. `unit`: of the number; the flag then also takes ages, such as `2m`. */
+  whole(flag: string, usual: number, min: number, max: number, unit?: 'seconds' | 'hours'): number;
 }

@@ -28,7 +28,8 @@ const argument: Flag = {
 const toExchange: Flag = { about: 'QUEUE names another exchange' };
 const offset: Flag = {
   value: 'OFFSET',
-  about: 'reads a stream from here on: an offset, first, last, next, a time, or an age such as 1h',
+  about:
+    'reads a stream from here on: an offset, first, last, next, -10 for the last ten, a time, or an age such as 1h',
 };
 const messageFlags: Flags = {
   vhost,
@@ -135,14 +136,18 @@ export const commands: Readonly<Record<string, Command>> = {
           limit,
         },
       },
-      show: { words: 'STREAM', about: 'shows one stream and its readers, the slowest one first', flags: { vhost } },
+      show: {
+        words: 'STREAM',
+        about: 'shows one stream, its readers and consumer groups, the slowest one first',
+        flags: { vhost },
+      },
       declare: {
         words: 'STREAM',
         about: 'makes a stream, if it is not there',
         flags: {
           vhost,
-          'max-age': { value: 'AGE', about: 'how long it keeps records: 7D, 12h, 90m; default: for ever' },
-          'max-bytes': { value: 'BYTES', about: 'removes the oldest records beyond this size' },
+          'max-age': { value: 'AGE', about: 'how long it keeps records: 7d, 1h30m, 1M for a month; default: for ever' },
+          'max-bytes': { value: 'BYTES', about: 'removes the oldest records beyond this size: 500MB, 2GiB' },
           partitions: { value: 'COUNT', about: 'an exchange STREAM, and the streams STREAM-0, STREAM-1 and so on' },
         },
       },
@@ -176,18 +181,25 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       reset: {
         words: 'GROUP',
-        about: 'moves a group without members to other offsets, and prints the old and the new ones',
+        about:
+          'moves a group without members, or a named reader that is not connected, and prints the old and the new ones',
         flags: {
           vhost,
           to: {
             value: 'OFFSET',
-            about: 'earliest, latest, an offset, a time (ISO 8601), or an age such as 2h',
+            about: 'earliest, latest, an offset, a time (UTC unless it names a zone), or an age such as 2h',
           },
           topic: {
             value: 'TOPIC',
             about: 'only this topic, also one that the group has not read; default: all it has read',
           },
           partition: { value: 'NUMBER', about: 'only this partition of the topic' },
+          protocol: {
+            value: 'PROTOCOL',
+            about: 'kafka or amqp, if a group and a named reader share the name',
+            choices: ['kafka', 'amqp'],
+          },
+          'dry-run': { about: 'prints the old and the new offsets, and changes nothing' },
         },
       },
       delete: { words: 'GROUP', about: 'deletes a group without members, and its offsets', flags: { vhost } },
@@ -196,6 +208,7 @@ export const commands: Readonly<Record<string, Command>> = {
       ['groups --sort lag', 'those that are furthest behind first'],
       ['groups reset billing --to earliest', 'reads everything again'],
       ['groups reset billing --to 2h --topic orders', 'from two hours ago on'],
+      ['groups reset billing --to 1h30m --dry-run', 'what that would repeat or skip'],
     ],
     load: async () => (await import('./commands/groups.ts')).groups,
   },
@@ -268,7 +281,7 @@ export const commands: Readonly<Record<string, Command>> = {
           event: { value: 'EVENT', about: 'only this, such as login or deleteQueue' },
           vhost: onlyVhost,
           object: { value: 'NAME', about: 'only what concerns this queue, exchange or topic' },
-          since: { value: 'TIME', about: 'only from then on; a time as in the first column' },
+          since: { value: 'TIME', about: 'only from then on: a time as in the first column, or an age such as 2h' },
           until: { value: 'TIME', about: 'only up to then' },
           limit: { value: 'COUNT', about: 'shows so many entries at most, up to 1000; default: 100' },
         },

@@ -19,7 +19,7 @@ export async function openOther(
   here: Api,
 ): Promise<{ readonly api: Api; readonly address: SourceAddress }> {
   const http = readAddress(at, 'the other broker');
-  const timeoutMilliseconds = 1000 * given.whole('timeout', 30, 1, 3600);
+  const timeoutMilliseconds = 1000 * given.whole('timeout', 30, 1, 3600, 'seconds');
   const user = given.text('from-user') ?? 'guest';
   const file = given.text('from-password-file');
   const authoritiesFile = given.text('from-ca-file');

@@ -1,6 +1,7 @@
 // Reads the words and flags of a command by its description. Pure.
 
 import { parseArgs } from 'node:util';
+import { type Reading, readAge } from '../quantities.ts';
 import { nearest } from '../settings/nearest.ts';
 import type { Action, Command, Flag, Flags, Given } from './command.ts';
 import { usageError } from './errors.ts';
@@ -104,7 +105,7 @@ function read(args: readonly string[], flags: Flags, help: string): { values: Va
     ]),
   );
   try {
-    return parseArgs({ args: [...args], options, allowPositionals: true });
+    return parseArgs({ args: withNegatives(args, flags), options, allowPositionals: true });
   } catch (error) {
     const { message, code } = error as NodeJS.ErrnoException;
     const [, unknown] = /^Unknown option '(-[^']*)'/.exec(message) ?? [];
@@ -114,6 +115,18 @@ function read(args: readonly string[], flags: Flags, help: string): { values: Va
     if (code?.startsWith('ERR_PARSE_ARGS') !== true) throw error;
     throw usageError(`${message.split(/\.(?:\s|$)/, 1)[0]!.replaceAll('\n', ' ')}: ${help}`);
   }
+}
+
+/** Joins `--offset -1` into one word: `parseArgs` would take the value for a flag. */
+function withNegatives(args: readonly string[], flags: Flags): string[] {
+  const end = args.includes('--') ? args.indexOf('--') : args.length;
+  const isJoined = (at: number) =>
+    at > 0 &&
+    at < end &&
+    /^-\d/.test(args[at]!) &&
+    args[at - 1]!.startsWith('--') &&
+    flags[args[at - 1]!.slice(2)]?.value !== undefined;
+  return args.flatMap((word, at) => (isJoined(at) ? [] : isJoined(at + 1) ? `${word}=${args[at + 1]}` : word));
 }
 
 /** What flags name, by the word for their values. An empty one is an unset variable, and not "all of them". */
@@ -127,6 +140,11 @@ function checkValue(name: string, { value: kind = '', choices }: Flag, value: un
       throw usageError(`--${name} "${one}": must be one of ${choices.join(', ')}`);
 }
 
+function countIn(unit: 'seconds' | 'hours', text: string): Reading {
+  const age = readAge(text);
+  return typeof age === 'number' ? age / (unit === 'seconds' ? 1000 : 3_600_000) : age;
+}
+
 function givenOf(values: Values): Given {
   const text = (flag: string): string | undefined => {
     const value = [values[flag]].flat().at(-1);
@@ -136,12 +154,15 @@ function givenOf(values: Values): Given {
     has: (flag) => values[flag] !== undefined,
     text,
     all: (flag) => [values[flag] ?? []].flat().map(String),
-    whole: (flag, usual, min, max) => {
+    whole: (flag, usual, min, max, unit) => {
       const value = text(flag);
       if (value === undefined) return usual;
-      if (!/^[0-9]{1,15}$/.test(value) || Number(value) < min || Number(value) > max)
-        throw usageError(`--${flag} "${value}": must be a whole number from ${min} to ${max}`);
-      return Number(value);
+      const number = /^[0-9]{1,15}$/.test(value) ? Number(value) : unit === undefined ? null : countIn(unit, value);
+      if (typeof number === 'string') throw usageError(`--${flag} is '${value}', and ${number}`);
+      if (number !== null && Number.isInteger(number) && number >= min && number <= max) return number;
+      throw usageError(
+        `--${flag} "${value}": must be a whole number from ${min} to ${max}${unit === undefined ? '' : `, in ${unit}`}`,
+      );
     },
   };
 }

@@ -1,6 +1,7 @@
-// Values in flags: NAME=VALUE, where a value may be JSON. Pure.
+// Values in flags: NAME=VALUE, where a value may be JSON; ages and sizes for the limits of streams. Pure.
 
-import { usageError } from './errors.ts';
+import { agesAllowed, maxAgeOf, readAge, readSize, sizesAllowed } from '../quantities.ts';
+import { CommandError, usageError } from './errors.ts';
 
 /** `orders=5` is a number, `x=true` a truth value, `x="5"` and anything that is no JSON is text. */
 export function readPairs(flag: string, pairs: readonly string[]): Record<string, unknown> {
@@ -13,6 +14,21 @@ export function readPairs(flag: string, pairs: readonly string[]): Record<string
     values[name.trim()] = jsonOrText(/\s$/.test(name) ? value.trim() : value);
   }
   return values;
+}
+
+/** Returns the value of a flag as the argument `x-max-age` takes it. */
+export function readMaxAge(flag: string, text: string): string {
+  const age = readAge(text);
+  const argument = typeof age === 'number' ? maxAgeOf(text, age) : null;
+  if (argument !== null) return argument;
+  const problem = typeof age === 'number' ? 'not one or more whole seconds' : (age ?? `not ${agesAllowed}`);
+  throw new CommandError(`--${flag} is '${text}', and ${problem}`);
+}
+
+export function readBytes(flag: string, text: string): number {
+  const bytes = readSize(text);
+  if (bytes === null) throw new CommandError(`--${flag} is '${text}', and not ${sizesAllowed}`);
+  return bytes;
 }
 
 /** A number that JSON would change, such as an id of twenty digits or `1.10`, stays text. */

@@ -107,14 +107,22 @@ export function recordOf(message: StoredMessage, storedAt: number): KafkaRecord 
     if (text !== undefined) headers.push([header, Buffer.from(text)]);
   }
   for (const [name, value] of Object.entries(further as Arguments)) headers.push([name, bytesOf(value)]);
-  const seconds = timestamp === undefined ? storedAt : timestamp * 1000;
+  const time = timestamp === undefined ? storedAt : millisecondsOf(timestamp);
   return {
-    time:
-      typeof exactTime === 'number' && Number.isSafeInteger(exactTime) ? exactTime : Math.min(seconds, millisecondsMax),
+    time: typeof exactTime === 'number' && Number.isSafeInteger(exactTime) ? exactTime : time,
     key: key === undefined ? null : bytesOf(key),
     value: isNull === true ? null : bodyOf(message),
     headers,
   };
+}
+
+/**
+ * Converts a timestamp of AMQP, which has seconds. Many programs send milliseconds, microseconds or nanoseconds: a value counts as one of these if that
+ * gives a time between 2001 and 2103. As seconds it would lie beyond the year 30,000.
+ */
+export function millisecondsOf(timestamp: number): number {
+  const meant = [timestamp, timestamp / 1e3, timestamp / 1e6].find((time) => time >= 1e12 && time < 4.2e12);
+  return Math.min(Math.floor(meant ?? timestamp * 1000), millisecondsMax);
 }
 
 function textOf(bytes: Buffer): ArgumentValue {

@@ -59,8 +59,11 @@ export class GroupWatch {
     const all: LagSeries[] = [];
     for (const { group } of this.#courses.values()) {
       const { vhost, name, protocol, partitions } = group;
-      for (const { topic, partition, offset, end } of partitions)
-        if (end !== null) all.push({ vhost, group: name, protocol, topic, partition, lag: behind(offset, end) });
+      for (const place of partitions) {
+        const lag = behind(place);
+        if (lag !== null)
+          all.push({ vhost, group: name, protocol, topic: place.topic, partition: place.partition, lag });
+      }
     }
     const { seriesMax } = this.#limits;
     return all.length <= seriesMax ? all : all.sort((a, b) => b.lag - a.lag).slice(0, seriesMax);

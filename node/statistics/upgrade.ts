@@ -15,7 +15,7 @@ export interface Upgrade {
   readonly state: 'none' | 'replacing' | 'held' | 'finishing';
   /** Names of the nodes that keep a later version from coming into force. */
   readonly older: readonly string[];
-  /** Its `wait` is null unless the state is `held`, and all nodes run. */
+  /** `wait` is null unless the state is `held`, and all nodes run. */
   readonly hold: UpgradeHold | null;
 }
 

@@ -42,6 +42,14 @@ function inShell(
   return new Promise((resolve) => child.on('close', (code) => resolve({ code, out, errors })));
 }
 
+test('the audit log takes ages, and refuses a day that does not exist', async () => {
+  await warren('queues declare audited');
+  expect(await json('audit --since 1H --object audited')).toHaveLength(1);
+  expect(await json('audit --until 1h')).toEqual([]);
+  expect((await warren('audit --since 2026-02-30')).errors).toContain('the calendar has no such time');
+  await warren('queues delete audited');
+});
+
 test('an administrator limits another user, and finds that in the audit log', async () => {
   const file = join(folder, 'boss.txt');
   writeFileSync(file, 'secret');
@@ -237,6 +245,8 @@ test('a consumer group is moved, shown and deleted', async () => {
     { topic: 'visits', partition: 0, before: null, offset: 0 },
     { topic: 'visits', partition: 1, before: null, offset: 0 },
   ]);
+  const shown = (await warren('streams show visits-0')).out;
+  expect([/audit +\d +0 +Empty/.test(shown), shown.includes('no readers')], shown).toEqual([true, false]);
   const { out } = await warren('groups show audit');
   expect(out).toContain("group 'audit': Empty, 1 record behind\n");
   expect(out).toMatch(/^visits +1 +0 +1 +1$/m);

@@ -11,7 +11,7 @@ import type { JsonValue, ParametersView } from './tenant-types.ts';
 
 export const holdParameter = 'upgrade_hold';
 export const waitParameter = 'upgrade_hold_wait';
-/** They describe one cluster, and mean nothing to another. */
+/** Both parameters describe one cluster, and mean nothing to another. */
 export const holdParameters: readonly string[] = [holdParameter, waitParameter];
 /** A year. */
 const holdHoursMax = 8_760;

@@ -1,6 +1,7 @@
-// Where a reader begins: the argument `x-stream-offset`, and the same as text in requests by HTTP. PURE.
+// Where a reader begins: the argument `x-stream-offset`. PURE.
 
 import { type ArgumentValue, parseMaxAge, type StreamStart } from '../../../cluster/index.ts';
+import { millisecondsOf } from '../../records/mapping.ts';
 
 export const offsetArgument = 'x-stream-offset';
 /** What the argument allows, for errors. */
@@ -16,23 +17,9 @@ export function readOffset(value: ArgumentValue, now: number): StreamStart | nul
   if (typeof value !== 'object' || value === null) return null;
   // Some clients in Python send texts as bytes, which RabbitMQ takes.
   if ('bytes' in value) return readOffset(Buffer.from(value.bytes, 'base64').toString(), now);
-  if ('timestamp' in value) return { time: value.timestamp * 1000 };
+  if ('timestamp' in value) return { time: millisecondsOf(value.timestamp) };
   if ('int64' in value) return Math.min(Math.max(0, Number(value.int64)), Number.MAX_SAFE_INTEGER);
   return null;
-}
-
-/** What a text allows, for errors. */
-export const offsetTextsAllowed =
-  'first, last, next, an offset, a time such as 2030-01-31T12:00Z, or an age such as 1h or 7D';
-
-/** Reads a place from a text, which may also be an offset or a time. A time without a zone is UTC. */
-export function readOffsetText(text: string, now: number): StreamStart | null {
-  if (/^\d{1,15}$/.test(text)) return Number(text);
-  if (/^\d{4}-\d\d-\d\d/.test(text)) {
-    const time = Date.parse(/T[^Z+-]*$/.test(text) ? `${text}Z` : text);
-    return Number.isNaN(time) ? null : { time };
-  }
-  return readOffset(text, now);
 }
 
 function readAge(text: string, now: number): StreamStart | null {

@@ -55,13 +55,17 @@ export async function readerSums(
   return sums;
 }
 
+/** Records from `offset` on that can still be read: retention may have removed some, and a new stream of that name may be shorter. */
+export const recordsFrom = (offset: number, { first, next }: Pick<StreamStatus, 'first' | 'next'>): number =>
+  Math.max(0, next - Math.max(first, offset));
+
 /** Records that the slowest reader has not acknowledged, counting named readers that are not connected. Null: there is no reader. */
-export function behindOf({ next, places }: StreamStatus, sum: ReaderSum | undefined): number | null {
+export function behindOf(status: StreamStatus, sum: ReaderSum | undefined): number | null {
   const lowest = sum?.lowest ?? null;
   // The place that is stored for a connected reader may be a second old.
-  const away = Object.entries(places).flatMap(([name, place]) => (sum?.names.includes(name) ? [] : [place]));
+  const away = Object.entries(status.places).flatMap(([name, place]) => (sum?.names.includes(name) ? [] : [place]));
   const all = lowest === null ? away : [...away, lowest];
-  return all.length === 0 ? null : Math.max(0, next - all.reduce((least, place) => Math.min(least, place)));
+  return all.length === 0 ? null : recordsFrom(Math.min(...all), status);
 }
 
 /** The readers of a stream that are connected to one node. */
@@ -81,7 +85,7 @@ export async function* ownLags({
     const status = await new Promise<StreamStatus | undefined>((resolve) =>
       cluster.streamStatus(queue.shard, uid, resolve),
     );
-    const behind = status === undefined || lowest === null ? null : Math.max(0, status.next - lowest);
+    const behind = status === undefined || lowest === null ? null : recordsFrom(lowest, status);
     yield { queue, behind };
   }
 }

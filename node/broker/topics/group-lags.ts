@@ -1,7 +1,9 @@
 // How far the readers of streams are behind, as their own node knows it: consumer groups of Kafka's clients that this node coordinates, and named readers of
 // AMQP in the streams that it leads. Stateless.
 
-import type { Cluster, StreamStatus } from '../../../cluster/index.ts';
+import type { Cluster, QueueRecord, StreamStatus } from '../../../cluster/index.ts';
+import { recordsFrom } from '../streams/reader-sums.ts';
+import type { Topic } from './api.ts';
 import type { ClusterGroupStore } from './group-store.ts';
 import type { LiveGroup, StoredGroup } from './groups-api.ts';
 import type { TopicTable } from './table.ts';
@@ -10,8 +12,10 @@ export interface PartitionLag {
   readonly topic: string;
   readonly partition: number;
   readonly stream: string;
-  /** Where the group continues. */
-  readonly offset: number;
+  /** Where the group continues; null: a member reads the partition, or has read it, and no offset is stored. */
+  readonly offset: number | null;
+  /** Offset of the first record that is left. Absent: no node of the stream answers, or the group's node runs release 0.2. */
+  readonly first?: number;
   /** Offset of the next record to come; null: no node of the stream answers. */
   readonly end: number | null;
 }
@@ -33,21 +37,32 @@ export interface LagSources {
   readonly consumerGroups: ClusterGroupStore;
 }
 
-/** Records that a group has not read: of all its partitions whose end is known. */
+/** Records of a partition that a group has not read, and still can; null: unknown. */
+export const behind = ({ offset, first = 0, end }: PartitionLag): number | null =>
+  offset === null || end === null ? null : recordsFrom(offset, { first, next: end });
+
+/** Records that a group has not read, of the partitions for which that is known. */
 export const lagOf = ({ partitions }: Pick<GroupLag, 'partitions'>): number =>
-  partitions.reduce((sum, { offset, end }) => sum + behind(offset, end), 0);
-/** Retention may have removed what the group has not read, and a new stream of that name may be shorter. */
-export const behind = (offset: number, end: number | null): number => Math.max(0, (end ?? 0) - offset);
+  partitions.reduce((sum, partition) => sum + (behind(partition) ?? 0), 0);
+
+/** The lag if the group begins at the first record where it has no offset. Only its members know whether it does. */
+export const lagMaxOf = ({ partitions }: Pick<GroupLag, 'partitions'>): number =>
+  lagOf({ partitions: partitions.map((partition) => ({ ...partition, offset: partition.offset ?? 0 })) });
 
 const steps = 64;
 const nobody: LiveGroup = { state: 'Empty', members: [] };
+
+/** Returns a function to await in each round of a loop. It leaves other work a turn now and then. */
+function createRests(): () => Promise<void> | undefined {
+  let count = 0;
+  return () => (++count % steps === 0 ? new Promise<void>((resolve) => setImmediate(resolve)) : undefined);
+}
 
 /** Yields in steps, and leaves other work a turn between them. */
 export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> {
   const { cluster, consumerGroups: store } = sources;
   const statuses = new Statuses(cluster);
-  let count = 0;
-  const rest = () => (++count % steps === 0 ? new Promise<void>((resolve) => setImmediate(resolve)) : undefined);
+  const rest = createRests();
   for (const vhost of [...cluster.metadata.vhosts()]) {
     for (const name of store.live?.names(vhost) ?? []) {
       await rest();
@@ -68,7 +83,7 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
       for (const [name, offset] of Object.entries(status.places)) {
         const key = `${vhost}\n${name}`;
         const known = readers.get(key) ?? { vhost, name, protocol: 'amqp', live: null, changedAt: 0, partitions: [] };
-        known.partitions.push({ ...place, stream, offset, end: status.next });
+        known.partitions.push({ ...place, stream, offset, first: status.first, end: status.next });
         readers.set(key, known);
       }
     }
@@ -76,27 +91,67 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
   yield* readers.values();
 }
 
-/** Null: this node does not coordinate the group, or there is none. */
+/** Yields the consumer groups of this node that read a stream, each with that partition only. */
+export async function* ownGroupsOf(
+  sources: LagSources,
+  { vhost, uid }: Pick<QueueRecord, 'vhost' | 'uid'>,
+): AsyncGenerator<GroupLag> {
+  const statuses = new Statuses(sources.cluster);
+  const rest = createRests();
+  for (const name of sources.consumerGroups.live?.names(vhost) ?? []) {
+    await rest();
+    const group = await ownGroup(sources, vhost, name, statuses, uid);
+    if (group !== null && group.partitions.length > 0) yield group;
+  }
+}
+
+/** Null: this node does not coordinate the group, or there is none. `only`: the uid of the one stream that is wanted. */
 export async function ownGroup(
   { consumerGroups: store, topics, cluster }: LagSources,
   vhost: string,
   name: string,
   statuses = new Statuses(cluster),
+  only?: number,
 ): Promise<GroupLag | null> {
   const stored = findStored(store, vhost, name);
   // A group in memory may have members that are not stored yet.
   const live = stored?.members === null ? nobody : await describe(store, vhost, name);
   if (live === null || (stored === undefined && live.members.length === 0)) return null;
+  const offsets = new Map(
+    Array.from(assignedStreams(topics, vhost, live), (uid): [number, number | null] => [uid, null]),
+  );
+  // Kafka's clients commit an offset below 0 to say that they have none.
+  for (const [uid, { offset }] of stored?.offsets ?? []) offsets.set(uid, offset < 0 ? null : offset);
+  const wanted = [...offsets].filter(([uid]) => only === undefined || uid === only);
   const partitions = await Promise.all(
-    [...(stored?.offsets ?? [])].map(async ([uid, { offset }]) => {
+    wanted.map(async ([uid, offset]) => {
       const place = topics.placeOf(vhost, uid);
       if (place === null) return [];
       const stream = cluster.metadata.queueByUid(uid)!.name;
-      return [{ ...place, stream, offset, end: (await statuses.of(uid))?.next ?? null }];
+      const status = await statuses.of(uid);
+      return [
+        {
+          ...place,
+          stream,
+          offset,
+          ...(status === undefined ? { end: null } : { first: status.first, end: status.next }),
+        },
+      ];
     }),
   );
   const inOrder = partitions.flat().sort((a, b) => compare(a.topic, b.topic) || a.partition - b.partition);
   return { vhost, name, protocol: 'kafka', live, changedAt: stored?.changedAt ?? 0, partitions: inOrder };
+}
+
+/** Yields the uids of the streams that the members of a group read. */
+function* assignedStreams(topics: TopicTable, vhost: string, { members }: LiveGroup): Generator<number> {
+  const known = new Map<string, Topic | undefined>();
+  for (const { partitions } of members)
+    for (const [name, number] of partitions) {
+      if (!known.has(name)) known.set(name, topics.find(vhost, name));
+      const uid = known.get(name)?.partitions[number]?.uid;
+      if (uid !== undefined) yield uid;
+    }
 }
 
 const describe = ({ live }: ClusterGroupStore, vhost: string, name: string): Promise<LiveGroup | null> =>

@@ -1,15 +1,25 @@
 // Consumer groups of the whole cluster, on any node: asks the nodes that coordinate them, and lets these change them.
 //
-//   list, find      every node answers with its own groups          setOffsets, remove      every node is asked, and the coordinator acts
+//   list, find, ofStream   every node answers with its own groups          setOffsets, remove      every node is asked, and the coordinator acts
 //
 // State owned: the last list, which viewers share for a while.
 
-import type { Cluster } from '../../../cluster/index.ts';
-import { type GroupLag, type LagSources, lagOf, ownGroup, ownGroups } from './group-lags.ts';
+import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
+import {
+  type GroupLag,
+  type LagSources,
+  lagMaxOf,
+  lagOf,
+  ownGroup,
+  ownGroups,
+  ownGroupsOf,
+  type PartitionLag,
+} from './group-lags.ts';
 import type { CommittedOffsets, GroupOutcome } from './groups-api.ts';
 
 const listQuestion = 'consumer groups';
 const findQuestion = 'consumer group';
+const streamQuestion = 'consumer groups of a stream';
 const changeQuestion = 'change of a consumer group';
 
 /** The most groups that one node lists. Those that are furthest behind stay. */
@@ -26,6 +36,13 @@ export interface ListedGroup extends Pick<GroupLag, 'vhost' | 'name' | 'protocol
   readonly topics: readonly string[];
   readonly partitions: number;
   readonly lag: number;
+  /** See `lagMaxOf`. Absent from nodes of release 0.2. */
+  readonly lagMax?: number;
+}
+
+/** A consumer group in one stream. */
+export interface StreamGroup extends Pick<ListedGroup, 'name' | 'changedAt' | 'state' | 'members'> {
+  readonly place: PartitionLag;
 }
 
 interface Change {
@@ -48,6 +65,14 @@ export function answerGroups(sources: LagSources): void {
     const { vhost, name } = body as Pick<Change, 'vhost' | 'name'>;
     return ownGroup(sources, vhost, name);
   });
+  cluster.answer(streamQuestion, async (body) => {
+    const rows: StreamGroup[] = [];
+    for await (const group of ownGroupsOf(sources, body as Pick<QueueRecord, 'vhost' | 'uid'>)) {
+      const { name, changedAt, state, members } = listed(group);
+      if (rows.push({ name, changedAt, state, members, place: group.partitions[0]! }) === listedMax) break;
+    }
+    return rows;
+  });
   cluster.answer(changeQuestion, (body) => {
     const { vhost, name, offsets } = body as Change;
     const { live } = consumerGroups;
@@ -65,7 +90,8 @@ const listed = (group: GroupLag): ListedGroup => {
   const { vhost, name, protocol, changedAt, live, partitions } = group;
   const topics = [...new Set(partitions.map(({ topic }) => topic))].slice(0, topicsMax);
   const [state, members] = [live?.state ?? null, live?.members.length ?? null];
-  return { vhost, name, protocol, changedAt, state, members, topics, partitions: partitions.length, lag: lagOf(group) };
+  const lags = { lag: lagOf(group), lagMax: lagMaxOf(group) };
+  return { vhost, name, protocol, changedAt, state, members, topics, partitions: partitions.length, ...lags };
 };
 
 export interface GroupList {
@@ -111,6 +137,15 @@ export class GroupQuestions {
     return found ?? (missing.length === 0 ? undefined : null);
   }
 
+  /** The consumer groups of Kafka's clients that read a stream, as far as nodes answer. */
+  async ofStream({ vhost, uid }: QueueRecord): Promise<readonly StreamGroup[]> {
+    const { answers } = await this.#ask(streamQuestion, { vhost, uid });
+    const found = answers
+      .flatMap(({ value }) => value as readonly StreamGroup[])
+      .sort((a, b) => a.changedAt - b.changedAt);
+    return [...new Map(found.map((group) => [group.name, group])).values()];
+  }
+
   /** A long list is stored in parts: if one of them fails, the earlier ones stay. */
   async setOffsets(vhost: string, name: string, offsets: CommittedOffsets): Promise<GroupOutcome> {
     for (let at = 0; at < offsets.length; at += offsetsAtOnce) {
@@ -139,5 +174,6 @@ export class GroupQuestions {
 function joined(first: ListedGroup, second: ListedGroup): ListedGroup {
   if (first.protocol === 'kafka') return first.changedAt >= second.changedAt ? first : second;
   const topics = [...new Set([...first.topics, ...second.topics])].sort();
-  return { ...first, topics, partitions: first.partitions + second.partitions, lag: first.lag + second.lag };
+  const lag = first.lag + second.lag;
+  return { ...first, topics, partitions: first.partitions + second.partitions, lag, lagMax: lag };
 }

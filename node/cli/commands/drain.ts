@@ -18,7 +18,7 @@ const lookMilliseconds = 250;
 export const drain: Programs = {
   '': async ({ api, words: [name = ''], given, isJson, printer }) => {
     const isEnd = given.has('end');
-    const until = performance.now() + given.whole('wait', 60, 0, 86_400) * 1000;
+    const until = performance.now() + given.whole('wait', 60, 0, 86_400, 'seconds') * 1000;
     const node = await api();
     const path = `${pathOf('nodes', name)}/drain`;
     let state = (await node.ask(path, { method: isEnd ? 'DELETE' : 'PUT' })).value as DrainState;

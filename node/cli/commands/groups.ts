@@ -7,7 +7,13 @@ import { counted, countOf } from '../format.ts';
 import type { Column } from '../table.ts';
 import { readRows, wantedBy } from './rows.ts';
 
-interface GroupRow {
+interface Lags {
+  readonly lag: number;
+  /** With all records of the partitions in which the group has no offset. Absent from nodes of release 0.2. */
+  readonly lag_max?: number;
+}
+
+interface GroupRow extends Lags {
   readonly vhost: string;
   readonly name: string;
   readonly protocol: 'kafka' | 'amqp';
@@ -15,13 +21,13 @@ interface GroupRow {
   readonly state: string | null;
   readonly members: number | null;
   readonly topics: readonly string[];
-  readonly lag: number;
 }
 
 interface PartitionRow {
   readonly topic: string;
   readonly partition: number;
-  readonly offset: number;
+  /** Null: none is stored, so `lag` is null too. */
+  readonly offset: number | null;
   /** Null: the topic does not answer, as `lag`. */
   readonly end: number | null;
   readonly lag: number | null;
@@ -45,12 +51,15 @@ interface MovedRow {
 /** What the API calls the columns that users sort by. */
 const sorting = { name: 'name', lag: 'lag', members: 'members' } as const;
 
+const lagText = ({ lag, lag_max: max = lag }: Lags): string =>
+  max === lag ? counted(lag) : `${counted(lag)} to ${counted(max)}`;
+
 const columnsOf = (rows: readonly GroupRow[]): Column<GroupRow>[] => [
   ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: GroupRow) => row.vhost }] : []),
   { title: 'group', of: ({ name }) => name },
   { title: 'state', of: ({ state }) => state ?? 'reader by AMQP' },
   { title: 'members', of: ({ members }) => (members === null ? '' : counted(members)), isNumber: true },
-  { title: 'behind', of: ({ lag }) => counted(lag), isNumber: true },
+  { title: 'behind', of: lagText, isNumber: true },
   { title: 'topics', of: ({ topics }) => topics.join(', ') },
 ];
 
@@ -61,7 +70,7 @@ const placeColumns = <Row extends Pick<PartitionRow, 'topic' | 'partition'>>(): 
 
 const partitionColumns: readonly Column<PartitionRow>[] = [
   ...placeColumns<PartitionRow>(),
-  { title: 'offset', of: ({ offset }) => counted(offset), isNumber: true },
+  { title: 'offset', of: ({ offset }) => (offset === null ? 'none' : counted(offset)), isNumber: true },
   { title: 'end', of: ({ end }) => counted(end ?? undefined), isNumber: true },
   { title: 'behind', of: ({ lag }) => counted(lag ?? undefined), isNumber: true },
   { title: 'member', of: ({ member }) => member ?? '' },
@@ -78,7 +87,23 @@ const movedColumns: readonly Column<MovedRow>[] = [
   ...placeColumns<MovedRow>(),
   { title: 'from', of: ({ before }) => (before === null ? '' : counted(before)), isNumber: true },
   { title: 'to', of: ({ offset }) => counted(offset), isNumber: true },
+  { title: 'effect', of: effectOf },
 ];
+
+function effectOf({ before, offset }: MovedRow): string {
+  if (before === null || before === offset) return '';
+  return before < offset ? `skips ${counted(offset - before)}` : `repeats ${counted(before - offset)}`;
+}
+
+function progressOf(group: Lags, partitions: readonly PartitionRow[]): string {
+  const { lag, lag_max: max = lag } = group;
+  if (partitions.length === 0) return 'reads nothing yet';
+  if (partitions.some(({ end }) => end === null))
+    return `at least ${countOf(lag, 'record')} behind: some partitions do not answer`;
+  if (max === lag) return lag === 0 ? 'up to date' : `${countOf(lag, 'record')} behind`;
+  const without = partitions.filter(({ offset }) => offset === null).length;
+  return `${lagText(group)} records behind: it has committed nothing in ${countOf(without, 'partition')}`;
+}
 
 export const groups: Programs = {
   list: async ({ api, given, isJson, printer }) => {
@@ -93,19 +118,19 @@ export const groups: Programs = {
 
   show: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
     const path = pathOf('consumer-groups', vhost, name);
-    const group = await (await api()).read<{
-      readonly state: string;
-      readonly lag: number;
-      readonly members: readonly MemberRow[];
-      readonly partitions: readonly PartitionRow[];
-    }>(path);
+    const group = await (await api()).read<
+      Lags & {
+        readonly state: string;
+        readonly members: readonly MemberRow[];
+        readonly partitions: readonly PartitionRow[];
+      }
+    >(path);
     if (isJson) {
       printer.json(group);
       return 0;
     }
-    const { state, lag, members, partitions } = group;
-    const progress = lag === 0 ? 'up to date' : `${countOf(lag, 'record')} behind`;
-    printer.line(`group '${name}': ${state}, ${progress}`);
+    const { state, members, partitions } = group;
+    printer.line(`group '${name}': ${state}, ${progressOf(group, partitions)}`);
     printer.line();
     printer.table(partitionColumns, partitions, 'no offsets are stored');
     printer.line();
@@ -114,16 +139,20 @@ export const groups: Programs = {
   },
 
   reset: async ({ api, words: [name = ''], vhost, given, isJson, printer }) => {
-    const [to, topic, partition] = ['to', 'topic', 'partition'].map((flag) => given.text(flag));
+    const [to, topic, partition, protocol] = ['to', 'topic', 'partition', 'protocol'].map((flag) => given.text(flag));
     if (to === undefined) throw new CommandError('--to is missing: earliest, latest, an offset, a time or an age');
     if (partition !== undefined && !/^\d{1,9}$/.test(partition))
       throw new CommandError(`--partition is a whole number, and not '${partition}'`);
-    const body = { to, topic, ...(partition === undefined ? {} : { partition: Number(partition) }) };
+    const isTrial = given.has('dry-run');
+    const part = partition === undefined ? {} : { partition: Number(partition) };
+    const body = { to, topic, protocol, ...part, ...(isTrial ? { dry_run: true } : {}) };
     const path = `${pathOf('consumer-groups', vhost, name)}/offsets`;
     const { value } = await (await api()).ask(path, { method: 'POST', body });
     const moved = value as readonly MovedRow[];
     if (isJson) printer.json(moved);
     else printer.table(movedColumns, moved, `group '${name}' has no offsets: --topic names a topic`);
+    if (isTrial)
+      printer.note('nothing was changed. Without --dry-run the offsets move, once the consumers are stopped');
     return 0;
   },
 

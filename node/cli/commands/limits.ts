@@ -1,5 +1,6 @@
 // `warren limits`.
 
+import { readSize, sizesAllowed } from '../../quantities.ts';
 import { pathOf } from '../api.ts';
 import type { Given, Programs } from '../command.ts';
 import { usageError } from '../errors.ts';
@@ -47,8 +48,10 @@ export const limits: Programs = {
 
   set: async ({ api, words: [limit = '', number = ''], given, isJson, printer }) => {
     const { path, owner } = ownerOf(given, limit);
-    if (!/^\d+$/.test(number)) throw usageError(`VALUE must be a whole number, and not '${number}'`);
-    const value = Number(number);
+    const isSize = limit === 'max-bytes-per-second';
+    const value = /^\d+$/.test(number) ? Number(number) : isSize ? readSize(number) : null;
+    if (value === null)
+      throw usageError(`VALUE must be ${isSize ? sizesAllowed : 'a whole number'}, and not '${number}'`);
     await (await api()).ask(path, { method: 'PUT', body: { value } });
     if (isJson) printer.json({ limit, value });
     else printer.line(`${owner} has the limit ${limit} of ${value}`);

@@ -49,7 +49,7 @@ interface ConnectionRow {
 export const migrate: Programs = {
   '': async (call) => {
     const { given, printer, words } = call;
-    const ageMilliseconds = 1000 * given.whole('statistics-age', 15, 1, 3600);
+    const ageMilliseconds = 1000 * given.whole('statistics-age', 15, 1, 3600, 'seconds');
     const here = await call.api();
     const { api: there, address } = await openOther(words[0]!, given, here);
     const [stopping, aborting] = [new AbortController(), new AbortController()];

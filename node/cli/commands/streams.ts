@@ -5,6 +5,7 @@ import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
 import { bytesText, counted, countOf, durationText, rateText } from '../format.ts';
 import type { Column } from '../table.ts';
+import { readBytes, readMaxAge } from '../values.ts';
 import { type QueueRow, queueSorting, rateOf } from './queues.ts';
 import { readRows, wantedBy } from './rows.ts';
 
@@ -31,6 +32,12 @@ interface ReaderRow {
   readonly ack_rate?: number | null;
 }
 
+/** A consumer group of Kafka's clients in a stream. Null: it has no offset there yet. */
+interface GroupRow extends Pick<ReaderRow, 'name' | 'next_offset' | 'behind'> {
+  readonly state: string;
+  readonly members: number;
+}
+
 const columnsOf = (rows: readonly StreamRow[]): Column<StreamRow>[] => [
   ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: StreamRow) => row.vhost }] : []),
   { title: 'stream', of: ({ name }) => name },
@@ -55,6 +62,14 @@ const readerColumns: readonly Column<ReaderRow>[] = [
   { title: 'client', of: ({ client, connection }) => client ?? connection ?? 'not connected' },
 ];
 
+const groupColumns: readonly Column<GroupRow>[] = [
+  { title: 'consumer group', of: ({ name }) => name },
+  { title: 'behind', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
+  { title: 'next', of: ({ next_offset: next }) => counted(next ?? undefined), isNumber: true },
+  { title: 'state', of: ({ state }) => state },
+  { title: 'members', of: ({ members }) => counted(members), isNumber: true },
+];
+
 const ageText = (time: number | null | undefined): string =>
   typeof time === 'number' ? durationText(Math.max(0, (Date.now() - time) / 1000)) : '';
 
@@ -75,21 +90,20 @@ export const streams: Programs = {
     if (isJson) printer.json(stream);
     else {
       printer.table(columnsOf([stream]), [stream], '');
+      const { readers = [], groups = [] } = stream;
       printer.line();
-      printer.table(readerColumns, stream.readers ?? [], 'no readers');
+      if (readers.length > 0 || groups.length === 0) printer.table(readerColumns, readers, 'no readers');
+      if (readers.length > 0 && groups.length > 0) printer.line();
+      if (groups.length > 0) printer.table(groupColumns, groups, '');
     }
     return 0;
   },
 
   declare: async ({ api, words: [name = ''], vhost, given, isJson, printer }) => {
     const [age, bytes, partitions] = ['max-age', 'max-bytes', 'partitions'].map((flag) => given.text(flag));
-    if (bytes !== undefined && !/^\d+$/.test(bytes))
-      throw new CommandError(`--max-bytes is a whole number of bytes, and not '${bytes}'`);
-    if (age !== undefined && !/^[1-9]\d*[YMDhms]$/.test(age))
-      throw new CommandError(`--max-age is a number and Y, M, D, h, m or s, such as 7D, and not '${age}'`);
     const limits = {
-      ...(age === undefined ? {} : { 'x-max-age': age }),
-      ...(bytes === undefined ? {} : { 'x-max-length-bytes': Number(bytes) }),
+      ...(age === undefined ? {} : { 'x-max-age': readMaxAge('max-age', age) }),
+      ...(bytes === undefined ? {} : { 'x-max-length-bytes': readBytes('max-bytes', bytes) }),
     };
     const [path, body] =
       partitions === undefined
@@ -122,7 +136,9 @@ async function streamNamed(
   api: Api,
   vhost: string,
   name: string,
-): Promise<StreamRow & { readonly type?: string; readonly readers?: readonly ReaderRow[] }> {
+): Promise<
+  StreamRow & { readonly type?: string; readonly readers?: readonly ReaderRow[]; readonly groups?: readonly GroupRow[] }
+> {
   const queue = await api.read<Awaited<ReturnType<typeof streamNamed>>>(pathOf('queues', vhost, name));
   if (queue.type !== 'stream') throw new CommandError(`queue '${name}' is no stream: warren queues works with it`);
   return queue;

@@ -51,7 +51,7 @@ const clear = '\x1b[H\x1b[J';
 
 async function watch<T>(call: Call, view: View<T>): Promise<number> {
   const { api, given, isJson, printer } = call;
-  const seconds = given.whole('interval', 2, 1, 3600);
+  const seconds = given.whole('interval', 2, 1, 3600, 'seconds');
   let sort = given.text('sort') ?? view.usual;
   if (!Object.hasOwn(view.sorting, sort))
     throw usageError(`--sort "${sort}": must be one of ${Object.keys(view.sorting).join(', ')}`);

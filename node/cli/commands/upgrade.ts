@@ -30,7 +30,7 @@ export const upgrade: Programs = {
   status: async (call) => show(call, await readState(await call.api())),
 
   hold: async (call) => {
-    const hours = call.given.whole('hours', usualHours, 1, hoursMax);
+    const hours = call.given.whole('hours', usualHours, 1, hoursMax, 'hours');
     const node = await call.api();
     if ((await readState(node)).state === 'finishing')
       throw new CommandError(
@@ -69,7 +69,7 @@ async function show({ api, isJson, printer }: Call, state: UpgradeState): Promis
 function progressText({ state, older_nodes: older }: UpgradeState): string {
   switch (state) {
     case 'none':
-      return 'no upgrade is in progress: all features of this release are in force, and no node can return to a release without them';
+      return 'no new features are pending: all that the nodes know are in force, and no node can return to a release without them';
     case 'replacing':
       return `the upgrade is in progress, and each node can return to the earlier release. Not replaced yet: ${older.join(', ')}`;
     case 'held':

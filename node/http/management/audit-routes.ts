@@ -3,6 +3,7 @@
 import type { Cluster } from '../../../cluster/index.ts';
 import type { Audit, AuditFilter, AuditLine } from '../../access/audit.ts';
 import { BrokerError } from '../../errors.ts';
+import { readTime, timesAllowed } from '../../quantities.ts';
 import type { Context } from './context.ts';
 import { ok, type Route, route } from './routes.ts';
 import { badRequest } from './values.ts';
@@ -48,8 +49,8 @@ function readFilter(query: URLSearchParams): AuditFilter {
   const time = (name: string) => {
     const value = query.get(name);
     if (value === null) return {};
-    const at = Date.parse(value);
-    if (Number.isNaN(at)) throw badRequest(`${name} must be a time, such as 2030-01-31T12:00:00Z`);
+    const at = readTime(value, Date.now());
+    if (typeof at !== 'number') throw badRequest(`${name} is '${value}', and ${at ?? `not ${timesAllowed}`}`);
     return { [name]: at };
   };
   const limit = Number(query.get('limit') ?? 100);

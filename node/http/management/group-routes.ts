@@ -1,6 +1,5 @@
 // Routes for the readers of streams that have a name: consumer groups of Kafka's clients, and readers of AMQP that continue where they were.
 
-import { readOffsetText } from '../../broker/streams/offsets.ts';
 import {
   type BrokerTopics,
   isLost,
@@ -8,12 +7,14 @@ import {
   type Topic,
   type TopicPartition,
 } from '../../broker/topics/api.ts';
-import { behind, type GroupLag, lagOf } from '../../broker/topics/group-lags.ts';
+import { behind, type GroupLag, lagMaxOf, lagOf } from '../../broker/topics/group-lags.ts';
 import { GroupQuestions, type ListedGroup } from '../../broker/topics/group-questions.ts';
 import type { GroupOutcome } from '../../broker/topics/groups-api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Context } from './context.ts';
 import { type Kind, list } from './lists.ts';
+import { checkOffset, readPlace } from './places.ts';
+import { moveReader, placeOfReader } from './reader-moves.ts';
 import type { ApiRequest } from './requests.ts';
 import { only, visibleOf } from './roles.ts';
 import { type Answer, done, ok, type Route, route } from './routes.ts';
@@ -46,7 +47,7 @@ export function groupRoutes(context: Context): Route[] {
     route(
       'POST',
       'consumer-groups/:vhost/:group/offsets',
-      'moves a group without members: `to` is `earliest`, `latest`, an offset, a time or an age such as `2h`; `topic` and `partition` choose a part. Answers with the old and new offsets',
+      'moves a group without members, or a named reader: `to` is `earliest`, `latest`, an offset, [a time or an age](operate.md#times-ages-and-sizes); `topic` and `partition` choose a part; `protocol`, if a group and a reader share the name; `dry_run: true` changes nothing. Answers with the old and new offsets',
       async (request, { vhost, group }) => ok(await moveGroup(context, groups, request, vhost, group)),
     ),
     route(
@@ -67,19 +68,20 @@ export function groupRoutes(context: Context): Route[] {
 
 const listKind: Kind<ListedGroup> = {
   nameOf: ({ name }) => name,
-  describe: ({ vhost, name, protocol, state, members, topics, partitions, lag }) => ({
-    ...{ vhost, name, protocol, state, members, topics, partitions, lag },
+  describe: ({ vhost, name, protocol, state, members, topics, partitions, lag, lagMax = lag }) => ({
+    ...{ vhost, name, protocol, state, members, topics, partitions, lag, lag_max: lagMax },
   }),
 };
 
 async function find(groups: GroupQuestions, vhost: string, name: string): Promise<GroupLag> {
   const found = await groups.find(vhost, name);
-  if (found === null)
-    throw new BrokerError('unavailable', `a node that may coordinate group '${name}' does not answer`);
+  if (found === null) throw noAnswer(name);
   if (found === undefined) throw noGroup(name, vhost);
   return found;
 }
 
+const noAnswer = (name: string) =>
+  new BrokerError('unavailable', `a node that may coordinate group '${name}' does not answer`);
 const noGroup = (name: string, vhost: string) =>
   new BrokerError('not-found', `no consumer group '${name}' in vhost '${vhost}'`);
 
@@ -89,10 +91,10 @@ function describeGroup(group: GroupLag): Description {
   for (const { id, partitions: read } of live?.members ?? [])
     for (const [topic, partition] of read) readers.set(`${topic}\n${partition}`, id);
   const rows = new Map(
-    partitions.map(({ topic, partition, offset, end }) => {
+    partitions.map((place) => {
+      const { topic, partition, offset, end } = place;
       const key = `${topic}\n${partition}`;
-      const lag = end === null ? null : behind(offset, end);
-      return [key, { topic, partition, offset, end, lag, member: readers.get(key) ?? null }];
+      return [key, { topic, partition, offset, end, lag: behind(place), member: readers.get(key) ?? null }];
     }),
   );
   const members = (live?.members ?? []).map(({ id, client, host, partitions: read }) => ({
@@ -105,6 +107,7 @@ function describeGroup(group: GroupLag): Description {
     protocol,
     state: live?.state ?? null,
     lag: lagOf(group),
+    lag_max: lagMaxOf(group),
     members,
     partitions: [...rows.values()],
   };
@@ -141,14 +144,37 @@ type Target = number | 'first' | 'next' | { readonly time: number };
 
 function readTarget(given: unknown): Target {
   if (typeof given === 'number' && Number.isSafeInteger(given) && given >= 0) return given;
-  const words: Readonly<Record<string, Target>> = { earliest: 'first', latest: 'next' };
-  if (typeof given === 'string' && Object.hasOwn(words, given)) return words[given]!;
-  const target = typeof given === 'string' ? readOffsetText(given, Date.now()) : null;
-  if (target === null || target === 'last')
+  const words: Readonly<Record<string, Target>> = { earliest: 'first', first: 'first', latest: 'next', next: 'next' };
+  const text = typeof given === 'string' || typeof given === 'number' ? `${given}` : '';
+  if (Object.hasOwn(words, text)) return words[text]!;
+  const what = `to is ${JSON.stringify(given)}`;
+  if (/^-\d+$/.test(text))
     throw badRequest(
-      `to is ${JSON.stringify(given)}, and not earliest, latest, an offset, a time such as 2030-01-31T12:00Z, or an age such as 2h`,
+      `${what}, and that may mean the end, the beginning or a step back: write latest, earliest or an offset`,
     );
-  return target;
+  return readPlace(text, what, 'earliest, latest');
+}
+
+async function readMove(request: ApiRequest) {
+  const { to, topic, partition, protocol, dry_run: isTrial = false, ...others } = await request.body();
+  const unknown = Object.keys(others)[0];
+  if (unknown !== undefined)
+    throw badRequest(`there is no field ${unknown}: to, topic, partition, protocol and dry_run are possible`);
+  const target = readTarget(to);
+  if (topic !== undefined && typeof topic !== 'string') throw badRequest('topic must be the name of a topic');
+  if (partition !== undefined && (topic === undefined || !Number.isInteger(partition)))
+    throw badRequest('partition must be a whole number, beside topic');
+  if (protocol !== undefined && protocol !== 'kafka' && protocol !== 'amqp')
+    throw badRequest('protocol must be kafka for a consumer group, or amqp for a named reader');
+  if (typeof isTrial !== 'boolean') throw badRequest('dry_run must be true or false');
+  return { target, topic, partition: partition as number | undefined, protocol, isTrial };
+}
+
+/** A partition in which a group or a reader is moved. `before`: null if it has no offset there. */
+interface Part {
+  readonly topic: string;
+  readonly place: TopicPartition;
+  readonly before: number | null;
 }
 
 async function moveGroup(
@@ -158,38 +184,74 @@ async function moveGroup(
   vhost: string,
   name: string,
 ): Promise<readonly Description[]> {
-  const { to, topic, partition, ...others } = await request.body();
-  const unknown = Object.keys(others)[0];
-  if (unknown !== undefined) throw badRequest(`there is no field ${unknown}: to, topic and partition are possible`);
-  const target = readTarget(to);
-  if (topic !== undefined && typeof topic !== 'string') throw badRequest('topic must be the name of a topic');
-  if (partition !== undefined && (topic === undefined || !Number.isInteger(partition)))
-    throw badRequest('partition must be a whole number, beside topic');
+  const { target, topic, partition, protocol, isTrial } = await readMove(request);
   return context.as(request, vhost, async ({ topics }) => {
     const refused = topics.groupRefusal(name);
     if (refused !== null) throw refused;
-    const found = await groups.find(vhost, name);
-    if (found === undefined && topic === undefined) throw noGroup(name, vhost);
-    const before = new Map(
-      found?.partitions.map(({ topic: of, partition: number, offset }) => [`${of}\n${number}`, offset]),
+    const placesIn = (read: readonly string[]) =>
+      (topic === undefined ? [...new Set(read)] : [topic]).flatMap((one) => {
+        const known = topics.find(one, 'read');
+        if (known instanceof BrokerError) throw known;
+        return chosen(known, partition).map((place) => ({ topic: one, place }));
+      });
+    const found = protocol === 'amqp' ? undefined : await groups.find(vhost, name);
+    const read =
+      protocol === 'kafka'
+        ? []
+        : placesIn(topic === undefined ? await topicsOfReader(context, groups, vhost, name) : []);
+    const ofReader = await partsOfReader(context, name, read);
+    const isReader = ofReader.length > 0;
+    if (isReader && found)
+      throw badRequest(
+        `'${name}' is both a consumer group and a named reader of AMQP: choose by protocol, kafka or amqp`,
+      );
+    if (!isReader && protocol === 'amqp') throw new BrokerError('not-found', `no reader '${name}' has a place there`);
+    if (!isReader && !found && topic === undefined) throw found === null ? noAnswer(name) : noGroup(name, vhost);
+    const before = new Map(found?.partitions.map(({ stream, offset }) => [stream, offset]));
+    const parts = isReader
+      ? ofReader
+      : placesIn(found?.partitions.map((one) => one.topic) ?? []).map((part) => ({
+          ...part,
+          before: before.get(part.place.stream) ?? null,
+        }));
+    const moves = await Promise.all(
+      parts.map(async (part) => ({ ...part, offset: await offsetOf(topics, part.place, target) })),
     );
-    const names = topic === undefined ? [...new Set(found?.partitions.map((one) => one.topic))] : [topic];
-    const places = names.flatMap((one) => {
-      const known = topics.find(one, 'read');
-      if (known instanceof BrokerError) throw known;
-      return chosen(known, partition as number | undefined).map((place) => ({ topic: one, place }));
-    });
-    const moved = await Promise.all(
-      places.map(async ({ topic: of, place }) => {
-        const offset = await offsetOf(topics, place, target);
-        const old = before.get(`${of}\n${place.number}`) ?? null;
-        return { uid: place.uid, row: { topic: of, partition: place.number, before: old, offset } };
-      }),
-    );
-    const offsets = moved.map(({ uid, row }) => [uid, row.offset, ''] as const);
-    checkOutcome(await groups.setOffsets(vhost, name, offsets), name, vhost);
-    return moved.map(({ row }) => row);
+    if (typeof target === 'number')
+      checkOffset(
+        target,
+        moves.reduce((end, { offset }) => Math.max(end, offset), 0),
+        `to is ${target}`,
+      );
+    const rows = moves.map(({ topic: of, place, before: old, offset }) => ({
+      topic: of,
+      partition: place.number,
+      before: old,
+      offset,
+    }));
+    if (isTrial) return rows;
+    const offsets = moves.map(({ place, offset }) => [place.uid, offset, ''] as const);
+    if (isReader) await moveReader(context.cluster, name, moves);
+    else checkOutcome(await groups.setOffsets(vhost, name, offsets), name, vhost);
+    return rows;
   });
+}
+
+async function topicsOfReader({ options }: Context, groups: GroupQuestions, vhost: string, name: string) {
+  const { groups: all } = await groups.list(options.snapshotMilliseconds);
+  return all.find((one) => one.protocol === 'amqp' && one.vhost === vhost && one.name === name)?.topics ?? [];
+}
+
+/** Returns those of the partitions in which a named reader has a place. */
+async function partsOfReader(
+  { cluster }: Context,
+  name: string,
+  all: readonly Omit<Part, 'before'>[],
+): Promise<Part[]> {
+  const parts = await Promise.all(
+    all.map(async (part) => ({ ...part, before: await placeOfReader(cluster, name, part.place) })),
+  );
+  return parts.filter(({ before }) => before !== null);
 }
 
 function chosen({ name, partitions }: Topic, partition: number | undefined): readonly TopicPartition[] {

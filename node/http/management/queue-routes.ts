@@ -3,6 +3,7 @@
 import { isStream, type QueueRecord } from '../../../cluster/index.ts';
 import type { Peeked, Settlement } from '../../broker/api.ts';
 import { identityOf } from '../../broker/logins.ts';
+import { GroupQuestions } from '../../broker/topics/group-questions.ts';
 import { consumersOf } from './client-routes.ts';
 import type { Context } from './context.ts';
 import { readQueue } from './definitions.ts';
@@ -15,7 +16,7 @@ import type { ApiRequest } from './requests.ts';
 import { seesAll, visibleOf } from './roles.ts';
 import { type Answer, created, done, ok, type Route, route } from './routes.ts';
 import { readStream } from './stream-routes.ts';
-import { describeReaders } from './stream-rows.ts';
+import { describeGroups, describeReaders } from './stream-rows.ts';
 import { badRequest, type Description } from './values.ts';
 
 const settlements: ReadonlyMap<unknown, Settlement> = new Map<unknown, Settlement>([
@@ -35,6 +36,7 @@ function* inVhost(queues: Iterable<QueueRecord>, vhost: string): Generator<Queue
 export function queueRoutes(context: Context): Route[] {
   const { cluster, options, queuePages, statistics, turns } = context;
   const { metadata } = cluster;
+  const groups = new GroupQuestions(cluster, options.askMilliseconds);
   return [
     route('GET', 'queues', `all queues; ${onlyHelp}`, async ({ query, principal }) => {
       const only = query.get('only');
@@ -59,7 +61,10 @@ export function queueRoutes(context: Context): Route[] {
         // A queue without consumers needs no question to other nodes.
         const consumers = described!.consumers === 0 ? [] : await consumersOf(context, queue.vhost, queue.name);
         const status = isStream(metadata, queue.shard) ? await streamStatusOf(cluster, queue) : undefined;
-        const readers = status === undefined ? {} : { readers: describeReaders(status, consumers) };
+        const readers =
+          status === undefined
+            ? {}
+            : { readers: describeReaders(status, consumers), groups: describeGroups(await groups.ofStream(queue)) };
         const description = { ...described, consumer_details: consumers, ...readers } as Description;
         const [lengths, rates] = [rangeOf(query, 'lengths'), rangeOf(query, 'msg_rates')];
         if (lengths === null && rates === null) return ok(description);

@@ -1,12 +1,14 @@
 // Routes for streams: their records, and streams in partitions. Everything else is as for queues (`queue-routes.ts`).
 
-import { type QueueRecord, topicBounds } from '../../../cluster/index.ts';
+import { type QueueRecord, type StreamStart, topicBounds } from '../../../cluster/index.ts';
 import type { Arguments, ReadRecord } from '../../broker/api.ts';
-import { offsetTextsAllowed, readOffsetText } from '../../broker/streams/offsets.ts';
 import { BrokerError } from '../../errors.ts';
+import { epochOf } from '../../quantities.ts';
 import type { Context } from './context.ts';
 import { Rows } from './lists.ts';
 import { describeMessage } from './message-rows.ts';
+import { streamStatusOf } from './objects.ts';
+import { checkOffset, readPlace } from './places.ts';
 import type { ApiRequest } from './requests.ts';
 import { type Answer, type Route, route } from './routes.ts';
 import { readPartitions } from './topic-definitions.ts';
@@ -30,19 +32,18 @@ export function streamRoutes(context: Context): Route[] {
 export async function readStream(
   context: Context,
   request: ApiRequest,
-  { vhost, name }: QueueRecord,
+  queue: QueueRecord,
   extent: { readonly count: number; readonly shownBytes: number },
   mayBeText: boolean,
 ): Promise<Answer> {
   const { query } = request;
-  const text = query.get('offset') ?? 'first';
-  const from = readOffsetText(text, Date.now());
-  if (from === null) throw badRequest(`offset is '${text}', and not ${offsetTextsAllowed}`);
+  const { vhost, name } = queue;
   const waitSeconds = Number(query.get('wait_seconds') ?? 0);
   if (!(waitSeconds >= 0 && waitSeconds <= waitSecondsMax))
     throw badRequest(`wait_seconds must be a number from 0 to ${waitSecondsMax}`);
   const hungUp = new AbortController();
   request.onLost(() => hungUp.abort());
+  const from = await readStart(context, queue, query.get('offset') ?? 'first');
   const wanted = {
     queue: name,
     from,
@@ -61,6 +62,20 @@ export async function readStream(
     for (const record of records) yield [describe(record)];
   });
   return { status: 200, body: rows, headers: { 'x-next-offset': `${next}` } };
+}
+
+/** `-10` names the last ten offsets. */
+async function readStart({ cluster }: Context, queue: QueueRecord, text: string): Promise<StreamStart> {
+  if (text === 'first' || text === 'last' || text === 'next') return text;
+  const what = `offset is '${text}'`;
+  const place = /^-[1-9]\d{0,14}$/.test(text) ? Number(text) : readPlace(text, what, 'first, last, next');
+  if (typeof place !== 'number' || (place >= 0 && epochOf(place) === null)) return place;
+  const status = await streamStatusOf(cluster, queue);
+  if (status === undefined) throw new BrokerError('unavailable', `stream '${queue.name}' does not answer: try again`);
+  if (place < 0) return Math.max(status.first, status.next + place);
+  // This replica may be behind the one that gave the client its offset, but not by half of all records.
+  checkOffset(place, 2 * status.next, what);
+  return place;
 }
 
 /** Declares a topic in partitions, as RabbitMQ's super streams are. A repeated request adds what is missing. */

@@ -1,7 +1,9 @@
 // A stream and its readers, as the management API describes them. Pure.
 
 import type { StreamStatus } from '../../../cluster/index.ts';
-import { behindOf, type ReaderSum } from '../../broker/streams/reader-sums.ts';
+import { behindOf, type ReaderSum, recordsFrom } from '../../broker/streams/reader-sums.ts';
+import { behind } from '../../broker/topics/group-lags.ts';
+import type { StreamGroup } from '../../broker/topics/group-questions.ts';
 import type { Description } from './values.ts';
 
 /** Fields of a stream in lists. Times are milliseconds since 1970; null: the stream has no records. */
@@ -28,14 +30,11 @@ export function describeStream(status: StreamStatus | undefined, readers: Reader
  * The readers of a stream, the slowest one first: its consumers, and the readers with a name that are not connected now. `consumers`: as in lists of
  * consumers.
  */
-export function describeReaders(
-  { next, places }: StreamStatus,
-  consumers: readonly Description[],
-): readonly Description[] {
+export function describeReaders(status: StreamStatus, consumers: readonly Description[]): readonly Description[] {
   const reader = (name: unknown, place: unknown, more: Description): Description => ({
     name,
     next_offset: place ?? null,
-    behind: typeof place === 'number' ? Math.max(0, next - place) : null,
+    behind: typeof place === 'number' ? recordsFrom(place, status) : null,
     ...more,
   });
   const connected = consumers.map(
@@ -51,9 +50,22 @@ export function describeReaders(
     },
   );
   const tags = new Set(consumers.map(({ consumer_tag: tag }) => tag));
-  const away = Object.entries(places).flatMap(([name, place]) =>
+  const away = Object.entries(status.places).flatMap(([name, place]) =>
     tags.has(name) ? [] : [reader(name, place, { connection: null })],
   );
-  const behind = (row: Description) => (row.behind as number | null) ?? -1;
-  return [...connected, ...away].sort((a, b) => behind(b) - behind(a));
+  return [...connected, ...away].sort(slowestFirst);
 }
+
+/** The consumer groups of Kafka's clients in a stream, the slowest one first. */
+export const describeGroups = (groups: readonly StreamGroup[]): readonly Description[] =>
+  groups
+    .map(({ name, state, members, place }) => ({
+      name,
+      state,
+      members,
+      next_offset: place.offset,
+      behind: behind(place),
+    }))
+    .sort(slowestFirst);
+
+const slowestFirst = (a: Description, b: Description): number => Number(b.behind ?? -1) - Number(a.behind ?? -1);

@@ -32,6 +32,25 @@ it.each([
   expect(errors).toContain('no answer from 127.0.0.1:1');
 });
 
+it.each([
+  'get events --offset -1',
+  'drain n2 --wait 2m',
+  'upgrade hold --hours 2d',
+  'streams declare events --max-age 7d --max-bytes 1GB',
+  'limits set max-bytes-per-second 10MB --user anna',
+])('takes what people type: %s', async (line) => {
+  expect((await runLine(line, nowhere)).errors).toContain('no answer from 127.0.0.1:1');
+});
+
+it.each([
+  ['upgrade hold --hours 90m', 'must be a whole number from 1 to 8760, in hours'],
+  ['upgrade hold --hours 1H30M', 'may mean months or minutes'],
+  ['streams declare events --max-bytes 1,5GB', 'and not a size such as'],
+  ['limits set max-channels 1k --user anna', 'must be a whole number'],
+])('names the problem of %s', async (line, problem) => {
+  expect((await runLine(line, nowhere)).errors).toContain(problem);
+});
+
 it('says so if the port is that of AMQP', async () => {
   const door = createServer((socket) => socket.on('error', () => {}).end('AMQP\0\0\x09\x01'));
   await new Promise<void>((resolve) => door.listen(0, '127.0.0.1', resolve));

@@ -1,9 +1,13 @@
 // Consumer groups by HTTP: who is behind on which node's word, and where a group continues.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { answerGroups } from '../../../node/broker/topics/group-questions.ts';
+import { answerReaderSums } from '../../../node/broker/streams/reader-sums.ts';
+import { answerGroups, GroupQuestions } from '../../../node/broker/topics/group-questions.ts';
+import { streamStatusOf } from '../../../node/http/management/objects.ts';
+import { describeGroups, describeReaders, describeStream } from '../../../node/http/management/stream-rows.ts';
 import { Coordinator } from '../../../node/kafka/groups/coordinator.ts';
 import { unexpected } from '../../support/bulkhead.ts';
+import { runLine } from '../../support/command-line.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 
 let world: HttpWorld;
@@ -64,6 +68,22 @@ const assignment = Buffer.concat([
   Buffer.from([0, 0, 0, 1, 0, 0, 0, 1, 255, 255, 255, 255]),
 ]);
 
+/** Gives a group one member, with `assignment`. */
+async function join(name: string) {
+  const { group } = await found(name);
+  const wishes = { sessionMilliseconds: 600_000, rebalanceMilliseconds: 1_000, protocolType: 'consumer' };
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
+  const asked = { member: '', instance: null, clientId: 'shop', host: '/10.0.0.9', ...wishes, protocols };
+  const { member, generation } = await new Promise<{ readonly member: string; readonly generation: number }>(
+    (resolve) => group.join({ ...asked, learnsId: false }, resolve),
+  );
+  const sync = { member, instance: null, generation, protocolType: null, protocol: null };
+  await new Promise((resolve) => group.sync({ ...sync, assignments: [{ member, assignment }] }, resolve));
+  return { group, member };
+}
+
+const warren = (line: string) => runLine(line, { WARREN_CLI_HTTP: world.urls[0]! });
+
 describe('a consumer group', () => {
   test('continues where it is told to, through any node', async () => {
     expect(await places('billing', { to: 'earliest', topic: 'orders' })).toEqual([
@@ -105,26 +125,18 @@ describe('a consumer group', () => {
         .toEqual([
           {
             ...{ vhost: '/', name: 'billing', protocol: 'kafka', state: 'Empty', members: 0 },
-            ...{ topics: ['orders'], partitions: 2, lag: 4 },
+            ...{ topics: ['orders'], partitions: 2, lag: 4, lag_max: 4 },
           },
           {
             ...{ vhost: '/', name: 'invoices', protocol: 'amqp', state: null, members: null },
-            ...{ topics: ['orders'], partitions: 1, lag: 1 },
+            ...{ topics: ['orders'], partitions: 1, lag: 1, lag_max: 1 },
           },
         ]);
   });
 
   test('with members stays where it is, and shows who reads what', async () => {
     await places('busy', { to: 2, topic: 'orders' });
-    const { group } = await found('busy');
-    const wishes = { sessionMilliseconds: 600_000, rebalanceMilliseconds: 1_000, protocolType: 'consumer' };
-    const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
-    const asked = { member: '', instance: null, clientId: 'shop', host: '/10.0.0.9', ...wishes, protocols };
-    const { member, generation } = await new Promise<{ readonly member: string; readonly generation: number }>(
-      (resolve) => group.join({ ...asked, learnsId: false }, resolve),
-    );
-    const sync = { member, instance: null, generation, protocolType: null, protocol: null };
-    await new Promise((resolve) => group.sync({ ...sync, assignments: [{ member, assignment }] }, resolve));
+    const { group, member } = await join('busy');
     const { body } = await api('GET', 'consumer-groups/%2F/busy', undefined, 2);
     expect(body).toMatchObject({
       ...{ state: 'Stable', lag: 2 * (records - 2) },
@@ -142,6 +154,41 @@ describe('a consumer group', () => {
     expect(await places('busy', { to: 'latest', topic: 'orders', partition: 0 })).toEqual([[2, records]]);
   });
 
+  test('stays where it is in a trial run, which tells the effect', async () => {
+    await places('tried', { to: 2, topic: 'orders' });
+    const { code, out, errors } = await warren('groups reset tried --to latest --dry-run');
+    expect([code, out, errors]).toEqual([
+      0,
+      expect.stringMatching(/2 +6 +skips 4/),
+      expect.stringContaining('nothing was changed'),
+    ]);
+    expect((await warren('groups reset tried --to -1000w --dry-run')).out).toMatch(/2 +0 +repeats 2/);
+    expect((await api('GET', 'consumer-groups/%2F/tried')).body.lag).toBe(2 * (records - 2));
+    await places('unmade', { to: 2, topic: 'orders', dry_run: true });
+    expect((await api('GET', 'consumer-groups/%2F/unmade')).status).toBe(404);
+  });
+
+  test('is not up to date while a member has committed nothing', async () => {
+    await join('stuck');
+    expect((await api('GET', 'consumer-groups/%2F/stuck')).body).toMatchObject({
+      ...{ lag: 0, lag_max: records },
+      partitions: [{ partition: 1, offset: null, end: records, lag: null }],
+    });
+    expect((await warren('groups show stuck')).out).toContain(
+      '0 to 6 records behind: it has committed nothing in 1 partition',
+    );
+  });
+
+  test('is shown with each stream that it reads', async () => {
+    await places('single', { to: 1, topic: 'orders', partition: 0 });
+    const { cluster } = world.brokers[2]!;
+    const groupsOf = async (stream: string) =>
+      describeGroups(await new GroupQuestions(cluster, 5_000).ofStream(cluster.metadata.queue('/', stream)!));
+    const row = { name: 'single', state: 'Empty', members: 0, next_offset: 1, behind: records - 1 };
+    expect(await groupsOf('orders-0')).toContainEqual(row);
+    expect(await groupsOf('orders-1')).not.toContainEqual(expect.objectContaining({ name: 'single' }));
+  });
+
   test('is kept in streams that no list of queues shows', async () => {
     const [queues, bindings] = [await api('GET', 'queues?columns=name'), await api('GET', 'bindings')];
     expect(queues.body.map(({ name }: { readonly name: string }) => name)).toEqual(['orders-0', 'orders-1']);
@@ -157,6 +204,12 @@ describe('a consumer group', () => {
 
   test.each([
     [{ to: 'soon' }, 'to is "soon", and not earliest, latest, an offset'],
+    [{ to: -1 }, 'may mean the end, the beginning or a step back'],
+    [{ to: '2026-02-30' }, 'the calendar has no such time'],
+    [{ to: 1_767_225_600_000 }, 'If it is the time 2026-01-01T00:00:00.000Z'],
+    [{ to: '1767225600' }, 'If it is the time 2026-01-01T00:00:00.000Z'],
+    [{ to: 'latest', dry_run: 'true' }, 'dry_run must be true or false'],
+    [{ to: 'latest', protocol: 'amqp' }, "no reader 'billing'"],
     [{}, 'to is undefined, and not earliest'],
     [{ to: 'latest', partition: 1 }, 'partition must be a whole number, beside topic'],
     [{ to: 'latest', topic: 'orders', partition: 7 }, "topic 'orders' has no partition 7: it has 2"],
@@ -172,5 +225,51 @@ describe('a consumer group', () => {
       status: 404,
       body: { reason: "no consumer group 'typo' in vhost '/'" },
     });
+  });
+});
+
+describe('a named reader of AMQP', () => {
+  const placeOf = async (name: string) => {
+    const { cluster } = world.brokers[0]!;
+    return (await streamStatusOf(cluster, cluster.metadata.queue('/', 'orders-1')!))?.places[name];
+  };
+  async function store(name: string, next: number): Promise<void> {
+    const { cluster } = world.brokers[1]!;
+    const { shard, uid } = cluster.metadata.queue('/', 'orders-1')!;
+    cluster.storeStreamPlace(shard, uid, name, next);
+    await expect.poll(() => placeOf(name), { timeout: 10_000 }).toBe(next);
+  }
+
+  test('is moved where it has a place, and no consumer group is made', async () => {
+    await store('reporter', 5);
+    expect(await places('reporter', { to: 'earliest', topic: 'orders' })).toEqual([[5, 0]]);
+    expect(await placeOf('reporter')).toBe(0);
+    expect(await places('reporter', { to: 3 }, 3)).toEqual([[0, 3]]);
+    expect(await placeOf('reporter')).toBe(3);
+    expect((await api('GET', 'consumer-groups/%2F/reporter')).status).toBe(404);
+  });
+
+  test('with the name of a consumer group is moved only if the protocol is named', async () => {
+    await places('twin', { to: 1, topic: 'orders', partition: 1 });
+    await store('twin', 5);
+    const wanted = { to: 2, topic: 'orders', partition: 1 };
+    expect((await move('twin', wanted)).body.reason).toContain('is both a consumer group and a named reader');
+    expect(await places('twin', { ...wanted, protocol: 'kafka' })).toEqual([[1, 2]]);
+    expect(await places('twin', { ...wanted, protocol: 'amqp' })).toEqual([[5, 2]]);
+  });
+
+  test('is not behind by records that were removed', () => {
+    const status = { uid: 1, first: 90, next: 100, bytes: 0, firstTime: 0, lastTime: 0, places: { late: 10 } };
+    expect(describeReaders(status, [])).toMatchObject([{ name: 'late', next_offset: 10, behind: 10 }]);
+    expect(describeStream(status, undefined).behind).toBe(10);
+  });
+
+  test('is not moved while it is connected', async () => {
+    await store('busy-reader', 5);
+    const broker = world.brokers[2]!;
+    const reader = { queue: broker.cluster.metadata.queue('/', 'orders-1')!, acknowledgedTo: 5, name: 'busy-reader' };
+    answerReaderSums({ cluster: broker.cluster, streamReaders: new Set([reader]) as never });
+    const { body } = await move('busy-reader', { to: 0, topic: 'orders' });
+    expect(body.reason).toBe("reader 'busy-reader' is connected: stop it first");
   });
 });

@@ -30,6 +30,8 @@ describe('GET queues/VHOST/STREAM/messages', () => {
     expect(await summary('offset=1&count=2', 2)).toEqual(['b@1,c@2', '3']);
     expect(await summary('offset=last', 3)).toEqual(['d@3', '4']);
     expect(await summary('offset=next')).toEqual(['', '4']);
+    expect(await summary('offset=-2')).toEqual(['c@2,d@3', '4']);
+    expect(await summary('offset=-9&count=1')).toEqual(['a@0', '1']);
     expect(await summary('offset=1h&count=1')).toEqual(['a@0', '1']);
     const { time } = (await read('offset=2')).body[0] as Row;
     expect((await summary(`offset=${new Date(time).toISOString()}`))[0]).toMatch(/c@2,d@3$/);
@@ -54,6 +56,8 @@ describe('GET queues/VHOST/STREAM/messages', () => {
 
   test.each([
     ['s/messages?offset=soon', "offset is 'soon', and not first, last, next, an offset"],
+    ['s/messages?offset=1767225600000', 'If it is the time 2026-01-01T00:00:00.000Z'],
+    ['s/messages?offset=2026-02-30', 'the calendar has no such time'],
     ['s/messages?offset=first&wait_seconds=500', 'wait_seconds must be a number from 0 to 30'],
     ['q/messages?offset=first', "queue 'q' is no stream, so its messages have no offsets"],
   ])('refuses %s', async (path, reason) => {

@@ -2,8 +2,9 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
+import { readOffset } from '../../../node/broker/streams/offsets.ts';
 import { singles } from '../../../node/broker/streams/singles.ts';
-import { readProperties } from '../../../node/message/fields.ts';
+import { encodeProperties, readProperties } from '../../../node/message/fields.ts';
 import { withStreamOffset } from '../../../node/message/stream-offset.ts';
 import type { StoredMessage } from '../../../node/message/types.ts';
 import { batchProblem, type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
@@ -208,6 +209,19 @@ describe('a record as a message', () => {
   const headersOf = ({ payload, propertiesStart, bodyStart }: StoredMessage) =>
     readProperties(payload.subarray(propertiesStart, bodyStart)).headers!;
   const withHeaders = (headers: KafkaRecord['headers']) => ({ time: 5, key: null, value: Buffer.from('v'), headers });
+
+  test.each([
+    [1_767_225_600, 1_767_225_600_000],
+    [1_767_225_600_123, 1_767_225_600_123],
+    [1_767_225_600_123_456, 1_767_225_600_123],
+    [253_402_300_799, 253_402_300_799_000],
+  ])('with the timestamp %i has the time %i', (timestamp, time) => {
+    const payload = encodeProperties({ timestamp });
+    const bodyStart = payload.length;
+    const message = { payload, keyStart: 0, propertiesStart: 0, bodyStart, bodyEnd: bodyStart, before: [] };
+    expect(recordOf(message, 0).time).toBe(time);
+    expect(readOffset({ timestamp }, 0)).toEqual({ time });
+  });
 
   test('keeps a header named __proto__', () => {
     const record = withHeaders([['__proto__', Buffer.from('x')]]);

@@ -69,3 +69,11 @@ test('metrics show the partitions that are furthest behind, up to their limit', 
     ['a', 2, 3],
   ]);
 });
+
+test('removed records, and partitions without an offset, are no lag', async () => {
+  const place = { topic: 'orders', stream: 'orders', first: 90, end: 100 };
+  const partitions = [10, 95, null].map((offset, partition) => ({ ...place, partition, offset }));
+  const watching = new GroupWatch(limits);
+  await watching.sample(each([{ ...groupOf('late', 1, []), partitions }]), interval);
+  expect(watching.series().map(({ lag }) => lag)).toEqual([10, 5]);
+});
