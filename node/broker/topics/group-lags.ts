@@ -53,7 +53,7 @@ const steps = 64;
 const nobody: LiveGroup = { state: 'Empty', members: [] };
 
 /** Returns a function to await in each round of a loop. It leaves other work a turn now and then. */
-function createRests(): () => Promise<void> | undefined {
+function createPause(): () => Promise<void> | undefined {
   let count = 0;
   return () => (++count % steps === 0 ? new Promise<void>((resolve) => setImmediate(resolve)) : undefined);
 }
@@ -62,10 +62,10 @@ function createRests(): () => Promise<void> | undefined {
 export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> {
   const { cluster, consumerGroups: store } = sources;
   const statuses = new Statuses(cluster);
-  const rest = createRests();
+  const pause = createPause();
   for (const vhost of [...cluster.metadata.vhosts()]) {
     for (const name of store.live?.names(vhost) ?? []) {
-      await rest();
+      await pause();
       const group = await ownGroup(sources, vhost, name, statuses);
       if (group !== null) yield group;
     }
@@ -74,7 +74,7 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
   for (const { areStreams, queues } of cluster.ownQueues()) {
     if (!areStreams) continue;
     for (const { uid } of queues) {
-      await rest();
+      await pause();
       const status = await statuses.of(uid);
       const queue = cluster.metadata.queueByUid(uid);
       const place = queue === undefined ? null : sources.topics.placeOf(queue.vhost, uid);
@@ -97,9 +97,9 @@ export async function* ownGroupsOf(
   { vhost, uid }: Pick<QueueRecord, 'vhost' | 'uid'>,
 ): AsyncGenerator<GroupLag> {
   const statuses = new Statuses(sources.cluster);
-  const rest = createRests();
+  const pause = createPause();
   for (const name of sources.consumerGroups.live?.names(vhost) ?? []) {
-    await rest();
+    await pause();
     const group = await ownGroup(sources, vhost, name, statuses, uid);
     if (group !== null && group.partitions.length > 0) yield group;
   }
