@@ -216,7 +216,7 @@ describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade that is held', { ti
 
     history.calm();
     const drained = await workload.finish();
-    expectClean({ ...drained, verdict: checkHistory(history.events) }, 1_000);
+    expectClean({ ...drained, verdict: checkHistory(history.events) }, 300);
     expect(drained).toMatchObject({ incomplete: null, violations: [] });
     // A node that cannot read a file would get the data from the others, and only its log would tell.
     const lines = cluster.nodes.flatMap((node) => node.output(100_000).split('\n'));
