@@ -1,7 +1,7 @@
 // Builds an earlier release of Warren from this repository's history, in a folder of its own.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { packageFolder } from '../../chaos/local-cluster.ts';
@@ -36,19 +36,6 @@ export function buildReleased(folder: string, commit = releasedCommit): string {
   for (const name of readdirSync(join(root, 'node_modules')))
     if (name !== 'raft-ts') symlinkSync(realpathSync(join(root, 'node_modules', name)), join(modules, name));
   symlinkSync(join(folder, 'cluster', 'raft-ts'), join(modules, 'raft-ts'));
-  if (!existsSync(join(modules, 'fzstd'))) replaceZstd(join(modules, 'fzstd'));
   execFileSync(process.execPath, [join(modules, 'typescript', 'bin', 'tsc'), '-b'], { cwd: folder, stdio: 'inherit' });
   return join(folder, 'dist', 'node', 'main.js');
-}
-
-/** Release 0.2 imports the package `fzstd`, which this checkout lacks. Without it that release works, but throws for a batch in zstd. */
-function replaceZstd(folder: string): void {
-  const files = {
-    'package.json': '{ "type": "module", "main": "index.js" }',
-    'index.js': "export class Decompress { constructor() { throw new Error('the package fzstd is not installed'); } }",
-    'index.d.ts':
-      'export declare class Decompress { constructor(take: (piece: Uint8Array) => void); push(bytes: Uint8Array, isLast: boolean): void }',
-  };
-  mkdirSync(folder);
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
 }
