@@ -173,20 +173,14 @@ export class SessionTopics implements BrokerTopics {
 
   read(
     { group, uid }: TopicPartition,
-    from: number | { readonly time: number },
+    from: number,
     bytesMax: number,
     reply: (answer: ReadAnswer) => void,
   ): () => void {
     let isWanted = true;
-    const readFrom = (start: typeof from): void => {
-      const take = (answer: StreamAnswer) => {
-        if (answer === null || answer.lostFrom !== undefined) reply(answer);
-        else if (answer.records.length === 0 && typeof start === 'object') readFrom(answer.next);
-        else reply(answer.records.map(recordOf));
-      };
-      this.#session.broker.cluster.readStream(group, uid, start, bytesMax, () => isWanted, take);
-    };
-    readFrom(from);
+    const take = (answer: StreamAnswer) =>
+      reply(answer === null || answer.lostFrom !== undefined ? answer : answer.records.map(recordOf));
+    this.#session.broker.cluster.readStream(group, uid, from, bytesMax, () => isWanted, take);
     return () => {
       isWanted = false;
     };

@@ -1,12 +1,7 @@
 // Routes for the readers of streams that have a name: consumer groups of Kafka's clients, and readers of AMQP that continue where they were.
 
-import {
-  type BrokerTopics,
-  isLost,
-  type ReadAnswer,
-  type Topic,
-  type TopicPartition,
-} from '../../broker/topics/api.ts';
+import type { TimeAnswer } from '../../../cluster/index.ts';
+import type { BrokerTopics, Topic, TopicPartition } from '../../broker/topics/api.ts';
 import { behind, type GroupLag, lagMaxOf, lagOf } from '../../broker/topics/group-lags.ts';
 import { GroupQuestions, type ListedGroup } from '../../broker/topics/group-questions.ts';
 import type { GroupOutcome } from '../../broker/topics/groups-api.ts';
@@ -273,7 +268,9 @@ async function offsetOf(topics: BrokerTopics, place: TopicPartition, target: Tar
   if (target === 'first') return first;
   if (target === 'next') return next;
   if (typeof target === 'number') return Math.min(next, Math.max(first, target));
-  const found = await new Promise<ReadAnswer>((resolve) => void topics.read(place, target, 1, resolve));
-  if (found === null) return next;
-  return isLost(found) ? found.lostFrom : (found[0]?.offset ?? next);
+  const found = await new Promise<TimeAnswer>((resolve) => void topics.findTime(place, state, target.time, resolve));
+  if (found === null)
+    throw new BrokerError('unavailable', `the search in stream '${place.stream}' took too long: try again`);
+  if (found === 'none') return next;
+  return found.lostFrom === undefined ? found.offset : found.lostFrom;
 }
