@@ -2,6 +2,7 @@
 // so that each finds what it needs. Existing objects are changed, none is deleted.
 
 import {
+  holdParameters,
   type MetadataView,
   type ParameterCommand,
   type TenantCommand,
@@ -19,7 +20,12 @@ import { badRequest, isObject, patternText, shortText, Unsupported } from './val
 import { defaultTypeIn, queueTypes, readVhost } from './vhost-routes.ts';
 
 /** Parameters that describe a cluster. They are not imported into another one. */
-const ownParameters: readonly unknown[] = ['internal_cluster_id', 'cluster_name', importedFileParameter];
+const ownParameters: readonly unknown[] = [
+  'internal_cluster_id',
+  'cluster_name',
+  importedFileParameter,
+  ...holdParameters,
+];
 
 export interface TenantChange {
   readonly what: string;
