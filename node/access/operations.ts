@@ -133,7 +133,15 @@ export const operations = {
         'AddPermission',
         'RemovePermission',
       ],
-      cli: ['queues declare', 'queues delete', 'streams declare', 'streams delete'],
+      cli: [
+        'queues declare',
+        'queues delete',
+        'streams declare',
+        'streams delete',
+        'topics create',
+        'topics change',
+        'topics delete',
+      ],
     },
   }),
   'declare a queue with a dead-letter exchange': change({
@@ -171,6 +179,7 @@ export const operations = {
     who: 'user',
     on: { queue: 'any' },
     requests: {
+      messages: ['GET topics/:vhost/:topic/partitions'],
       sqs: [
         'GetQueueUrl',
         'GetQueueAttributes',
@@ -216,6 +225,8 @@ export const operations = {
         'queues show',
         'streams list',
         'streams show',
+        'topics list',
+        'topics show',
         'groups list',
         'groups show',
         'exchanges list',

@@ -31,7 +31,22 @@ const offset: Flag = {
   about:
     'reads a stream from here on: an offset, first, last, next, -10 for the last ten, a time, or an age such as 1h',
 };
+const partition: Flag = { value: 'NUMBER', about: 'only this partition of a topic', short: 'p' };
+const topicFlags: Flags = {
+  vhost,
+  partitions: { value: 'COUNT', about: 'how many partitions it has, up to 1000; a topic can only get more' },
+  'max-age': { value: 'AGE', about: 'how long it keeps records: 7d, 1h30m, 1M for a month, or forever' },
+  'max-bytes': { value: 'BYTES', about: 'how much each partition keeps: 500MB, 2GiB, or unlimited' },
+  cleanup: {
+    value: 'POLICY',
+    about: 'compact keeps the latest record of each key; delete removes by age and size',
+    choices: ['delete', 'compact', 'compact,delete'],
+  },
+  set: { value: 'NAME=VALUE', about: "one of Kafka's settings, such as max.message.bytes=100000", repeats: true },
+};
 const messageFlags: Flags = {
+  key: { value: 'KEY', about: 'only the records of a topic that have this key', short: 'k' },
+  partition,
   vhost,
   details: { about: 'shows where each message came from, its properties and headers' },
 };
@@ -158,6 +173,41 @@ export const commands: Readonly<Record<string, Command>> = {
       ['streams declare orders --partitions 3', ''],
     ],
     load: async () => (await import('./commands/streams.ts')).streams,
+  },
+  topics: {
+    group: 'look',
+    about: 'lists, shows, makes, changes and deletes topics: streams in partitions, as Kafka has them',
+    asksNode: true,
+    actions: {
+      list: {
+        words: '',
+        about: 'shows topics: how large they are, how fast they grow, how long they keep records',
+        flags: {
+          vhost: onlyVhost,
+          name: named,
+          sort: { ...sort('name, records, in or bytes'), choices: ['name', 'records', 'in', 'bytes'] },
+          limit,
+        },
+      },
+      show: { words: 'TOPIC', about: 'shows one topic, its partitions and settings', flags: { vhost } },
+      create: {
+        words: 'TOPIC',
+        about: 'makes a topic; without flags it has one partition and keeps everything',
+        flags: topicFlags,
+      },
+      change: {
+        words: 'TOPIC',
+        about: 'adds partitions, or changes the settings that the flags name',
+        flags: { ...topicFlags, unset: { value: 'NAME', about: 'removes a setting', repeats: true } },
+      },
+      delete: { words: 'TOPIC', about: 'deletes a topic with all its records', flags: { vhost } },
+    },
+    examples: [
+      ['topics create orders --partitions 6 --max-age 30d', ''],
+      ['topics create prices --cleanup compact', 'keeps the latest record of each key'],
+      ['topics change orders --max-age forever', ''],
+    ],
+    load: async () => (await import('./commands/topics.ts')).topics,
   },
   groups: {
     group: 'look',
@@ -349,11 +399,18 @@ export const commands: Readonly<Record<string, Command>> = {
       '': {
         words: 'KEY [BODY]',
         about:
-          'KEY is the name of a queue; with --exchange it is the routing key. Without BODY the message is read from standard input',
+          'KEY is the name of a queue or a topic; with --exchange it is the routing key. Without BODY the message is read from standard input',
         flags: {
           exchange: { value: 'NAME', about: 'publishes to an exchange instead of a queue', short: 'e' },
           file: { value: 'FILE', about: 'reads the message from a file', short: 'f' },
           lines: { about: 'each line of the file or of standard input is a message', short: 'l' },
+          key: {
+            value: 'KEY',
+            about: "the key of a record; it chooses the topic's partition, as in Kafka's client for Java",
+            short: 'k',
+          },
+          'key-separator': { value: 'TEXT', about: 'each message begins with its key, up to this text', short: 'K' },
+          partition: { ...partition, about: 'the partition of a topic; default: by the key, else one by chance' },
           header: {
             value: 'NAME=VALUE',
             about: 'a header; a value that is JSON counts as such',
@@ -373,6 +430,7 @@ export const commands: Readonly<Record<string, Command>> = {
     examples: [
       ['publish orders "order 1"', 'one message to the queue "orders"'],
       ['publish orders --lines < orders.txt', 'each line is a message, in order'],
+      ['publish prices --key apples 3.20', 'a record with a key, to a topic'],
       ['publish order.created --exchange events --file order.json -P content_type=application/json', ''],
     ],
     notes: [
@@ -382,12 +440,12 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   get: {
     group: 'messages',
-    about: 'prints the first messages of a queue',
+    about: 'prints the first messages of a queue or a topic',
     asksNode: true,
     actions: {
       '': {
         words: 'QUEUE',
-        about: 'prints messages, which stay in the queue as they are',
+        about: 'prints messages, which stay as they are; QUEUE may be a topic',
         flags: {
           count: { value: 'COUNT', about: 'how many at most; default: 1', short: 'n' },
           ack: { about: 'takes them out of the queue, once they are printed' },
@@ -398,6 +456,7 @@ export const commands: Readonly<Record<string, Command>> = {
     },
     examples: [
       ['get orders --count 10 --details', 'looks at ten messages'],
+      ['get prices --key apples --count 100', 'the records of one key in a topic'],
       ['get orders --ack --json', 'takes one, with its properties'],
     ],
     notes: ['Ends with 1 if the queue was empty.'],
@@ -410,7 +469,8 @@ export const commands: Readonly<Record<string, Command>> = {
     actions: {
       '': {
         words: 'QUEUE',
-        about: 'prints each message and then takes it out of the queue, until Ctrl-C',
+        about:
+          'prints each message and then takes it out of the queue, until Ctrl-C. Of a topic it reads all partitions, from their first records on',
         flags: {
           count: { value: 'COUNT', about: 'ends after so many', short: 'n' },
           'until-empty': { about: 'ends when no message is ready' },

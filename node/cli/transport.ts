@@ -20,6 +20,8 @@ export interface IncomingMessage {
   readonly properties: Readonly<Record<string, unknown>>;
   /** Place of a record in its stream; absent for messages of queues. */
   readonly offset?: number;
+  /** Of a record that was read by the name of its topic. */
+  readonly partition?: number;
 }
 
 /** Messages that are leased to this command. */
@@ -27,13 +29,6 @@ export interface Taken {
   readonly messages: readonly IncomingMessage[];
   /** Acknowledges the first `count` messages and returns the others to their queue. Call it once. Resolves with the reason why some will come again, or null. */
   settle(count: number): Promise<string | null>;
-}
-
-/** Adds the zone of this machine to a time such as `2030-01-31 12:00`. Other places in a stream stay as they are. */
-export function withZone(offset: string): string {
-  const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[ T]([\d:.]+))?$/.exec(offset) ?? [];
-  const at = new Date(`${day}T${time}`);
-  return day === undefined || Number.isNaN(at.getTime()) ? offset : at.toISOString();
 }
 
 export interface MessageTransport {
@@ -113,7 +108,7 @@ export class HttpTransport implements MessageTransport {
 
   async read(stream: string, offset: string, count: number, waitSeconds: number) {
     const { value, headers } = await this.#api.ask(`${pathOf('queues', this.#vhost, stream)}/messages`, {
-      query: { offset: withZone(offset), count, wait_seconds: waitSeconds, encoding: 'base64' },
+      query: { offset, count, wait_seconds: waitSeconds, encoding: 'base64' },
       milliseconds: waitSeconds * 1000 + slackMilliseconds,
     });
     return { messages: (value as readonly MessageRow[]).map(messageOf), next: `${headers['x-next-offset']}` };

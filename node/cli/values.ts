@@ -1,7 +1,8 @@
-// Values in flags: NAME=VALUE, where a value may be JSON; ages and sizes for the limits of streams. Pure.
+// Values in flags: NAME=VALUE, where a value may be JSON; ages and sizes for the limits of streams.
 
 import { agesAllowed, maxAgeOf, readAge, readSize, sizesAllowed } from '../quantities.ts';
 import { CommandError, usageError } from './errors.ts';
+import type { Printer } from './printer.ts';
 
 /** `orders=5` is a number, `x=true` a truth value, `x="5"` and anything that is no JSON is text. */
 export function readPairs(flag: string, pairs: readonly string[]): Record<string, unknown> {
@@ -29,6 +30,14 @@ export function readBytes(flag: string, text: string): number {
   const bytes = readSize(text);
   if (bytes === null) throw new CommandError(`--${flag} is '${text}', and not ${sizesAllowed}`);
   return bytes;
+}
+
+/** Returns a place in a stream as it was typed. Says so if it is a time that the user may mean in the zone of this machine. */
+export function placeText(text: string, printer: Pick<Printer, 'note'>): string {
+  const isZoneless = /^\d{4}-\d\d-\d\d([ T][\d:.]+)?$/i.test(text);
+  if (isZoneless && new Date().getTimezoneOffset() !== 0)
+    printer.note(`'${text}' counts as UTC: add a zone, such as +01:00, for another one`);
+  return text;
 }
 
 /** A number that JSON would change, such as an id of twenty digits or `1.10`, stays text. */

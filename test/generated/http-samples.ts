@@ -79,6 +79,7 @@ export const definitions = {
     ...['other', 'spare'].map((name) => ({ name, vhost: '/' })),
     { name: 'log', vhost: '/', arguments: { 'x-queue-type': 'stream' } },
   ],
+  topics: ['known', 'spare'].map((name) => ({ name, vhost: '/', partitions: 2, settings: { 'retention.ms': '-1' } })),
   bindings: [
     ...['jobs', 'other', 'log', 'spare'].map((destination) => ({ destination, vhost: '/', ...binding })),
     { destination: 'spare', vhost: '/', ...binding, destination_type: 'exchange' },
@@ -150,6 +151,13 @@ const variants: readonly (readonly [RegExp, ...Variant[]])[] = [
     ),
   ],
   [/^PUT \/api\/exchanges/, () => ({ names: { exchange: `made-${++made}` } })],
+  [
+    /^PUT \/api\/topics/,
+    () => ({
+      names: { topic: `made-${++made}` },
+      body: { partitions: 2, settings: { 'retention.ms': 1000 }, if: 'absent' },
+    }),
+  ],
   [
     /super-streams/,
     () => ({ names: { stream: `made-${++made}` }, body: { partitions: undefined, 'binding-keys': ['a'] } }),

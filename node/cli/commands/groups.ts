@@ -5,6 +5,7 @@ import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
 import type { Column } from '../table.ts';
+import { placeText } from '../values.ts';
 import { readRows, wantedBy } from './rows.ts';
 
 interface Lags {
@@ -145,7 +146,7 @@ export const groups: Programs = {
       throw new CommandError(`--partition is a whole number, and not '${partition}'`);
     const isTrial = given.has('dry-run');
     const part = partition === undefined ? {} : { partition: Number(partition) };
-    const body = { to, topic, protocol, ...part, ...(isTrial ? { dry_run: true } : {}) };
+    const body = { to: placeText(to, printer), topic, protocol, ...part, ...(isTrial ? { dry_run: true } : {}) };
     const path = `${pathOf('consumer-groups', vhost, name)}/offsets`;
     const { value } = await (await api()).ask(path, { method: 'POST', body });
     const moved = value as readonly MovedRow[];

@@ -7,8 +7,9 @@ import type { Call, Input, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { countOf } from '../format.ts';
 import { gathered } from '../gather.ts';
+import { chosenPartition, findTopic, keyHeader, partitionOfKey } from '../partitions.ts';
 import type { Printer } from '../printer.ts';
-import { HttpTransport, type Outcome, publishedMax } from '../transport.ts';
+import { HttpTransport, type Outcome, type OutgoingMessage, publishedMax } from '../transport.ts';
 import { readPairs } from '../values.ts';
 
 const numbers = ['delivery_mode', 'priority', 'timestamp'];
@@ -16,31 +17,26 @@ const numbers = ['delivery_mode', 'priority', 'timestamp'];
 export const publish: Programs = {
   '': async (call) => {
     const { api, given, vhost, words, isJson, printer, input } = call;
-    const [routingKey = '', body] = words;
-    const exchange = given.text('exchange') ?? '';
-    if (routingKey === '' && exchange === '') throw usageError('publish: KEY is empty: is a variable unset?');
+    const [name = '', body] = words;
+    if (name === '' && (given.text('exchange') ?? '') === '')
+      throw usageError('publish: KEY is empty: is a variable unset?');
     const isLines = given.has('lines');
     const file = given.text('file');
     if (body !== undefined && (file !== undefined || isLines))
       throw usageError('publish: the message is either a word, or from a file or standard input');
-    const properties = propertiesOf(given);
+    const { exchange, address, nowhere } = await targetOf(call, propertiesOf(given));
     const source = body === undefined ? sourceOf(file, input, printer) : null;
     const messages = source === null ? just(Buffer.from(body!)) : isLines ? linesOf(source) : wholeOf(source);
     const transport = new HttpTransport(await api(), vhost);
     let published = 0;
     for await (const batch of gathered(messages, publishedMax)) {
+      const outgoing = batch.map(address);
       const outcomes = await transport
-        .publish(
-          exchange,
-          batch.map((message) => ({ routingKey, properties, body: message })),
-        )
+        .publish(exchange, outgoing)
         .catch((error: CommandError) => fail(error, published, isLines));
       const failed = outcomes.findIndex((outcome) => outcome !== 'confirmed');
       if (failed >= 0) {
-        const target =
-          exchange === ''
-            ? `there is no queue '${routingKey}'`
-            : `no queue of exchange '${exchange}' takes '${routingKey}'`;
+        const target = nowhere(outgoing[failed]!.routingKey);
         const outcome = outcomes[failed]!;
         const problem =
           outcome === 'unroutable' ? `${target} in virtual host '${vhost}'` : (outcome as { problem: string }).problem;
@@ -53,6 +49,57 @@ export const publish: Programs = {
     return 0;
   },
 };
+
+interface Target {
+  readonly exchange: string;
+  address(body: Buffer): OutgoingMessage;
+  /** Says why no queue has taken a message. */
+  nowhere(routingKey: string): string;
+}
+
+/** A name is that of a queue if there is one, unless flags for topics are given. */
+async function targetOf(call: Call, properties: Record<string, unknown>): Promise<Target> {
+  const {
+    api,
+    given,
+    vhost,
+    words: [name = ''],
+  } = call;
+  const exchange = given.text('exchange') ?? '';
+  const separator = given.text('key-separator');
+  if (separator === '' || (separator !== undefined && given.has('key')))
+    throw usageError('publish: give either --key, or a --key-separator that is not empty');
+  const topic = exchange === '' ? await findTopic(await api(), vhost, name) : null;
+  const chosen = chosenPartition(call, topic);
+  const hasFlags = chosen !== undefined || separator !== undefined || given.has('key');
+  const isPartitioned = topic !== null && topic.partitions[0]?.stream !== name && (hasFlags || !topic.is_queue);
+  const partitions = isPartitioned ? topic.partitions : [];
+  // Records without a key stay in one partition, and so in order.
+  const usual = partitions[Math.floor(Math.random() * partitions.length)];
+  const address = (line: Buffer): OutgoingMessage => {
+    const [key, body] = separator === undefined ? [given.text('key'), line] : splitKey(line, separator);
+    const byKey = key === undefined ? undefined : partitions[partitionOfKey(Buffer.from(key), partitions.length)];
+    const partition = isPartitioned ? (chosen ?? byKey ?? usual)! : null;
+    const keyed =
+      key === undefined ? properties : { ...properties, headers: { ...Object(properties.headers), [keyHeader]: key } };
+    return {
+      routingKey: partition === null ? name : (partition.routing_key ?? partition.stream),
+      properties: keyed,
+      body,
+    };
+  };
+  const nowhere = (routingKey: string) => {
+    if (isPartitioned) return `stream '${routingKey}' is not bound to the exchange of topic '${name}'`;
+    return exchange === '' ? `there is no queue '${name}'` : `no queue of exchange '${exchange}' takes '${name}'`;
+  };
+  return { exchange: isPartitioned ? name : exchange, address, nowhere };
+}
+
+/** A line without the separator has no key. */
+function splitKey(line: Buffer, separator: string): readonly [key: string | undefined, body: Buffer] {
+  const at = line.indexOf(separator);
+  return at < 0 ? [undefined, line] : [line.toString('utf8', 0, at), line.subarray(at + Buffer.byteLength(separator))];
+}
 
 /** Reports how many messages are confirmed, and from which one on to publish again. `rest`: outcomes from the first failure on, if they are known. */
 function fail(error: CommandError, published: number, isLines: boolean, rest: readonly Outcome[] = []): never {

@@ -3,10 +3,12 @@
 import { isUtf8 } from 'node:buffer';
 import { printable } from '../../text.ts';
 import type { Call, Programs } from '../command.ts';
-import { CommandError } from '../errors.ts';
+import { CommandError, usageError } from '../errors.ts';
 import { countOf } from '../format.ts';
+import { chosenPartition, findTopic, TopicReader } from '../partitions.ts';
 import type { Printer } from '../printer.ts';
 import { HttpTransport, type IncomingMessage, type Taken, waitSecondsMax } from '../transport.ts';
+import { placeText } from '../values.ts';
 
 const countMax = 1_000_000_000;
 /** Messages that `consume` takes at once: as many as the reader of the output takes in a second, so that their leases do not end meanwhile. */
@@ -19,11 +21,15 @@ export const get: Programs = {
     const count = given.whole('count', 1, 1, 1000);
     const transport = new HttpTransport(await api(), vhost);
     if (given.has('ack')) {
+      if (given.has('key') || given.has('partition'))
+        throw usageError('get: --ack takes messages out of a queue, and --key and --partition read a topic');
       const taken = await transport.take(queue, count, 0);
       await printAndSettle(call, taken);
       return endOf(call, queue, taken.messages.length);
     }
-    const offset = given.text('offset');
+    const offset = offsetOf(call);
+    const topic = await topicReaderOf(call, transport, offset, 0);
+    if (topic !== null) return printFrom(call, topic, count);
     const messages =
       offset === undefined
         ? await transport.look(queue, count)
@@ -32,6 +38,50 @@ export const get: Programs = {
     return endOf(call, queue, messages.length);
   },
 };
+
+function offsetOf({ given, printer }: Call): string | undefined {
+  const offset = given.text('offset');
+  return offset === undefined ? undefined : placeText(offset, printer);
+}
+
+/** Null: the name is read as that of a queue or a single stream. */
+async function topicReaderOf(
+  call: Call,
+  transport: HttpTransport,
+  offset: string | undefined,
+  waitSeconds: number,
+): Promise<TopicReader | null> {
+  const {
+    api,
+    given,
+    vhost,
+    words: [name = ''],
+  } = call;
+  const topic = await findTopic(await api(), vhost, name);
+  const [key, chosen] = [given.text('key'), chosenPartition(call, topic)];
+  if (topic === null && key !== undefined)
+    throw new CommandError(`--key reads a topic, and there is none named '${name}' in virtual host '${vhost}'`);
+  if (topic === null || (topic.is_queue && key === undefined && chosen === undefined)) return null;
+  return new TopicReader(
+    transport,
+    chosen === undefined ? topic.partitions : [chosen],
+    offset ?? 'first',
+    key,
+    waitSeconds,
+  );
+}
+
+async function printFrom(call: Call, topic: TopicReader, count: number): Promise<number> {
+  let printed = 0;
+  while (printed < count) {
+    const messages = await topic.read(count - printed);
+    if (messages.length === 0) break;
+    for (const message of messages) await call.printer.write(shown(message, call));
+    printed += messages.length;
+  }
+  if (printed === 0 && !call.isJson) call.printer.note(`topic '${call.words[0]}' has no such records`);
+  return printed === 0 ? 1 : 0;
+}
 
 function endOf({ printer, isJson }: Call, queue: string, count: number): number {
   if (count > 0) return 0;
@@ -51,11 +101,14 @@ export const consume: Programs = {
     };
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);
     const waitSeconds = given.has('until-empty') ? 0 : waitSecondsMax;
-    const offset = given.text('offset');
+    const offset = offsetOf(call);
+    const topic = await topicReaderOf(call, transport, offset, waitSeconds);
     const take =
-      offset === undefined
-        ? (size: number) => transport.take(queue, size, waitSeconds)
-        : readerOf(transport, queue, offset, waitSeconds);
+      topic !== null
+        ? async (size: number): Promise<Taken> => ({ messages: await topic.read(size), settle: async () => null })
+        : offset === undefined
+          ? (size: number) => transport.take(queue, size, waitSeconds)
+          : readerOf(transport, queue, offset, waitSeconds);
     let consumed = 0;
     let size = takenAtOnce.first;
     while (!isStopped && consumed < count) {
@@ -121,7 +174,7 @@ function shown(
   message: IncomingMessage,
   { isJson, given, printer }: Pick<Call, 'isJson' | 'given' | 'printer'>,
 ): Buffer {
-  const { body, exchange, routingKey, redelivered, properties, offset } = message;
+  const { body, exchange, routingKey, redelivered, properties, offset, partition } = message;
   const isText = isUtf8(body);
   if (isJson)
     return Buffer.from(
@@ -132,6 +185,7 @@ function shown(
         routing_key: routingKey,
         redelivered,
         properties,
+        ...(partition === undefined ? {} : { partition }),
         ...(offset === undefined ? {} : { offset }),
       })}\n`,
     );
@@ -139,11 +193,20 @@ function shown(
   return Buffer.concat([Buffer.from(details), forReader(body, isText, printer), Buffer.from('\n')]);
 }
 
-function detailsOf({ exchange, routingKey, redelivered, properties, body, offset }: IncomingMessage): string {
+function detailsOf({
+  exchange,
+  routingKey,
+  redelivered,
+  properties,
+  body,
+  offset,
+  partition,
+}: IncomingMessage): string {
   const { headers = {}, ...others } = properties as { readonly headers?: object };
   const facts = [
     `${exchange === '' ? '' : `${exchange} → `}${routingKey}`,
     countOf(body.length, 'byte'),
+    ...(partition === undefined ? [] : [`partition ${partition}`]),
     ...(offset === undefined ? [] : [`offset ${offset}`]),
     ...(redelivered ? ['redelivered'] : []),
     ...Object.entries({ ...others, ...headers }).map(([name, value]) => `${name}=${textOf(value)}`),

@@ -4,10 +4,12 @@ import { type Api, pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
 import { bytesText, counted, countOf, durationText, rateText } from '../format.ts';
+import { findTopic } from '../partitions.ts';
 import type { Column } from '../table.ts';
 import { readBytes, readMaxAge } from '../values.ts';
 import { type QueueRow, queueSorting, rateOf } from './queues.ts';
 import { readRows, wantedBy } from './rows.ts';
+import { keysMoveNote, showTopic } from './topics.ts';
 
 interface StreamRow extends QueueRow {
   readonly messages?: number;
@@ -85,7 +87,15 @@ export const streams: Programs = {
     return 0;
   },
 
-  show: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
+  show: async (call) => {
+    const {
+      api,
+      words: [name = ''],
+      vhost,
+      isJson,
+      printer,
+    } = call;
+    if ((await findTopic(await api(), vhost, name))?.is_queue === false) return showTopic(call);
     const stream = await streamNamed(await api(), vhost, name);
     if (isJson) printer.json(stream);
     else {
@@ -109,10 +119,18 @@ export const streams: Programs = {
       partitions === undefined
         ? [pathOf('queues', vhost, name), { durable: true, arguments: { 'x-queue-type': 'stream', ...limits } }]
         : [pathOf('stream', 'super-streams', vhost, name), { partitions: Number(partitions), arguments: limits }];
-    const { status } = await (await api()).ask(path, { method: 'PUT', body });
+    const { status, headers } = await (await api()).ask(path, { method: 'PUT', body });
     const isNew = status === 201;
-    if (isJson) printer.json({ stream: name, vhost, created: isNew });
-    else printer.line(`stream '${name}' ${isNew ? 'is there now' : 'was there already'}`);
+    const added = isNew ? 0 : Number(headers['x-added-partitions'] ?? 0);
+    const outcome = isNew
+      ? 'is there now'
+      : added > 0
+        ? `has got ${countOf(added, 'more partition')}`
+        : 'was there already';
+    if (isJson)
+      printer.json({ stream: name, vhost, created: isNew, ...(added > 0 ? { added_partitions: added } : {}) });
+    else printer.line(`stream '${name}' ${outcome}`);
+    if (added > 0) printer.note(keysMoveNote);
     return 0;
   },
 
@@ -120,12 +138,13 @@ export const streams: Programs = {
     const node = await api();
     const partitions = await partitionsOf(node, vhost, name);
     if (partitions === null) await streamNamed(node, vhost, name);
-    for (const queue of partitions ?? [name]) await node.ask(pathOf('queues', vhost, queue), { method: 'DELETE' });
-    if (partitions !== null) await node.ask(pathOf('exchanges', vhost, name), { method: 'DELETE' });
+    // An exchange without partitions is no topic.
+    const kind = partitions === null ? 'queues' : partitions === 0 ? 'exchanges' : 'topics';
+    await node.ask(pathOf(kind, vhost, name), { method: 'DELETE' });
     if (isJson) printer.json({ stream: name, vhost, deleted: true });
     else
       printer.line(
-        `stream '${name}' is deleted${partitions === null ? '' : `, with ${countOf(partitions.length, 'partition')}`}`,
+        `stream '${name}' is deleted${partitions === null ? '' : `, with ${countOf(partitions, 'partition')}`}`,
       );
     return 0;
   },
@@ -144,15 +163,18 @@ async function streamNamed(
   return queue;
 }
 
-/** Null: the stream has no partitions. */
-async function partitionsOf(api: Api, vhost: string, name: string): Promise<readonly string[] | null> {
+/** The number of a stream's partitions. Null: no exchange of a stream in partitions has this name. */
+async function partitionsOf(api: Api, vhost: string, name: string): Promise<number | null> {
   const { status, value } = await api.answer(pathOf('exchanges', vhost, name));
-  const { arguments: given } = Object(value) as { readonly arguments?: Readonly<Record<string, unknown>> };
-  if (status !== 200 || given?.['x-super-stream'] !== true) return null;
-  const bindings = await api.read<readonly { readonly destination: string; readonly arguments: object }[]>(
+  if (status !== 200 || Object(Object(value).arguments)['x-super-stream'] !== true) return null;
+  const topic = await api.answer(pathOf('topics', vhost, name));
+  if (topic.status === 200) return Object(topic.value).plain === true ? 0 : Object(topic.value).partitions;
+  const bindings = await api.read<readonly { readonly arguments: object }[]>(
     `${pathOf('exchanges', vhost, name)}/bindings/source`,
   );
-  return bindings.flatMap(({ destination, arguments: own }) =>
-    'x-stream-partition-order' in own ? [destination] : [],
-  );
+  if (bindings.some(({ arguments: own }) => 'x-stream-partition-order' in own))
+    throw new CommandError(
+      `${api.name} does not know '${name}' as a topic: if it runs an earlier release, ask another node`,
+    );
+  return 0;
 }

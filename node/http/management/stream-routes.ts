@@ -1,7 +1,9 @@
 // Routes for streams: their records, and streams in partitions. Everything else is as for queues (`queue-routes.ts`).
 
-import { type QueueRecord, type StreamStart, topicBounds } from '../../../cluster/index.ts';
+import { orderArgument, type QueueRecord, type StreamStart, topicBounds } from '../../../cluster/index.ts';
 import type { Arguments, ReadRecord } from '../../broker/api.ts';
+import type { BrokerTopics } from '../../broker/topics/api.ts';
+import { noTopic } from '../../broker/topics/changes.ts';
 import { BrokerError } from '../../errors.ts';
 import { epochOf } from '../../quantities.ts';
 import type { Context } from './context.ts';
@@ -10,7 +12,7 @@ import { describeMessage } from './message-rows.ts';
 import { streamStatusOf } from './objects.ts';
 import { checkOffset, readPlace } from './places.ts';
 import type { ApiRequest } from './requests.ts';
-import { type Answer, type Route, route } from './routes.ts';
+import { type Answer, ok, type Route, route } from './routes.ts';
 import { readPartitions } from './topic-definitions.ts';
 import { changeTopic, declared } from './topic-routes.ts';
 import { badRequest, type Description, readArguments } from './values.ts';
@@ -25,7 +27,37 @@ export function streamRoutes(context: Context): Route[] {
       'declares a [stream in partitions](streams.md#partitions): `partitions` (a number) or `binding-keys`, `arguments` of each',
       (request, { vhost, stream }) => declarePartitions(context, request, vhost, stream),
     ),
+    route(
+      'GET',
+      'topics/:vhost/:topic/partitions',
+      "the stream of each partition, and the routing key by which the topic's exchange reaches it; `is_queue`: a queue or plain stream has the name too",
+      (request, { vhost, topic }) =>
+        context.as(request, vhost, async ({ topics }) => ok(describePlaces(context, topics, vhost, topic))),
+    ),
   ];
+}
+
+/** Commands ask this of every name, so a topic that the user may not see is missing here, and no refusal in the audit log. */
+function describePlaces(
+  { cluster: { metadata } }: Context,
+  topics: BrokerTopics,
+  vhost: string,
+  name: string,
+): Description {
+  const partitions = metadata.topics.find(vhost, name)?.partitions.filter(({ number }, at) => number === at) ?? [];
+  if (partitions.length === 0 || topics.placeOf(partitions[0]!.uid) === null) throw noTopic(vhost, name);
+  const keyOf = (stream: string, number: number) =>
+    [...metadata.bindingsTo(vhost, 'queue', stream)].find(
+      ({ source, arguments: table }) => source === name && table[orderArgument] === number,
+    )?.routingKey ?? null;
+  return {
+    is_queue: metadata.queue(vhost, name) !== undefined,
+    partitions: partitions.map(({ number, stream }) => ({
+      partition: number,
+      stream: stream.name,
+      routing_key: keyOf(stream.name, number),
+    })),
+  };
 }
 
 /** Reads the records of a stream from an offset or a time on. The answer's header `x-next-offset` says where to continue. */

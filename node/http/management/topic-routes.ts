@@ -34,7 +34,7 @@ export function topicRoutes(context: Context): Route[] {
     route(
       'PUT',
       'topics/:vhost/:topic',
-      'makes a topic, or changes it: adds `partitions` up to this number, and sets the `settings` that are named; null removes one',
+      'makes a topic, or changes it: adds `partitions` up to this number, and sets the `settings` that are named; null removes one. With `if` `absent` it only makes, with `present` it only changes',
       (request, { vhost, topic }) => putTopic(context, request, vhost, shortText(topic, 'topic')),
     ),
     route(
@@ -86,14 +86,16 @@ function topicNamed(context: Context, vhost: string, name: string): TopicState {
 }
 
 async function putTopic(context: Context, request: ApiRequest, vhost: string, name: string): Promise<Answer> {
-  const { partitions, settings, ...others } = await request.body();
+  const { partitions, settings, if: condition, ...others } = await request.body();
   const unknown = Object.keys(others)[0];
-  if (unknown !== undefined) throw badRequest(`there is no field ${unknown}: partitions and settings are possible`);
+  if (unknown !== undefined) throw badRequest(`there is no field ${unknown}: partitions, settings and if are possible`);
+  if (condition !== undefined && condition !== 'absent' && condition !== 'present')
+    throw badRequest('if must be absent or present');
   const count = readPartitions({ partitions: partitions ?? 1 }) as number;
   const changes = readChanges(settings, 'settings');
   const change = (one: TopicChange) => changeTopic(context, request, vhost, one);
   const wanted = {
-    kind: 'declare',
+    kind: condition === 'absent' ? 'create' : 'declare',
     name,
     partitions: count,
     settings: readSettings(settings, 'settings'),
@@ -103,7 +105,7 @@ async function putTopic(context: Context, request: ApiRequest, vhost: string, na
   const present = topic?.partitions.filter(({ number }, at) => number === at).length ?? 0;
   const configure = { kind: 'configure', name, changes } as const;
   let changed: TopicChanged = { isNew: false, added: 0 };
-  if (topic === undefined) changed = await change(wanted);
+  if (condition === 'absent' || (topic === undefined && condition !== 'present')) changed = await change(wanted);
   else if (partitions !== undefined && count !== present) {
     // Wrong settings must not leave new partitions behind.
     await change({ ...configure, isTrial: true });

@@ -1,0 +1,185 @@
+// `warren topics`: streams, alone or in partitions, with Kafka's settings.
+
+import { agesAllowed, readAge } from '../../quantities.ts';
+import { printable } from '../../text.ts';
+import { pathOf } from '../api.ts';
+import type { Call, Given, Programs } from '../command.ts';
+import { CommandError, usageError } from '../errors.ts';
+import { bytesText, counted, countOf, durationText, rateText } from '../format.ts';
+import type { Column } from '../table.ts';
+import { readBytes } from '../values.ts';
+import { readRows, wantedBy } from './rows.ts';
+
+interface Retention {
+  /** Null: no limit. */
+  readonly milliseconds: number | null;
+  readonly bytes: number | null;
+  readonly compacted: boolean;
+}
+
+interface TopicRow {
+  readonly vhost: string;
+  readonly name: string;
+  readonly partitions: number;
+  readonly settings: Readonly<Record<string, string>>;
+  readonly retention: Retention;
+  /** Null: a partition does not answer. */
+  readonly records: number | null;
+  readonly bytes: number | null;
+  readonly publish_rate?: number | null;
+}
+
+interface PartitionRow {
+  readonly partition: number;
+  readonly name: string;
+  readonly leader?: string | null;
+  readonly messages?: number;
+  readonly message_bytes?: number;
+  readonly first_offset?: number;
+  readonly next_offset?: number;
+}
+
+/** What the API calls the columns that users sort by. */
+const sorting = { name: 'name', records: 'records', bytes: 'bytes', in: 'publish_rate' } as const;
+
+function retentionText({ milliseconds, bytes, compacted }: Retention): string {
+  const limits = [
+    ...(compacted ? ['the latest record of each key'] : []),
+    ...(milliseconds === null ? [] : [durationText(milliseconds / 1000)]),
+    ...(bytes === null ? [] : [`${bytesText(bytes)} a partition`]),
+  ];
+  return limits.length === 0 ? 'everything' : limits.join(', ');
+}
+
+const columnsOf = (rows: readonly TopicRow[]): Column<TopicRow>[] => [
+  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: TopicRow) => row.vhost }] : []),
+  { title: 'topic', of: ({ name }) => name },
+  { title: 'partitions', of: ({ partitions }) => counted(partitions), isNumber: true },
+  { title: 'records', of: ({ records }) => counted(records ?? undefined), isNumber: true },
+  { title: 'bytes', of: ({ bytes }) => bytesText(bytes ?? undefined), isNumber: true },
+  { title: 'in', of: ({ publish_rate: rate }) => rateText(rate ?? undefined), isNumber: true },
+  { title: 'keeps', of: ({ retention }) => retentionText(retention) },
+];
+
+const partitionColumns: readonly Column<PartitionRow>[] = [
+  { title: 'partition', of: ({ partition }) => `${partition}`, isNumber: true },
+  { title: 'stream', of: ({ name }) => name },
+  { title: 'records', of: ({ messages }) => counted(messages), isNumber: true },
+  { title: 'bytes', of: (row) => bytesText(row.message_bytes), isNumber: true },
+  { title: 'first', of: (row) => counted(row.first_offset), isNumber: true },
+  { title: 'next', of: (row) => counted(row.next_offset), isNumber: true },
+  { title: 'leader', of: ({ leader }) => leader ?? 'none' },
+];
+
+export const topics: Programs = {
+  list: async ({ api, given, isJson, printer }) => {
+    const vhost = given.text('vhost');
+    const path = vhost === undefined ? '/api/topics' : pathOf('topics', vhost);
+    const { rows, rest } = await readRows<TopicRow>(await api(), path, sorting, wantedBy(given));
+    if (isJson) printer.json(rows);
+    else printer.table(columnsOf(rows), rows, 'no topics');
+    if (rest > 0) printer.note(`${countOf(rest, 'more topic')}: --limit shows more`);
+    return 0;
+  },
+
+  show: showTopic,
+
+  create: async (call) => {
+    const {
+      api,
+      words: [name = ''],
+      vhost,
+    } = call;
+    const body = { ...changesOf(call.given), if: 'absent' };
+    await (await api()).ask(pathOf('topics', vhost, name), { method: 'PUT', body });
+    return report(call, 'is there now', true);
+  },
+
+  change: async (call) => {
+    const {
+      api,
+      words: [name = ''],
+      vhost,
+    } = call;
+    const changes = changesOf(call.given);
+    if (changes.partitions === undefined && Object.keys(changes.settings).length === 0)
+      throw usageError('topics change: name what to change, such as --max-age 30d or --partitions 6');
+    const body = { ...changes, if: 'present' };
+    const { headers } = await (await api()).ask(pathOf('topics', vhost, name), { method: 'PUT', body });
+    if (Number(headers['x-added-partitions']) > 0) call.printer.note(keysMoveNote);
+    return report(call, 'is changed', false);
+  },
+
+  delete: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
+    await (await api()).ask(pathOf('topics', vhost, name), { method: 'DELETE' });
+    if (isJson) printer.json({ topic: name, vhost, deleted: true });
+    else printer.line(`topic '${name}' is deleted, with its records`);
+    return 0;
+  },
+};
+
+export const keysMoveNote =
+  'with more partitions most keys get another one, so their new records can overtake their old ones';
+
+export async function showTopic({ api, words: [name = ''], vhost, isJson, printer }: Call): Promise<number> {
+  const topic = await (await api()).read<TopicRow & { readonly streams: readonly PartitionRow[] }>(
+    pathOf('topics', vhost, name),
+  );
+  if (isJson) {
+    printer.json(topic);
+    return 0;
+  }
+  printer.table(columnsOf([topic]), [topic], '');
+  printer.line();
+  printer.table(partitionColumns, topic.streams, '');
+  const settings = Object.entries(topic.settings);
+  if (settings.length > 0) printer.line();
+  for (const [setting, value] of settings) printer.line(printable(`${setting}=${value}`));
+  return 0;
+}
+
+/** Says what applies now, which a policy may have shortened. A user without the tag `management` can change a topic, and cannot look at it. */
+async function report(
+  { api, words: [name = ''], vhost, isJson, printer }: Call,
+  done: string,
+  isNew: boolean,
+): Promise<number> {
+  const { status, value } = await (await api()).answer(pathOf('topics', vhost, name));
+  const { partitions, retention, settings } = status === 200 ? (value as TopicRow) : ({} as Partial<TopicRow>);
+  const state =
+    retention === undefined
+      ? ''
+      : `: it has ${countOf(partitions, 'partition')}, and keeps ${retentionText(retention)}`;
+  if (isJson) printer.json({ topic: name, vhost, created: isNew, partitions, retention, settings });
+  else printer.line(`topic '${name}' ${done}${state}`);
+  return 0;
+}
+
+const unlimited = /^(-1|none|unlimited|for ?ever)$/i;
+
+/** Reads the flags that make or change a topic. */
+function changesOf(given: Given): { readonly partitions?: number; readonly settings: Record<string, string | null> } {
+  const settings = new Map<string, string | null>();
+  const set = (name: string, value: string | null) => {
+    if (settings.has(name)) throw usageError(`the flags name ${name} twice`);
+    settings.set(name, value);
+  };
+  const [age, bytes, cleanup] = ['max-age', 'max-bytes', 'cleanup'].map((flag) => given.text(flag));
+  if (age !== undefined) set('retention.ms', unlimited.test(age) ? '-1' : `${readMilliseconds(age)}`);
+  if (bytes !== undefined) set('retention.bytes', unlimited.test(bytes) ? '-1' : `${readBytes('max-bytes', bytes)}`);
+  if (cleanup !== undefined) set('cleanup.policy', cleanup);
+  for (const pair of given.all('set')) {
+    const equals = pair.indexOf('=');
+    if (equals < 1) throw usageError(`--set "${pair}": must be NAME=VALUE`);
+    set(pair.slice(0, equals), pair.slice(equals + 1));
+  }
+  for (const name of given.all('unset')) set(name, null);
+  const partitions = given.has('partitions') ? { partitions: given.whole('partitions', 1, 1, 1e9) } : {};
+  return { ...partitions, settings: Object.fromEntries(settings) };
+}
+
+function readMilliseconds(text: string): number {
+  const age = readAge(text);
+  if (typeof age === 'number') return age;
+  throw new CommandError(`--max-age is '${text}', and ${age ?? `not ${agesAllowed}, or forever`}`);
+}
