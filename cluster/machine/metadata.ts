@@ -2,7 +2,7 @@
 // placement of shards. It also keeps rows: the changes that shards must apply.
 //
 // State owned: the topology (`metadata/topology.ts`), the nodes (`nodes.ts`), members and placements (`members.ts`), tenants (`tenants.ts`), topics (`topics.ts`),
-// the rows for each shard and volatile group (`rows.ts`), the pipe table. The route cache and the topology's version are not replicated.
+// the rows for each shard and volatile group (`group-rows.ts`), the pipe table. The route cache and the topology's version are not replicated.
 //
 // An entry is one batch of `metadata` commands. Each command is executed as a whole or refused. Its result is kept for the node that sent it, unless
 // it is a plain ok.
@@ -22,19 +22,18 @@ import { ByteReader, foldHash, type Steps } from './bytes.ts';
 import { CommandKind, ResultCode, readJson } from './commands.ts';
 import { volatileGroupOf } from './groups.ts';
 import type { AppliedEntry, Machine, PipeId, PipeSink, References, Restoring, SnapshotPieces } from './machine.ts';
-import { argumentOf, shareEmpty } from './metadata/arguments.ts';
+import { shareEmpty } from './metadata/arguments.ts';
 import {
   bindingRecord,
   bindingsOf,
   type ExchangeNode,
   isLive,
   isVolatile,
-  letterVhost,
   letterVhostUid,
   live,
-  type QueueNode,
   type Vhost,
 } from './metadata/graph.ts';
+import { GroupRows } from './metadata/group-rows.ts';
 import { type MemberOutcome, queuesKind, streamsKind } from './metadata/group-table.ts';
 import { textHash } from './metadata/hash.ts';
 import { MemberTable, membersMax } from './metadata/members.ts';
@@ -42,11 +41,10 @@ import { NodeTable } from './metadata/nodes.ts';
 import { parseMetadataCommand } from './metadata/parse.ts';
 import { MemberRefusal, Refusal } from './metadata/refusals.ts';
 import { Routes } from './metadata/routes.ts';
-import { ShardRows } from './metadata/rows.ts';
 import { type MetadataHead, readSnapshot, type SnapshotBlock, writeSnapshot } from './metadata/snapshot.ts';
 import { type Outcome, Tenants } from './metadata/tenants.ts';
 import { settingsComponent } from './metadata/topic-parts.ts';
-import { type StreamRows, Topics } from './metadata/topics.ts';
+import { Topics } from './metadata/topics.ts';
 import { Topology } from './metadata/topology.ts';
 import type {
   AccessView,
@@ -111,8 +109,7 @@ export class MetadataMachine implements Machine, MetadataView {
   #routes: Routes;
   #nodes = new NodeTable();
   #members: MemberTable;
-  /** Rows by group: for every shard, and for each volatile group of an open incarnation that has, or had, queues. */
-  #rows: Map<number, ShardRows>;
+  #rows: GroupRows;
   #pipes = new PipeTable();
   /** Sum of the hashes of all node records. The topology and the rows have sums of their own. */
   #nodeSum = 0;
@@ -140,7 +137,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#topics = new Topics({ topology: this.#topology, policies, parameters, holdsStreams });
     this.#rules = rulesOf(versions, this.#version, 'a new state');
     this.#routes = new Routes(this.#topology, routeQueuesMax);
-    this.#rows = new Map(Array.from({ length: shards }, (_, i) => [i + 1, new ShardRows()]));
+    this.#rows = new GroupRows(shards, policies, this.#topics.table);
   }
 
   // ---- Machine ----
@@ -175,12 +172,13 @@ export class MetadataMachine implements Machine, MetadataView {
       this.#beginGroups();
     }
     this.#appliedIndex = entry.index;
-    if (this.#rules.hasTopics === true && !this.topics.hasRecords) this.#topics.convert(this.#streamRows);
+    this.#rows.version = entry.index;
+    if (this.#rules.hasTopics === true && !this.topics.hasRecords) this.#topics.convert(this.#rows);
     this.#topics.beginEntry();
     this.#uidBefore = this.#topology.lastUid;
     this.#applyPayload(entry.payload);
     const { debtItemsPerEntry, vhostItemsPerEntry = 0 } = this.#rules;
-    if (this.#topology.hasDebt) this.#topology.workOff(debtItemsPerEntry, vhostItemsPerEntry, this.#queueDeleted);
+    if (this.#topology.hasDebt) this.#topology.workOff(debtItemsPerEntry, vhostItemsPerEntry, this.#rows.deleted);
     this.#tellFenced();
   }
 
@@ -271,35 +269,36 @@ export class MetadataMachine implements Machine, MetadataView {
         const { code, uid, created } = this.#topology.declareQueue(command, obstacle);
         if (created !== null) {
           if (command.policies !== undefined) this.#tenants.policies.assign(created, command.policies);
-          this.#queueCreated(created);
+          this.#rows.created(created);
         }
         return { code, value: uid };
       }
       case 'configureQueue': {
-        if (this.#followsTopic(this.#topology.queueByUid(command.uid))) return refusedFor(Refusal.topicHasRecord);
+        if (this.#topics.table.decidesLimits(this.#topology.queueByUid(command.uid)))
+          return refusedFor(Refusal.topicHasRecord);
         const record = this.#topology.configureQueue(command.uid, command.arguments);
         if (record === undefined) return notFound;
         if (record === null) return done;
         const queue = this.#topology.queueByUid(record.uid)!;
         // Policies still count for a stream. For other queues the command replaces what policies say, as in every released version.
         const isBase = this.#topology.baseArguments(queue) !== record.arguments;
-        this.#pushConfigure(record, isBase ? this.#tenants.policies.argumentsOf(queue) : command.arguments);
+        this.#rows.configured(queue, isBase ? undefined : command.arguments);
         return done;
       }
       case 'deleteQueue': {
         const record = this.#topology.deleteQueue(command.uid);
-        if (record !== undefined) this.#queueDeleted(record);
+        if (record !== undefined) this.#rows.deleted(record);
         return done;
       }
       case 'deleteExclusive':
-        for (const record of this.#topology.deleteExclusive(command.owner)) this.#queueDeleted(record);
+        for (const record of this.#topology.deleteExclusive(command.owner)) this.#rows.deleted(record);
         return done;
       case 'declareExchange':
         return this.#tenants.declareExchange(command);
       case 'deleteExchange':
         return { code: this.#topology.deleteExchange(command), value: 0 };
       case 'bind':
-        return this.#topics.bind(command, this.#streamRows);
+        return this.#topics.bind(command, this.#rows);
       case 'unbind':
         return { code: this.#topology.unbind(command), value: 0 };
       case 'shardApplied':
@@ -329,7 +328,7 @@ export class MetadataMachine implements Machine, MetadataView {
       case 'growTopic':
       case 'configureTopic':
       case 'deleteTopic':
-        return this.#topics.execute(command, this.#streamRows);
+        return this.#topics.execute(command, this.#rows);
       default:
         return this.#changeTenants(command);
     }
@@ -340,7 +339,7 @@ export class MetadataMachine implements Machine, MetadataView {
       if (this.topics.hasRecords) return refusedFor(Refusal.topicHasRecord);
       this.#topology.touch();
     }
-    return this.#tenants.execute(command, this.#appliedIndex, this.#queueConfigured);
+    return this.#tenants.execute(command, this.#appliedIndex, this.#rows.configured);
   }
 
   #changeGroups(command: GroupChange): Outcome {
@@ -351,7 +350,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#syncShards();
     if (command.kind === 'makeGroups')
       for (let group = command.after + 1; group <= groups.last; group++) this.#beginRows(group);
-    if (command.kind === 'dropGroup') this.#rows.delete(command.group);
+    if (command.kind === 'dropGroup') this.#rows.byGroup.delete(command.group);
     return outcomeOf(outcome);
   }
 
@@ -391,7 +390,7 @@ export class MetadataMachine implements Machine, MetadataView {
 
   /** A new group must know which incarnations have ended: their batches are void there too. */
   #beginRows(group: number): void {
-    const rows = this.#rowsOf(group);
+    const rows = this.#rows.of(group);
     for (const { node, fencedTo: incarnation } of this.#nodes.values())
       if (incarnation > 0) rows.push({ kind: 'fence', version: this.#appliedIndex, node, incarnation });
   }
@@ -416,10 +415,10 @@ export class MetadataMachine implements Machine, MetadataView {
         throw new Error(`node ${node} ends up to ${fenceTo}, but not its latest incarnation`);
       const group = volatileGroupOf(before);
       this.#topology.endHome(group);
-      this.#rows.delete(group);
+      this.#rows.byGroup.delete(group);
     }
     const row: ShardChange = { kind: 'fence', version: this.#appliedIndex, node, incarnation: fenceTo };
-    for (const rows of this.#rows.values()) rows.push(row);
+    for (const rows of this.#rows.byGroup.values()) rows.push(row);
   }
 
   /** Ends a membership, and fences the node's incarnations. The state `gone` keeps later incarnations from opening. */
@@ -439,53 +438,8 @@ export class MetadataMachine implements Machine, MetadataView {
     return record !== undefined && record.incarnation > record.fencedTo;
   };
 
-  #queueCreated(queue: QueueNode): void {
-    const { shard, uid, name, autoDelete } = queue.record;
-    const table = this.#rowArguments(queue);
-    const [version, vhost] = [this.#appliedIndex, letterVhost(queue.vhost)];
-    this.#push(shard, { kind: 'create', version, uid, vhost, name, autoDelete, arguments: table });
-  }
-
-  readonly #queueConfigured = (queue: QueueNode): void => this.#pushConfigure(queue.record, this.#rowArguments(queue));
-
-  /** The row of a stream has only what its group reads, because one entry can add thousands of rows. */
-  #rowArguments(queue: QueueNode): Arguments {
-    if (!this.#followsTopic(queue)) return this.#tenants.policies.argumentsOf(queue);
-    const window = argumentOf(queue.record.arguments, 'x-deduplication-window');
-    return this.#topics.table.limited(queue, typeof window === 'number' ? { 'x-deduplication-window': window } : {});
-  }
-
-  /** True for a stream, once topics have records. */
-  #followsTopic(queue: QueueNode | undefined): boolean {
-    const { table } = this.#topics;
-    return table.hasRecords && queue !== undefined && table.isStream(queue);
-  }
-
-  #pushConfigure({ shard, uid }: QueueRecord, table: Arguments): void {
-    this.#push(shard, { kind: 'configure', version: this.#appliedIndex, uid, arguments: table });
-  }
-
-  readonly #queueDeleted = ({ shard, uid }: QueueRecord): void =>
-    this.#push(shard, { kind: 'delete', version: this.#appliedIndex, uid });
-
-  readonly #streamRows: StreamRows = {
-    created: (queue) => this.#queueCreated(queue),
-    configured: this.#queueConfigured,
-    deleted: this.#queueDeleted,
-  };
-
-  #push(group: number, row: ShardChange): void {
-    this.#rowsOf(group).push(row);
-  }
-
-  #rowsOf(group: number): ShardRows {
-    let rows = this.#rows.get(group);
-    if (rows === undefined) this.#rows.set(group, (rows = new ShardRows()));
-    return rows;
-  }
-
   #shardApplied(group: number, version: number): Outcome {
-    const rows = this.#rows.get(group);
+    const rows = this.#rows.byGroup.get(group);
     // A shard can only have applied rows that were committed before this entry.
     if (rows === undefined || version >= this.#appliedIndex) return refused;
     rows.prune(version);
@@ -510,7 +464,7 @@ export class MetadataMachine implements Machine, MetadataView {
 
   /** Copies only references, which takes a few milliseconds for 100,000 queues and as many bindings. */
   snapshot(): SnapshotPieces {
-    const groups = Array.from(this.#rows).sort(([left], [right]) => left - right);
+    const groups = Array.from(this.#rows.byGroup).sort(([left], [right]) => left - right);
     const { kinds, last } = this.#members.groups;
     const head: MetadataHead = {
       appliedIndex: this.#appliedIndex,
@@ -623,7 +577,7 @@ export class MetadataMachine implements Machine, MetadataView {
         for (const binding of block.bindings) this.#topology.restoreBinding(binding, exchanges);
         return;
       case 'rows': {
-        const rows = this.#rowsOf(block.group);
+        const rows = this.#rows.of(block.group);
         for (const row of block.rows) rows.push(row);
         return;
       }
@@ -656,7 +610,7 @@ export class MetadataMachine implements Machine, MetadataView {
       this.#nodeSum = (this.#nodeSum + textHash(nodeText(node))) >>> 0;
     }
     this.#members.restore(head.members);
-    for (const { group, appliedTo } of head.groups) this.#rowsOf(group).prune(appliedTo);
+    for (const { group, appliedTo } of head.groups) this.#rows.of(group).prune(appliedTo);
     this.#pipes.restore(Buffer.from(head.pipes, 'base64'));
   }
 
@@ -692,11 +646,7 @@ export class MetadataMachine implements Machine, MetadataView {
     let hash = foldHash(foldHash(0, this.#appliedIndex), this.#topology.lastUid);
     hash = foldHash(foldHash(hash, this.#version), this.#machineVersion);
     hash = foldHash(foldHash(foldHash(hash, this.#topology.sum), this.#nodeSum), this.#members.hash());
-    // The hashes of the rows are added up, because the order of volatile groups is not part of the state.
-    let rowsSum = 0;
-    for (const [group, { appliedTo, sum }] of this.#rows)
-      rowsSum = (rowsSum + foldHash(foldHash(group, appliedTo), sum)) >>> 0;
-    hash = foldHash(foldHash(hash, rowsSum), this.#pipes.hash());
+    hash = foldHash(foldHash(hash, this.#rows.hash()), this.#pipes.hash());
     if (this.#members.groups.kinds !== null) hash = foldHash(hash, this.#members.groups.hash());
     if (this.topics.hasRecords) hash = foldHash(hash, this.#topics.table.hash());
     return this.#hasTenants ? foldHash(hash, this.#tenants.hash()) : hash;
@@ -743,7 +693,7 @@ export class MetadataMachine implements Machine, MetadataView {
 
   effectiveArguments(uid: number): Arguments | undefined {
     const queue = this.#topology.queueByUid(uid);
-    if (this.#followsTopic(queue))
+    if (this.#topics.table.decidesLimits(queue))
       return this.#topics.table.limited(queue!, this.#tenants.policies.argumentsOf(queue!));
     const hasPolicies = queue !== undefined && queue.applied !== undefined;
     return hasPolicies ? this.#tenants.policies.argumentsOf(queue) : this.#topology.effectiveArguments(uid);
@@ -901,12 +851,12 @@ export class MetadataMachine implements Machine, MetadataView {
   }
 
   changes(group: number, after: number, upTo: number): ShardChange[] {
-    return this.#rows.get(group)?.between(after, upTo) ?? [];
+    return this.#rows.byGroup.get(group)?.between(after, upTo) ?? [];
   }
 
   /** The version up to which a shard or volatile group has reported its rows as applied; 0 if it has none. */
   shardAppliedTo(group: number): number {
-    return this.#rows.get(group)?.appliedTo ?? 0;
+    return this.#rows.byGroup.get(group)?.appliedTo ?? 0;
   }
 
   status(): {
@@ -923,7 +873,7 @@ export class MetadataMachine implements Machine, MetadataView {
       queues: this.#topology.queueCount,
       bindings: this.#topology.bindingCount,
       queuesPerShard: [...this.#topology.queuesPerShard.values()],
-      rowsPerGroup: new Map(Array.from(this.#rows, ([group, rows]) => [group, rows.length])),
+      rowsPerGroup: new Map(Array.from(this.#rows.byGroup, ([group, rows]) => [group, rows.length])),
       routeQueuesKept: this.#routes.queuesKept,
       pipeGaps: this.#pipes.gaps,
       malformed: this.#malformed,

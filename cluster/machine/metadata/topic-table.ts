@@ -40,13 +40,14 @@ export class TopicTable implements TopicsView {
   hasRecords = false;
   readonly #context: TopicContext;
   readonly #topics = new RecordTable<TopicRecord>(({ id }) => `${id}`);
-  /** Their owner is the topic's id. */
+  /** The owner of a partition is its topic's id. */
   readonly #partitions = new RecordTable<PartitionRecord>(({ number }) => `${number}`);
   /** The order of the tables is part of the snapshot's format. */
   readonly #tables = [this.#topics, this.#partitions] as readonly RecordTable<unknown>[];
   readonly #places = new Map<number, Place>();
   readonly #ofExchanges = new Map<ExchangeNode, number>();
-  /** A cache, and no part of the state. */
+  /** Caches, and no part of the state. `#states`: of topics in partitions, by id. */
+  readonly #states = new Map<number, TopicState>();
   #irregular: { readonly hash: number | null; readonly ids: readonly number[] } = { hash: null, ids: [] };
 
   constructor(context: TopicContext) {
@@ -114,11 +115,17 @@ export class TopicTable implements TopicsView {
     if (!this.hasRecords) return this.#fromParts(exchange);
     const record = this.topicOf(exchange);
     if (record === undefined) return undefined;
+    let state = this.#states.get(record.id);
+    if (state === undefined) this.#states.set(record.id, (state = this.#stateOf(record, exchange.record.vhost)));
+    return state;
+  }
+
+  #stateOf(record: TopicRecord, vhost: string): TopicState {
     const { topology } = this.#context;
     const partitions = this.partitions(record.id)
       .sort((left, right) => left.number - right.number)
-      .map((partition) => ({ ...partition, stream: topology.queueEvenIfGone(partition.uid)!.record }));
-    return { ...record, vhost: exchange.record.vhost, partitions };
+      .map(({ number, uid, isOwn }) => ({ number, uid, isOwn, stream: topology.queueEvenIfGone(uid)!.record }));
+    return { vhost, partitions, ...record };
   }
 
   #fromParts(exchange: ExchangeNode): TopicState | undefined {
@@ -156,6 +163,11 @@ export class TopicTable implements TopicsView {
 
   isStream({ record }: QueueNode): boolean {
     return this.#context.holdsStreams(record.shard);
+  }
+
+  /** True for a stream, once topics have records. */
+  decidesLimits(queue: QueueNode | undefined): boolean {
+    return this.hasRecords && queue !== undefined && this.isStream(queue);
   }
 
   /** True for a stream that is a plain topic or a partition. */
@@ -216,6 +228,7 @@ export class TopicTable implements TopicsView {
   put(record: TopicRecord): void {
     const { id, isPartitioned, settings, defaults, adjusted } = record;
     const isUsual = !isPartitioned && Object.keys(settings).length === 0 && defaults === null && adjusted === undefined;
+    this.#states.delete(id);
     if (isUsual) this.#topics.delete(cluster, `${id}`);
     else this.#topics.put(cluster, record);
   }
@@ -224,6 +237,7 @@ export class TopicTable implements TopicsView {
   addPartition(topic: number, exchange: ExchangeNode, partition: PartitionRecord): void {
     this.#topics.delete(cluster, `${partition.uid}`);
     this.#partitions.put(topic, partition);
+    this.#states.delete(topic);
     this.#places.set(partition.uid, { ...partition, topic });
     this.#ofExchanges.set(exchange, topic);
   }
@@ -233,6 +247,7 @@ export class TopicTable implements TopicsView {
     const place = this.#places.get(uid);
     if (place === undefined) return void this.#topics.delete(cluster, `${uid}`);
     this.#places.delete(uid);
+    this.#states.delete(place.topic);
     this.#partitions.delete(place.topic, `${place.number}`);
     if (this.#partitions.count(place.topic) > 0) return;
     this.#ofExchanges.delete(vhost.exchanges.get(this.record(place.topic)!.name)!);

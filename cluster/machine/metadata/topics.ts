@@ -15,6 +15,7 @@ import { ResultCode } from '../commands.ts';
 import { type BindCommand, canonicalArguments, exchangeDifference } from './arguments.ts';
 import { isName } from './checks.ts';
 import { type Binding, bindingsOf, type ExchangeNode, live, type QueueNode, type Vhost } from './graph.ts';
+import type { GroupRows } from './group-rows.ts';
 import { Refusal } from './refusals.ts';
 import type { Outcome } from './tenants.ts';
 import { isSameRetention, retentionIn, retentionOf, settingsBytes, topicBounds } from './topic-limits.ts';
@@ -32,17 +33,10 @@ import {
 import { type TopicContext, TopicTable } from './topic-table.ts';
 import type { TopicCommand, TopicRecord, TopicState, TopicTerms } from './topic-types.ts';
 import type { TopologyWatcher } from './topology.ts';
-import type { Arguments, QueueRecord } from './topology-types.ts';
+import type { Arguments } from './topology-types.ts';
 
 type CommandOf<K extends TopicCommand['kind']> = Extract<TopicCommand, { readonly kind: K }>;
 type NewPartitions = CommandOf<'createTopic' | 'growTopic'>;
-
-/** Adds rows for the groups of streams. */
-export interface StreamRows {
-  created(queue: QueueNode): void;
-  configured(queue: QueueNode): void;
-  deleted(queue: QueueRecord): void;
-}
 
 /** Arguments of this many bytes count as an item, because each stream hashes them. */
 const bytesPerItem = 1_024;
@@ -88,7 +82,7 @@ export class Topics implements TopologyWatcher {
     this.#items = 0;
   }
 
-  execute(command: TopicCommand, rows: StreamRows): Outcome {
+  execute(command: TopicCommand, rows: GroupRows): Outcome {
     if (command.kind === 'createTopic') return this.#create(command, rows);
     const topic = this.table.withId(command.id);
     if (topic === undefined) return notFound;
@@ -105,7 +99,7 @@ export class Topics implements TopologyWatcher {
   }
 
   /** The result's value is the topic's id. An exchange that an earlier topic has left is used again; no stream ever is. */
-  #create(command: CommandOf<'createTopic'>, rows: StreamRows): Outcome {
+  #create(command: CommandOf<'createTopic'>, rows: GroupRows): Outcome {
     const { topology, policies } = this.#context;
     const { name, settings, defaults } = command;
     const vhost = topology.vhost(command.vhost);
@@ -130,7 +124,7 @@ export class Topics implements TopologyWatcher {
     return { code: ResultCode.ok, value: id };
   }
 
-  #grow({ id, name, isPartitioned }: TopicState, command: CommandOf<'growTopic'>, rows: StreamRows): Outcome {
+  #grow({ id, name, isPartitioned }: TopicState, command: CommandOf<'growTopic'>, rows: GroupRows): Outcome {
     if (!isPartitioned || command.partitions.some(([number]) => this.table.hasPartition(id, number)))
       return refusedFor(Refusal.partitionExists);
     const exchange = this.table.exchangeOf(id);
@@ -162,7 +156,7 @@ export class Topics implements TopologyWatcher {
     return true;
   }
 
-  #addPartitions(id: number, exchange: ExchangeNode, command: NewPartitions, rows: StreamRows): void {
+  #addPartitions(id: number, exchange: ExchangeNode, command: NewPartitions, rows: GroupRows): void {
     const { topology, policies } = this.#context;
     const { vhost, name: topic } = exchange.record;
     const names = command.partitions.map(([, key]) => partitionName(topic, key));
@@ -175,7 +169,7 @@ export class Topics implements TopologyWatcher {
     }
   }
 
-  #configure(topic: TopicState, { changes, replacesAll }: CommandOf<'configureTopic'>, rows: StreamRows): Outcome {
+  #configure(topic: TopicState, { changes, replacesAll }: CommandOf<'configureTopic'>, rows: GroupRows): Outcome {
     const { id, name, isPartitioned, defaults, partitions } = topic;
     const merged = Object.entries({ ...(replacesAll ? {} : topic.settings), ...changes });
     const settings = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== null));
@@ -188,7 +182,7 @@ export class Topics implements TopologyWatcher {
     return done;
   }
 
-  #delete({ vhost, name, isPartitioned, partitions }: TopicState, rows: StreamRows): Outcome {
+  #delete({ vhost, name, isPartitioned, partitions }: TopicState, rows: GroupRows): Outcome {
     const { topology } = this.#context;
     if (!this.#admit(2 * partitions.length + 1)) return refusedFor(Refusal.busy);
     // The streams go first. An auto-delete exchange may go before the last of them, which is then a plain topic for a moment.
@@ -198,7 +192,7 @@ export class Topics implements TopologyWatcher {
   }
 
   /** Runs a change of the table, and adds rows for the streams whose limits it changes. */
-  #changing(streams: readonly QueueNode[], rows: StreamRows, change: () => void): void {
+  #changing(streams: readonly QueueNode[], rows: GroupRows, change: () => void): void {
     const retention = ({ record }: QueueNode) => this.table.retention(record.uid)!;
     const before = streams.map(retention);
     change();
@@ -209,7 +203,7 @@ export class Topics implements TopologyWatcher {
 
   // ---- commands about the parts ----
 
-  bind(command: BindCommand, rows: StreamRows): Outcome {
+  bind(command: BindCommand, rows: GroupRows): Outcome {
     const { topology } = this.#context;
     const joining = this.table.hasRecords ? this.#joining(command) : null;
     if (joining === null) return { code: topology.bind(command), value: 0 };
@@ -285,7 +279,7 @@ export class Topics implements TopologyWatcher {
   // ---- from older versions ----
 
   /** Gives every topic its record. Deletes no stream, and shortens no limit. */
-  convert(rows: StreamRows): void {
+  convert(rows: GroupRows): void {
     const { topology, parameters } = this.#context;
     const streams = [...topology.queues()].filter((queue) => live(queue) !== undefined && this.table.isStream(queue));
     this.#changing(streams, rows, () => {

@@ -1,6 +1,6 @@
 // How long a stream keeps its records, from its arguments. PURE.
 
-import type { Arguments } from '../metadata-types.ts';
+import type { Arguments } from '../metadata/topology-types.ts';
 import { repeatWindowUsual } from '../queue/terms.ts';
 
 export interface StreamLimits {

@@ -1,0 +1,63 @@
+// The rows of all groups: what each must do to its queues and streams, until it reports that it has.
+//
+// State owned: the rows by group (`rows.ts`), for every shard, and for each volatile group of an open incarnation that has, or had, queues.
+//
+// PURE.
+
+import { foldHash } from '../bytes.ts';
+import { argumentOf } from './arguments.ts';
+import { letterVhost, type QueueNode } from './graph.ts';
+import type { Policies } from './policies.ts';
+import { ShardRows } from './rows.ts';
+import type { TopicTable } from './topic-table.ts';
+import type { Arguments, QueueRecord } from './topology-types.ts';
+
+export class GroupRows {
+  /** The version of new rows: the index of the entry that is being applied. */
+  version = 0;
+  readonly byGroup: Map<number, ShardRows>;
+  readonly #policies: Policies;
+  readonly #topics: TopicTable;
+
+  constructor(shards: number, policies: Policies, topics: TopicTable) {
+    this.byGroup = new Map(Array.from({ length: shards }, (_, i) => [i + 1, new ShardRows()]));
+    this.#policies = policies;
+    this.#topics = topics;
+  }
+
+  /** Begins the rows of a group if it has none. */
+  of(group: number): ShardRows {
+    let rows = this.byGroup.get(group);
+    if (rows === undefined) this.byGroup.set(group, (rows = new ShardRows()));
+    return rows;
+  }
+
+  created(queue: QueueNode): void {
+    const { shard, uid, name, autoDelete } = queue.record;
+    const [{ version }, vhost, table] = [this, letterVhost(queue.vhost), this.#argumentsOf(queue)];
+    this.of(shard).push({ kind: 'create', version, uid, vhost, name, autoDelete, arguments: table });
+  }
+
+  readonly configured = (queue: QueueNode, table = this.#argumentsOf(queue)): void => {
+    const { shard, uid } = queue.record;
+    this.of(shard).push({ kind: 'configure', version: this.version, uid, arguments: table });
+  };
+
+  readonly deleted = ({ shard, uid }: QueueRecord): void =>
+    this.of(shard).push({ kind: 'delete', version: this.version, uid });
+
+  /** The hashes of the groups are added up, because the order of volatile groups is not part of the state. */
+  hash(): number {
+    let hash = 0;
+    for (const [group, { appliedTo, sum }] of this.byGroup)
+      hash = (hash + foldHash(foldHash(group, appliedTo), sum)) >>> 0;
+    return hash;
+  }
+
+  /** The row of a stream has only what its group reads, because one entry can add thousands of rows. */
+  #argumentsOf(queue: QueueNode): Arguments {
+    if (!this.#topics.decidesLimits(queue)) return this.#policies.argumentsOf(queue);
+    const window = argumentOf(queue.record.arguments, 'x-deduplication-window');
+    return this.#topics.limited(queue, typeof window === 'number' ? { 'x-deduplication-window': window } : {});
+  }
+}
