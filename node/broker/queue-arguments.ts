@@ -86,12 +86,13 @@ export const queueArguments = {
     value: count,
     of: 'queues and streams',
     policy: 'lower',
-    about: 'the same for the bytes of their bodies. A stream removes its oldest records',
+    about:
+      'the same for the bytes of their bodies. A stream removes its oldest records, and [a policy replaces](topics.md#how-long-records-stay) its declared value',
   },
   'x-max-age': {
     value: age,
     of: 'streams',
-    policy: 'lower',
+    policy: 'policy',
     about: 'how long a stream keeps its records: a number and Y, M, D, h, m or s, such as `7D`',
   },
   'x-overflow': {

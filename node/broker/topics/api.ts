@@ -33,7 +33,7 @@ export interface Topic {
   readonly isPartitioned: boolean;
   /** Never empty; `partitions[i].number` is `i`. */
   readonly partitions: readonly TopicPartition[];
-  /** Those that the topic was given. `BrokerTopics.settings` has the values that apply. */
+  /** The settings that the topic was given. `BrokerTopics.settings` has the values that apply. */
   readonly settings: TopicSettings;
 }
 
@@ -41,7 +41,7 @@ export type { TopicSettings };
 
 export interface NewTopic {
   readonly name: string;
-  /** Their number, or the keys that name and bind their streams. */
+  /** The number of partitions, or the keys that name and bind their streams. */
   readonly partitions: number | readonly string[];
   readonly settings: TopicSettings;
   /** True: Kafka's defaults apply, or else `defaults`. False: the topic keeps records as its streams are declared, by default for ever. */
@@ -189,7 +189,7 @@ export interface BrokerTopics {
   wait(partition: TopicPartition, from: number, readable: () => void): () => void;
   /** All of Kafka's settings of a topic. */
   settings(topic: Topic): readonly ShownSetting[];
-  /** The same for a topic that a client of Kafka would make with these settings, as far as no policy changes them. */
+  /** All settings of a topic that a client of Kafka would make with these, as far as no policy changes them. */
   newSettings(given: TopicSettings): readonly ShownSetting[];
   /** Returns an id for an idempotent producer, unique in the cluster for ever. */
   newProducer(): bigint;

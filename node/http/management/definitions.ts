@@ -23,6 +23,13 @@ import { badRequest, type Description, readArguments, shortText, Unsupported } f
 
 export type Given = { readonly [name: string]: unknown };
 
+/** A checked item of an import. `what`: names it in errors. */
+export interface Item<T> {
+  readonly vhost: string;
+  readonly what: string;
+  readonly wanted: T;
+}
+
 type InVhost = { readonly vhost: string };
 type Parameter = InVhost & { readonly component: string; readonly name: string; readonly value: unknown };
 

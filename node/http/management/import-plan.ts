@@ -27,7 +27,7 @@ import { BrokerError } from '../../errors.ts';
 import { nearest } from '../../settings/nearest.ts';
 import type { Document, Section } from './body.ts';
 import type { Context } from './context.ts';
-import { type Given, readBinding, readExchange, readQueue } from './definitions.ts';
+import { type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
@@ -70,12 +70,6 @@ export interface Source {
   /** Precedes the names of items in errors: '' or `FILE: `. */
   readonly prefix: string;
   readonly document: Document;
-}
-
-export interface Item<T> {
-  readonly vhost: string;
-  readonly what: string;
-  readonly wanted: T;
 }
 
 type Reader = (item: Given, what: string) => unknown;

@@ -22,8 +22,7 @@ import {
 } from '../../broker/topics/changes.ts';
 import { validSettings } from '../../broker/topics/settings.ts';
 import type { ManagementOptions } from './context.ts';
-import type { Given } from './definitions.ts';
-import type { Item } from './import-plan.ts';
+import type { Given, Item } from './definitions.ts';
 import { readPartitions, readSettings } from './topic-definitions.ts';
 import {
   badRequest,

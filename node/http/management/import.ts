@@ -15,7 +15,8 @@ import type { TopicChange } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Document } from './body.ts';
 import type { Context } from './context.ts';
-import { ImportPlan, type Item } from './import-plan.ts';
+import type { Item } from './definitions.ts';
+import { ImportPlan } from './import-plan.ts';
 import type { ApiRequest } from './requests.ts';
 import { badRequest, type Description } from './values.ts';
 

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { comparedQueueArguments } from '../../../cluster/machine/metadata/arguments.ts';
 import { effectiveArguments, mergeDefinitions } from '../../../cluster/machine/metadata/effective.ts';
+import { noTerms, retentionOf } from '../../../cluster/machine/metadata/topic-limits.ts';
 import { parseArguments } from '../../../cluster/machine/queue/terms.ts';
 import { limitsOf } from '../../../cluster/machine/streams/limits.ts';
 import type { Arguments, ArgumentValue } from '../../../node/broker/api.ts';
@@ -55,8 +56,11 @@ const samples: Readonly<Record<QueueArgumentName, Sample>> = {
 const termsWith = (table: Arguments) => parseArguments(JSON.stringify(table)).terms;
 
 /** What counts when a declaration and a policy say these, by the machine's rules. */
-const counting = (name: string, declared: ArgumentValue, byPolicy: ArgumentValue, type: string) =>
-  effectiveArguments({ [name]: declared, 'x-queue-type': type }, { [name.slice(2)]: byPolicy as string })[name];
+function counting(name: string, declared: ArgumentValue, byPolicy: ArgumentValue, type: string) {
+  const [table, policy] = [{ [name]: declared, 'x-queue-type': type }, { [name.slice(2)]: byPolicy as string }];
+  if (type !== 'stream') return effectiveArguments(table, policy)[name];
+  return retentionOf(noTerms, table, policy).age === limitsOf(table).age ? declared : byPolicy;
+}
 
 function ruleOf(name: string, [low, high]: Sample['values']): PolicyRule | undefined {
   const types = name === 'x-max-age' ? ['stream', 'stream'] : ['classic', 'quorum'];
