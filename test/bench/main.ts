@@ -32,6 +32,7 @@ import {
   type Target,
   title,
 } from './suites.ts';
+import { measureTopics, topicsText } from './topics.ts';
 
 /** The result of one suite: raw for `--json`, and as text. */
 interface Section {
@@ -133,6 +134,10 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'kafka': {
       const costs = await measureKafka(options, progress);
       return { suite, result: costs, text: kafkaText(costs) };
+    }
+    case 'topics': {
+      const costs = await measureTopics(options, progress);
+      return { suite, result: costs, text: topicsText(costs) };
     }
     case 'security': {
       const costs = await measureSecurity(options, progress);

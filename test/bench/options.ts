@@ -59,6 +59,7 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
               --against URL (pip install 'moto[server]'; moto_server -p 5000); --publishers programs at a time (default 16)
   queues      what --n queues (default 100,000) cost: their list, /metrics, and a first policy for all of them; needs --http, and an empty
               cluster
+  topics      what making, changing and deleting a topic of 1,000 partitions costs other clients; and --n topics (default 10,000)
   stalls      what one queue's heavy work costs the others: purge and expiry of --n messages (default 5 million), a consumer of all of them
               without a limit, a message of 128 MiB (nodes that take such: amqp.message.bytes.max); with --http of one node also how long
               event loops stood still
