@@ -21,6 +21,7 @@ import { leasing } from './workloads/leasing.ts';
 import { moving, redriving } from './workloads/redriving.ts';
 import { refusedDeadLetters } from './workloads/refused-dead-letters.ts';
 import { repeating } from './workloads/repeating.ts';
+import { searching } from './workloads/searching.ts';
 import { sequencing } from './workloads/sequencing.ts';
 import { streaming } from './workloads/streaming.ts';
 import { tenants } from './workloads/tenants.ts';
@@ -124,7 +125,7 @@ export function planOf(options: SeedOptions): Plan {
   let versions = versionsOf(pick);
   const forStreams = createMemoryRandom(Math.imul(options.seed, 0x2545_f491));
   if (forStreams.integer(streamingSeeds) === 0 || options.streams === true) {
-    chosen.push(streaming, sequencing, compacting);
+    chosen.push(streaming, sequencing, compacting, searching);
     versions = withStreams(versions, forStreams);
   }
   const forTopics = createMemoryRandom(Math.imul(options.seed, 0x6c8e_9cf5));

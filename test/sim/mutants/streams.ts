@@ -115,6 +115,14 @@ const rows: readonly Row[] = [
     find: 'if (closed !== undefined || open === null)',
     replace: 'if (closed !== undefined || open === null || offset < open.first)',
   },
+  {
+    name: 'search-takes-times-as-ascending',
+    pitfall: 'streams',
+    mistake: 'the index of a search by time takes the last time of a batch for its highest',
+    file: 'cluster/streams/log-times.ts',
+    find: 'highest = Math.max(highest, Number(time));',
+    replace: 'highest = Number(time);',
+  },
 ];
 
 export const streamMutants: readonly Mutant[] = rows.map((row) => ({

@@ -1,4 +1,4 @@
-// Bugs in topics and in their conversion to records. The simulation of the whole cluster hunts them, in the runs that change topics.
+// Bugs in topics, their conversion to records, and the hold of that upgrade. The simulation of the whole cluster hunts them, in the runs that change topics.
 
 import type { Mutant } from '../museum/mutant.ts';
 
@@ -57,6 +57,14 @@ const rows: readonly Row[] = [
     file: 'cluster/machine/metadata/topic-table.ts',
     find: 'this.#topics.put(owner, record);',
     replace: 'this.#topics.put(owner, { ...record, settings: {} });',
+  },
+  {
+    name: 'new-leader-ignores-the-hold',
+    mistake: 'a leader holds an upgrade only if it has noted the beginning of the wait itself',
+    file: 'cluster/leading/version-raiser.ts',
+    find: 'if (hold !== null) {',
+    replace:
+      'this.hasNoted ||= isKnown && hold?.wait === null; if (hold !== null && (hold.wait === null || this.hasNoted)) {',
   },
 ];
 

@@ -1,12 +1,13 @@
 // Operators make, grow, configure, bind and delete a few topics through all nodes at once, while the cluster is upgraded to records of topics.
 //
 // Streams apply the limits that their topics show. A topic is whole or absent, takes nobody's stream, and is missed by commands for an earlier one of its name.
-// The conversion keeps the longer of two ages.
+// The conversion keeps the longer of two ages, and does not begin while the upgrade is held.
 
 import type { Cluster, MetadataView, TopicSettings } from '../../../cluster/index.ts';
-import { isSameRetention, partitionBinding } from '../../../cluster/index.ts';
+import { holdParameter, isSameRetention, partitionBinding, upgradeHoldOf } from '../../../cluster/index.ts';
 import type { BrokerChannel, ChannelEvents, Reply, SessionEvents } from '../../../node/broker/api.ts';
 import type { TopicChange } from '../../../node/broker/topics/api.ts';
+import { upgradeOf } from '../../../node/statistics/upgrade.ts';
 import type { Until } from '../drain.ts';
 import type { RunningWorkload, Workload, WorkloadContext } from '../workload.ts';
 
@@ -61,11 +62,16 @@ class Operators {
   /** Uids of the first partitions that `again` has had, and the id of the first such topic. Only that topic is deleted. */
   readonly #incarnations = new Set<number>();
   #firstId = 0;
+  /** Steps until the operator ends the hold of the upgrade; 0: there is none. */
+  #holdSteps: number;
+  /** The hold was seen before the last node was replaced, and the operator has not begun to end it. */
+  #isHeld = false;
   /** Topic `drifted` was seen with streams of one day, and settings of thirty. */
   #hasDrifted = false;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
+    this.#holdSteps = context.oneIn(3) ? context.between(100, 400) : 0;
   }
 
   step(): void {
@@ -74,9 +80,23 @@ class Operators {
     context.operations++;
     context.world.inProcess(node, (cluster) => {
       this.#watch(cluster.metadata);
+      this.#hold(cluster);
       const operations = [this.#mix, this.#mix, this.#mix, this.#beside, this.#again, this.#whole, this.#drift];
       context.pick(operations).call(this, node, cluster);
     });
+  }
+
+  #hold(cluster: Cluster): void {
+    const { metadata } = cluster;
+    const isThere = upgradeHoldOf(metadata) !== null;
+    if (this.#isHeld && metadata.topics.hasRecords) this.#problem ??= 'the upgrade has become final during its hold';
+    this.#holdSteps = Math.max(0, this.#holdSteps - 1);
+    const isEarly = upgradeOf(metadata).state === 'none' || upgradeOf(metadata).state === 'replacing';
+    this.#isHeld = this.#holdSteps > 0 && (this.#isHeld || (isThere && isEarly && !metadata.topics.hasRecords));
+    const parameter = { vhost: null, component: '', name: holdParameter };
+    if (this.#holdSteps === 0 && isThere) cluster.changeMetadata({ kind: 'clearParameter', ...parameter }, () => {});
+    if (this.#holdSteps > 0 && !isThere && isEarly && !metadata.topics.hasRecords)
+      cluster.changeMetadata({ kind: 'setParameter', ...parameter, value: { hours: 24 } }, () => {});
   }
 
   #ask(node: number, question: (channel: BrokerChannel, reply: Reply<unknown>) => void): void {
@@ -173,6 +193,9 @@ class Operators {
   async verify(until: Until): Promise<string | null> {
     const { world } = this.#context;
     const problems = () => world.nodesToTry().flatMap((node) => this.#problemAt(node) ?? []);
+    this.#holdSteps = 0;
+    this.#isHeld = false;
+    world.inProcess(world.nodesToTry()[0]!, (cluster) => this.#hold(cluster));
     await until(() => problems().length === 0, endMilliseconds);
     return this.#problem ?? problems()[0] ?? null;
   }
