@@ -76,6 +76,8 @@ export interface ScramProof {
 
 export interface BrokerApi {
   readonly clusterId: string;
+  /** False until the upgrade to this release is finished. */
+  readonly hasTopicIds: boolean;
   /** Where consumer groups of Kafka's clients are kept. */
   readonly consumerGroups: GroupStore;
   /** Rises before a call changes what clients share: the commands for the cluster, and the tables of sessions and consumers. */

@@ -148,6 +148,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     return this.cluster.clusterId;
   }
 
+  get hasTopicIds(): boolean {
+    return this.cluster.metadata.topics.hasRecords;
+  }
+
   hasUser(name: string): boolean {
     return this.cluster.metadata.access.user(name) !== undefined;
   }

@@ -1,4 +1,4 @@
-// All operations of the door. ApiVersions tells clients this table, and a request outside of it ends the connection.
+// All operations of the door. ApiVersions tells clients this table, and a request outside of it and of `lacking.ts` ends the connection.
 
 import type { HandlerOf } from './client.ts';
 import { createAcls, deleteAcls } from './messages/acls.ts';
@@ -102,3 +102,17 @@ export const operations = {
 export const operationsByKey: ReadonlyMap<number, Served> = new Map(
   Object.values(operations).map((operation) => [operation.api.key, operation]),
 );
+
+/**
+ * The last versions of release 0.2, by key, where this release has later ones. Only these are announced until an upgrade is finished: topics have no ids before,
+ * and some clients send every node what one node has announced. Clients that do not ask get the later versions all the same.
+ */
+export const earlierLastVersions: ReadonlyMap<number, number> = new Map([
+  [produce.key, 9],
+  [fetchRecords.key, 12],
+  [metadata.key, 9],
+  [joinGroup.key, 7],
+  [leaveGroup.key, 4],
+  [listGroups.key, 4],
+  [initProducerId.key, 4],
+]);

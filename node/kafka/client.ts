@@ -4,6 +4,7 @@ import type { Timer } from '../../cluster/index.ts';
 import type { BrokerChannel, Reply } from '../broker/api.ts';
 import type { BrokerTopics } from '../broker/topics/api.ts';
 import type { BatchLimits } from '../records/batch.ts';
+import type { GroupLimits } from './groups/api.ts';
 import type { Coordinator } from './groups/coordinator.ts';
 import type { Api } from './messages/api.ts';
 import type { Turns } from './turns.ts';
@@ -28,6 +29,9 @@ export interface KafkaOptions extends BatchLimits {
   readonly fetchBytesMax: number;
   /** Partitions of topics whose client does not say how many. */
   readonly partitions: number;
+  /** How long the topics that clients make keep their records, unless they have a setting; -1: for ever. */
+  readonly retentionMilliseconds: number;
+  readonly groups: GroupLimits;
   readonly createsTopics: boolean;
   /** Whether clients may log in by the token of an OAuth 2 provider. */
   readonly takesTokens?: boolean;
@@ -57,6 +61,8 @@ export interface KafkaClient {
   readonly remoteHost: string;
   /** Changes topics as the client's user. Rejects with a `BrokerError`. */
   ask<T>(question: (channel: BrokerChannel, reply: Reply<T>) => void): Promise<T>;
+  /** Milliseconds since 1970. */
+  wall(): number;
   after(milliseconds: number, task: () => void): Timer;
   /** The client is told an address that only programs on that node's machine can reach. */
   reportUnreachable(node: number, address: string): void;

@@ -13,11 +13,12 @@ import { BrokerError } from '../errors.ts';
 import { isLoopbackHost, placeOf } from '../hosts.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
-import { operationsByKey, type Served } from './apis.ts';
+import { earlierLastVersions, operationsByKey, type Served } from './apis.ts';
 import { type DoorName, EndConnection, type KafkaClient, type KafkaOptions } from './client.ts';
 import { codeOf, ErrorCode } from './errors.ts';
 import { Frames } from './frames.ts';
 import type { Coordinator } from './groups/coordinator.ts';
+import { lackingByKey } from './lacking.ts';
 import { beginExchange, type Exchange, type Login, logInGuest, mechanismsFor } from './login.ts';
 import { type Api, noPause } from './messages/api.ts';
 import { apiVersions, saslAuthenticate, saslHandshake } from './messages/connecting.ts';
@@ -157,6 +158,9 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       question(this.#channel!, (outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error)));
     });
   }
+  wall(): number {
+    return this.#clock.wall();
+  }
   after(milliseconds: number, task: () => void): Timer {
     return this.#host.after(milliseconds, task);
   }
@@ -250,7 +254,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #readHead(frame: Buffer): Head | null {
     const reader = new MessageReader(frame, 0, 0);
     const [key, version, number] = [reader.int16(), reader.int16(), reader.int32()];
-    const api = connecting.find((one) => one.key === key) ?? operationsByKey.get(key)?.api;
+    const api = connecting.find((one) => one.key === key) ?? servedOf(key)?.api;
     const isKnown = api !== undefined && version >= api.versions[0] && version <= api.versions[1];
     if (!isKnown) {
       // Newer clients begin with a version that this node lacks, and learn here which ones it has.
@@ -295,7 +299,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   }
 
   #run(head: Head): void {
-    const served = operationsByKey.get(head.key)!;
+    const served = servedOf(head.key)!;
     this.#begin(head, served, served.api.request.read(head.reader));
   }
 
@@ -362,7 +366,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
 
   #answerVersions(error: ErrorCode, version: number, number: number): void {
     const all = [...connecting, ...Array.from(operationsByKey.values(), ({ api }) => api)];
-    const apis = all.map(({ key, versions: [first, last] }) => ({ key, first, last }));
+    const earlier = this.#broker.hasTopicIds ? null : earlierLastVersions;
+    const apis = all.map(({ key, versions: [first, last] }) => ({ key, first, last: earlier?.get(key) ?? last }));
     apis.sort((a, b) => a.key - b.key);
     const head = { key: apiVersions.key, version, number } as Head;
     this.#reply(head, apiVersions as Api<never, unknown>, { error, apis, pause: noPause });
@@ -553,6 +558,7 @@ function beginAnswer({ key, version, number }: Head, api: Api<never>): MessageWr
   return writer;
 }
 
+const servedOf = (key: number): Served | undefined => operationsByKey.get(key) ?? lackingByKey.get(key);
 const protocol = 'Kafka';
 const nothing = Buffer.alloc(0);
 const isProduce = (frame: Buffer): boolean => frame.length >= 2 && frame.readInt16BE(0) === produce.key;

@@ -90,6 +90,7 @@ export const kafkaDoor: ConnectionDoor = {
       fetchBytesMax: settings['kafka.fetch.bytes.max'],
       ...batchLimits(settings),
       partitions: settings['kafka.partitions'],
+      retentionMilliseconds: settings['kafka.retention.milliseconds'] || -1,
       createsTopics: settings['kafka.auto.create'] === 'on',
       takesTokens: settings['auth.backends'].includes('oauth2'),
       tokenBytesMax: tokenBytesMax(settings),

@@ -11,7 +11,6 @@ import type * as groups from './messages/groups.ts';
 import type * as records from './messages/records.ts';
 import type * as replicas from './messages/replicas.ts';
 import type * as topics from './messages/topics.ts';
-import { noUuid } from './wire/types.ts';
 
 export interface Refusal {
   readonly error: ErrorCode;
@@ -27,13 +26,15 @@ const nowhere = { node: -1, host: '', port: -1 };
 
 interface AskedTopic {
   readonly name: string;
+  readonly id?: string | undefined;
   readonly partitions: readonly (number | { readonly partition: number })[];
 }
 
 /** Gives each partition of the request these fields. */
-const forPartitions = <Fields extends object>(asked: readonly AskedTopic[] | null, fields: Fields) =>
-  (asked ?? []).map(({ name, partitions }) => ({
+export const forPartitions = <Fields extends object>(asked: readonly AskedTopic[] | null, fields: Fields) =>
+  (asked ?? []).map(({ name, id, partitions }) => ({
     name,
+    id,
     partitions: partitions.map((one) => ({ partition: typeof one === 'number' ? one : one.partition, ...fields })),
   }));
 
@@ -79,7 +80,7 @@ export const findCoordinator: RefuserOf<typeof connecting.findCoordinator> = ({ 
 
 export const joinGroup: RefuserOf<typeof groups.joinGroup> = ({ member }, { error }) => ({
   ...{ pause, error, generation: -1, protocolType: null },
-  ...{ protocol: '', leader: '', member, members: [] },
+  ...{ protocol: '', leader: '', skipsAssignment: false, member, members: [] },
 });
 export const syncGroup: RefuserOf<typeof groups.syncGroup> = (_, { error }) => ({
   ...{ pause, error },
@@ -111,11 +112,11 @@ export const deleteGroups: RefuserOf<typeof groups.deleteGroups> = (request, { e
 // ---- topics
 
 export const createTopics: RefuserOf<typeof topics.createTopics> = (request, refusal) => {
-  const fields = { ...refusal, id: noUuid, partitions: -1, replicas: -1, settings: null };
+  const fields = { ...refusal, partitions: -1, replicas: -1, settings: null };
   return { pause, topics: request.topics.map(({ name }) => ({ name, ...fields })) };
 };
 export const deleteTopics: RefuserOf<typeof topics.deleteTopics> = (request, refusal) => {
-  const asked = [...request.topics, ...request.names.map((name) => ({ name, id: noUuid }))];
+  const asked = [...request.topics, ...request.names.map((name) => ({ name }))];
   return { pause, topics: asked.map((topic) => ({ ...topic, ...refusal })) };
 };
 export const createPartitions: RefuserOf<typeof topics.createPartitions> = (request, refusal) => ({

@@ -7,13 +7,12 @@ import { Listener, type ListenerNode } from '../listener/listener.ts';
 import type { ListenerOptions } from '../listener/protocol.ts';
 import type { KafkaOptions } from './client.ts';
 import { KafkaConnection } from './connection.ts';
-import type { GroupLimits } from './groups/api.ts';
 import { Coordinator } from './groups/coordinator.ts';
 
 const protocol = 'kafka';
 
 export function createKafkaServer(
-  options: ListenerOptions & KafkaOptions & { readonly groups: GroupLimits; readonly requestsBytesMax: number },
+  options: ListenerOptions & KafkaOptions & { readonly requestsBytesMax: number },
   node: ListenerNode & { readonly random: Random },
 ): Listener {
   const { broker, bulkhead, clock, random } = node;

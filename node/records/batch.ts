@@ -1,7 +1,8 @@
 // Batches of records in the format of Kafka: checks what producers send, and reads and writes records. `cluster/machine/streams/record-batch.ts` has the
 // fields of the head, and how streams keep a batch; `record-scan.ts` has those of a record. PURE.
 //
-// Offsets and the leader's epoch lie before the checksum's range: the broker sets them, and leaves everything else as the producer sent it.
+// Offsets and the leader's epoch lie before the checksum's range: the broker sets them, and leaves everything else as the producer sent it,
+// unless the topic asks for the time of appending.
 
 import { gzipSync } from 'node:zlib';
 import { batchHeadBytes, recordsPerByteMax } from '../../cluster/index.ts';
@@ -41,7 +42,7 @@ export interface WrittenRecord extends Omit<KafkaRecord, 'headers'> {
   readonly headers: KafkaRecord['headers'] | Buffer;
 }
 
-/** `packing`: the records cannot be unpacked. `records`: they are not those that the head announces. `places`: their offsets do not count up from 0. */
+/** `packing`: the records cannot be unpacked. `records`: they are not those that the head announces. `places`: their offsets do not count up from 0. `untimely`: a time is outside of `RecordRules.times`. */
 export type BatchProblem =
   | 'corrupt'
   | 'old-format'
@@ -54,7 +55,21 @@ export type BatchProblem =
   | 'records'
   | 'places'
   | 'time'
+  | 'untimely'
   | 'keyless';
+
+export interface BatchFault {
+  readonly problem: BatchProblem;
+  /** The number of the first record that has the problem; null: the batch has it as a whole. */
+  readonly record: number | null;
+}
+
+/** What a topic asks of each record. */
+export interface RecordRules {
+  readonly needsKeys: boolean;
+  /** The earliest and the latest time that a record may have; null: any. */
+  readonly times: readonly [min: number, max: number] | null;
+}
 
 export interface BatchLimits {
   /** Bytes of a compressed batch's records. */
@@ -66,9 +81,11 @@ export interface BatchLimits {
 /** The most headers of all records of a batch. */
 export const batchHeadersMax = ({ batchRecordsMax }: BatchLimits): number => 10 * batchRecordsMax;
 
-/** Returns why a producer's bytes are not one whole batch that every reader can read, or null. `needsKeys`: the topic is compacted. */
-export const batchProblem = (bytes: Buffer, limits: BatchLimits, needsKeys: boolean): BatchProblem | null =>
-  headProblem(bytes) ?? recordsProblem(bytes, limits, needsKeys);
+/** Returns why a producer's bytes are not one whole batch that every reader can read and that its topic takes, or null. */
+export function findBatchFault(bytes: Buffer, limits: BatchLimits, rules: RecordRules): BatchFault | null {
+  const found = headProblem(bytes) ?? recordsProblem(bytes, limits, rules);
+  return typeof found === 'string' ? { problem: found, record: null } : found;
+}
 
 function headProblem(bytes: Buffer): BatchProblem | null {
   if (bytes.length < batchHeadBytes) return 'corrupt';
@@ -92,7 +109,11 @@ function headProblem(bytes: Buffer): BatchProblem | null {
 }
 
 /** The head's highest time is not compared with the records, because some producers leave it out. */
-function recordsProblem(batch: Buffer, limits: BatchLimits, needsKeys: boolean): BatchProblem | null {
+function recordsProblem(
+  batch: Buffer,
+  limits: BatchLimits,
+  { needsKeys, times }: RecordRules,
+): BatchProblem | BatchFault | null {
   const count = recordsIn(batch);
   if (count > limits.batchRecordsMax) return 'too-many';
   const firstTime = timeAt(batch, at.firstTime);
@@ -103,16 +124,23 @@ function recordsProblem(batch: Buffer, limits: BatchLimits, needsKeys: boolean):
   let headersLeft = batchHeadersMax(limits);
   for (let number = 0; number < count; number++) {
     if (!scan.next()) return 'records';
-    if (scan.headerCount > limits.recordHeadersMax) return 'headers';
+    if (scan.headerCount > limits.recordHeadersMax) return { problem: 'headers', record: number };
     headersLeft -= scan.headerCount;
     if (headersLeft < 0) return 'too-many';
     if (!scan.hasExactHeaders()) return 'records';
     if (scan.place !== number) return 'places';
-    if (typeof add64(firstTime, scan.time) !== 'number') return 'time';
-    if (needsKeys && !scan.hasKey) return 'keyless';
+    const time = add64(firstTime, scan.time);
+    if (typeof time !== 'number') return { problem: 'time', record: number };
+    if (needsKeys && !scan.hasKey) return { problem: 'keyless', record: number };
+    if (times !== null && isOutside(appendTimeOf(batch, 0) ?? time, times))
+      return { problem: 'untimely', record: number };
   }
   return scan.isAtEnd ? null : 'records';
 }
+
+/** -1 means that the record has no time. */
+const isOutside = (time: Int64, [min, max]: readonly [number, number]): boolean =>
+  time !== -1 && (time < min || time > max);
 
 const timeAt = (head: Buffer, start: number): Int64 => int64Of(head.readBigInt64BE(start));
 
@@ -124,6 +152,17 @@ const codecOf = (head: Buffer, start: number): Codec =>
 
 /** Highest time of a batch whose head begins at `start`. */
 export const highestTimeOf = (head: Buffer, start: number): Int64 => timeAt(head, start + at.highestTime);
+
+/** The time that counts for all records of a batch; null: each has its own. */
+const appendTimeOf = (head: Buffer, start: number): Int64 | null =>
+  (head.readInt16BE(start + at.attributes) & attribute.appendTime) === 0 ? null : highestTimeOf(head, start);
+
+/** Gives all records of a checked batch this time. Readers take it from the head, so the records stay as they are. */
+export function writeAppendTime(batch: Buffer, time: number): void {
+  batch.writeInt16BE(batch.readInt16BE(at.attributes) | attribute.appendTime, at.attributes);
+  batch.writeBigInt64BE(BigInt(time), at.highestTime);
+  batch.writeUInt32BE(crc32c(batch, at.attributes), at.crc);
+}
 
 /** Passes over the records of a stored batch. Only earlier releases have stored damaged ones. */
 export class StoredRecords {
@@ -145,8 +184,7 @@ export class StoredRecords {
     this.scan = new RecordScan(typeof bytes === 'string' ? body : bytes);
     this.#left = recordsIn(head, start);
     this.#firstTime = timeAt(head, start + at.firstTime);
-    const hasAppendTime = (head.readInt16BE(start + at.attributes) & attribute.appendTime) !== 0;
-    this.#appendTime = hasAppendTime ? highestTimeOf(head, start) : null;
+    this.#appendTime = appendTimeOf(head, start);
     // Only compaction leaves gaps. Producers' own numbers count for nothing.
     this.#hasGaps = head.readInt32BE(start + at.lastDelta) !== this.#left - 1;
   }

@@ -138,6 +138,12 @@ export const kafkaSettings = {
     'assignment strategies that a member of a consumer group may offer; a client with more is disconnected',
   ),
   'kafka.partitions': integer(1, 1, 1_000, 'partitions of a topic whose client does not say how many'),
+  'kafka.retention.milliseconds': integer(
+    7 * 24 * 3600 * 1000,
+    0,
+    100 * 365 * 24 * 3600 * 1000,
+    'how long a topic that a Kafka client makes at this node keeps its records, unless retention.ms or a policy says otherwise; 0: for ever',
+  ),
   'kafka.auto.create': choice(
     'on',
     ['on', 'off'],

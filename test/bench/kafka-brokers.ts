@@ -1,4 +1,4 @@
-// Three real brokers of Kafka on this machine, from the jars of `kafka-brokers.xml`: the other side of `kafka.ts`.
+// Real brokers of Kafka on this machine: the other side of `kafka.ts`, and of `test/interop/kafka-answers.test.ts`.
 //
 // State owned: their processes and their folder. Ends only what it started.
 
@@ -21,7 +21,7 @@ const startMillisecondsMax = 180_000;
 export function checkJars(): void {
   if (!existsSync(jars))
     throw new Error(
-      `there is no Kafka in ${jars}: mvn -f test/bench/kafka-brokers.xml dependency:copy-dependencies -DoutputDirectory=${jars}`,
+      `there is no Kafka in ${jars}: mvn -f test/interop/kafka-brokers/pom.xml dependency:copy-dependencies -DoutputDirectory=${jars}`,
     );
 }
 
@@ -29,13 +29,18 @@ export class KafkaBrokers {
   readonly #folder = mkdtempSync(path.join(tmpdir(), 'warren-kafka-'));
   readonly #processes: ChildProcess[] = [];
   readonly #ports: readonly number[];
+  readonly #nodes: readonly number[];
   readonly #onExit = () => this.#killAll();
 
-  /** Resolves when all three serve. */
-  static async start(): Promise<KafkaBrokers> {
-    const brokers = new KafkaBrokers(await freePorts(6));
+  /** Resolves when all serve. `given`: further lines of their server.properties. */
+  static async start(
+    count = 3,
+    given: Readonly<Record<string, string | number>> = {},
+    flags = ['-Xmx512m'],
+  ): Promise<KafkaBrokers> {
+    const brokers = new KafkaBrokers(await freePorts(2 * count));
     try {
-      for (const node of [1, 2, 3]) brokers.#start(node);
+      for (const node of brokers.#nodes) brokers.#start(node, given, flags);
       await brokers.#untilReady();
       return brokers;
     } catch (error) {
@@ -46,23 +51,25 @@ export class KafkaBrokers {
 
   private constructor(ports: readonly number[]) {
     this.#ports = ports;
+    this.#nodes = Array.from({ length: ports.length / 2 }, (_, at) => at + 1);
     process.on('exit', this.#onExit);
   }
 
   get servers(): string[] {
-    return this.#ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
+    return this.#ports.slice(0, this.#nodes.length).map((port) => `127.0.0.1:${port}`);
   }
   /** By the number of the broker, from 1. */
   get pids(): number[] {
     return this.#processes.map(({ pid }) => pid!);
   }
 
-  #start(node: number): void {
+  #start(node: number, given: object, flags: readonly string[]): void {
+    const count = this.#nodes.length;
     const folder = path.join(this.#folder, `${node}`);
     mkdirSync(folder);
     const settings = path.join(folder, 'server.properties');
-    const [port, quorumPort] = [this.#ports[node - 1]!, this.#ports[node + 2]!];
-    const voters = [1, 2, 3].map((other) => `${other}@127.0.0.1:${this.#ports[other + 2]}`);
+    const [port, quorumPort] = [this.#ports[node - 1]!, this.#ports[count + node - 1]!];
+    const voters = this.#nodes.map((other) => `${other}@127.0.0.1:${this.#ports[count + other - 1]}`);
     const lines = {
       'process.roles': 'broker,controller',
       'node.id': node,
@@ -71,10 +78,11 @@ export class KafkaBrokers {
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
       listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${quorumPort}`,
       'log.dirs': path.join(folder, 'log'),
-      'default.replication.factor': 3,
-      'min.insync.replicas': 2,
-      'offsets.topic.replication.factor': 3,
+      'default.replication.factor': count,
+      'min.insync.replicas': Math.floor(count / 2) + 1,
+      'offsets.topic.replication.factor': count,
       'group.initial.rebalance.delay.ms': 0,
+      ...given,
     };
     writeFileSync(
       settings,
@@ -84,7 +92,7 @@ export class KafkaBrokers {
     );
     const format = ['kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', settings];
     execFileSync('java', [...classPath, ...format], { stdio: 'ignore' });
-    const child = spawn('java', ['-Xmx512m', ...classPath, 'kafka.Kafka', settings], { stdio: 'ignore' });
+    const child = spawn('java', [...flags, ...classPath, 'kafka.Kafka', settings], { stdio: 'ignore' });
     this.#processes.push(child);
   }
 
@@ -98,7 +106,7 @@ export class KafkaBrokers {
         .then(() => admin.describeCluster())
         .catch(() => null);
       await admin.disconnect().catch(() => {});
-      if (found?.brokers.length === 3) return;
+      if (found?.brokers.length === this.#nodes.length) return;
       if (performance.now() > deadline) throw new Error('Kafka has not started');
       await sleep(500);
     }

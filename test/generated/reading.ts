@@ -113,17 +113,17 @@ async function readByKafka(bench: Bench): Promise<void> {
   const { topics } = (await speaker.ask(metadata, 9, all))!;
   let witnessBytes = 0;
   for (const { name, partitions } of topics) {
-    const resources = [{ kind: 2, name, keys: null }];
+    const resources = [{ kind: 2, name: name!, keys: null }];
     expect(
       await speaker.ask(describeConfigs, 1, { resources, asksSynonyms: true, asksDocumentation: true }),
     ).toBeTruthy();
     for (const { partition } of partitions) {
-      const bytes = await readPartition(speaker, name, partition);
+      const bytes = await readPartition(speaker, name!, partition);
       if (name === witnesses.stream) witnessBytes += bytes;
     }
   }
   expect(witnessBytes).toBeGreaterThan(0);
-  const groups = (await speaker.ask(listGroups, 0, { phases: [] }))!.groups.map(({ group }) => group);
+  const groups = (await speaker.ask(listGroups, 0, { phases: [], kinds: [] }))!.groups.map(({ group }) => group);
   for (const group of groups) {
     expect(await speaker.ask(describeGroups, 0, { groups: [group], asksOperations: false })).toBeTruthy();
     expect(await speaker.ask(offsetFetch, 7, { group, topics: null, groups: [], isStable: false })).toBeTruthy();

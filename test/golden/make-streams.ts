@@ -77,7 +77,7 @@ async function useByAmqp(url: string): Promise<void> {
 
 async function storeLargeGroup(client: KafkaSpeaker): Promise<void> {
   const named = { group: 'large', instance: null };
-  const terms = { session: 1_800_000, rebalance: 60_000, protocolType: 'consumer' };
+  const terms = { reason: null, session: 1_800_000, rebalance: 60_000, protocolType: 'consumer' };
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
   const { member, generation } = (await client.ask(joinGroup, 3, { ...named, ...terms, member: '', protocols }))!;
   const assignments = [{ member, assignment: Buffer.alloc(assignmentBytes) }];

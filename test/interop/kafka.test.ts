@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { uniqueName } from './brokers.ts';
-import { type Command, cacheFolder, isMissing, source, useHarness } from './programs.ts';
+import { classPathOf, hasClass, kafkaClients, kafkaRoundLines } from './kafka-clients.ts';
+import { type Command, isMissing, source, useHarness } from './programs.ts';
 
 const free = await freePorts(12);
 const ports = free.slice(0, 3);
@@ -17,11 +18,10 @@ const harness = useHarness({
   settingsOf: (node) => ({ 'kafka.port': `${ports[node - 1]}` }),
 });
 const servers = ports.map((port) => `127.0.0.1:${port}`).join(',');
-const lines = ['created', 'produced', 'consumed', 'continued', 'deleted'];
 
 async function round(command: Command): Promise<void> {
   const program = harness().start({ ...command, args: [...command.args, servers, uniqueName('round')] });
-  expect(await program.finished()).toEqual(lines);
+  expect(await program.finished()).toEqual(kafkaRoundLines);
 }
 
 test.skipIf(isMissing('kcat', { command: 'kcat', args: ['-V'] }))('kcat runs the examples of the manual', () => {
@@ -59,53 +59,7 @@ test.skipIf(isMissing('kcat', { command: 'kcat', args: ['-V'] }))('users log in 
   expect(await logIn('bob', 'right', 'PLAIN')).toBe(true);
 });
 
-const python = join(cacheFolder, 'python', 'bin', 'python');
-test.skipIf(isMissing('confluent-kafka', { command: python, args: ['-c', 'import confluent_kafka'] }))(
-  'confluent-kafka, on librdkafka',
-  () => round({ command: python, args: [source('python/confluent_round.py')] }),
-);
-test.skipIf(isMissing('kafka-python', { command: python, args: ['-c', 'import kafka'] }))('kafka-python', () =>
-  round({ command: python, args: [source('python/kafka_round.py')] }),
-);
-
-const packages = join(cacheFolder, 'kafka');
-test.skipIf(isMissing('kafkajs', { command: 'ls', args: [join(packages, 'node_modules', 'kafkajs')] }))('kafkajs', () =>
-  round({ command: process.execPath, args: [source('kafka/kafkajs-round.js'), packages] }),
-);
-
-// This client needs Node.js 22.22 or later.
-const laterNode = join(
-  cacheFolder,
-  'node-22',
-  'node_modules',
-  `node-${process.platform}-${process.arch}`,
-  'bin',
-  'node',
-);
-const itsFolder = join(packages, 'node_modules', '@platformatic', 'kafka', 'dist', 'index.js');
-test.skipIf(
-  isMissing('@platformatic/kafka', { command: laterNode, args: ['-e', `import(${JSON.stringify(itsFolder)})`] }),
-)('@platformatic/kafka', () => round({ command: laterNode, args: [source('kafka/platformatic-round.js'), packages] }));
-
-const offline = { GOPROXY: 'off', GOFLAGS: '-mod=readonly' };
-const modules = { command: 'go', args: ['-C', source('go'), 'mod', 'download'], environment: offline };
-test.skipIf(isMissing('Go', modules)).each([
-  ['franz-go', 'kafka'],
-  ['Sarama', 'sarama'],
-])('%s', async (_, folder) => {
-  const program = join(cacheFolder, `go-${folder}`);
-  execFileSync('go', ['-C', source('go'), 'build', '-o', program, `./${folder}`], {
-    env: { ...process.env, ...offline },
-  });
-  await round({ command: program, args: [] });
-});
-
-const classPathOf = (folder: string) => join(cacheFolder, folder, '*');
-const hasClass = (folder: string, name: string) => ({ command: 'javap', args: ['-cp', classPathOf(folder), name] });
-
-test.skipIf(isMissing('Java 3.9', hasClass('java', 'org.apache.kafka.clients.admin.Admin')))('Java 3.9', () =>
-  round({ command: 'java', args: ['-cp', classPathOf('java'), source('java/KafkaRound.java')] }),
-);
+for (const { name, isAbsent, prepare } of kafkaClients) test.skipIf(isAbsent)(name, () => round(prepare()));
 
 describe.skipIf(isMissing("Kafka's programs", hasClass('kafka-jvm', 'org.apache.kafka.tools.TopicCommand')))(
   "Kafka's own programs",
@@ -124,8 +78,6 @@ describe.skipIf(isMissing("Kafka's programs", hasClass('kafka-jvm', 'org.apache.
         .start({ command: 'java', args: [...flags, program, ...args] })
         .finished();
     };
-
-    test('Java 4.4', () => round({ command: 'java', args: ['-cp', classPath, source('java/KafkaRound.java')] }));
 
     test('its tools print what they print of Kafka', async () => {
       const expected = readFileSync(source('kafka-jvm/tools.txt'), 'utf8').trimEnd().split('\n');
@@ -149,9 +101,10 @@ describe.skipIf(isMissing("Kafka's programs", hasClass('kafka-jvm', 'org.apache.
   },
 );
 
-/** Which nodes have the replicas of a partition differs from run to run. */
+/** Which nodes have the replicas of a partition differs from run to run, and so do the ids of topics. */
 const withoutPlaces = (line: string) =>
   line
     .replace(/(Leader|Replicas|Isr): [\d,]+/g, '$1: *')
+    .replace(/TopicId: [\w-]{22}/, 'TopicId: *')
     .replace(/\s+/g, ' ')
     .trim();

@@ -119,7 +119,9 @@ describe.each(variants)('the %s golden folder with streams', (variant) => {
     it('has its large group, its group with a long name, and its large header', async () => {
       const { groups } = (await client.ask(describeGroups, 5, { groups: ['large'], asksOperations: false }))!;
       expect(groups[0]!.members.map(({ assignment }) => assignment.length)).toEqual([assignmentBytes]);
-      const listed = (await client.ask(listGroups, 0, { phases: [] }))!.groups.map(({ group }) => group.slice(0, 7));
+      const listed = (await client.ask(listGroups, 0, { phases: [], kinds: [] }))!.groups.map(({ group }) =>
+        group.slice(0, 7),
+      );
       expect(listed).toContain('large');
       const [message] = await readUntil('headers-0', 'failed');
       expect(message!.properties.headers!['x-kafka-problem']).toContain('trace');

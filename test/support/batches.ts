@@ -2,7 +2,7 @@
 
 import { gzipSync } from 'node:zlib';
 import { batchHeadBytes } from '../../cluster/index.ts';
-import { type KafkaRecord, StoredRecords } from '../../node/records/batch.ts';
+import { type BatchLimits, findBatchFault, type KafkaRecord, StoredRecords } from '../../node/records/batch.ts';
 import { crc32c } from '../../node/records/crc32c.ts';
 import { readHeaders } from '../../node/records/record-scan.ts';
 import { type Codec, codecs } from '../../node/records/unpack.ts';
@@ -115,3 +115,6 @@ export const wrongBatches = {
   'fewer records than it says': rawBatch(threeRecords(), 5),
   'no gzip, though it says so': rawBatch(threeRecords(), 3, { codec: 'gzip' }),
 } as const;
+
+export const batchProblem = (batch: Buffer, limits: BatchLimits, needsKeys: boolean) =>
+  findBatchFault(batch, limits, { needsKeys, times: null })?.problem ?? null;

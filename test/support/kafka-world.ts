@@ -75,6 +75,7 @@ export class KafkaWorld {
         fetchBytesMax: 1024 * 1024,
         ...testLimits,
         partitions: 1,
+        retentionMilliseconds: 7 * 24 * 3600 * 1000,
         createsTopics: true,
         addresses: { kafka: addressOf(row.node) },
         outsidePort: 0,

@@ -66,7 +66,8 @@ export type TopicChange = { readonly name: string; readonly isTrial?: boolean } 
       /** True: the plain stream of this name is meant, even if a topic in partitions hides it. */
       readonly isPlain?: boolean;
     }
-  | { readonly kind: 'delete' }
+  /** With `id`, a later topic of this name is not found. */
+  | { readonly kind: 'delete'; readonly id?: number }
 );
 
 export interface TopicChanged {
@@ -138,6 +139,10 @@ export interface TopicRecord {
 
 export interface BrokerTopics {
   readonly clusterId: string;
+  /** False until the upgrade to this release is finished. Until then topics have no ids, and keep no `defaults` but Kafka's. */
+  readonly hasRecords: boolean;
+  /** Replicas of each partition of a new topic. */
+  readonly replicas: number;
   /** Partitions that a topic can be made with, or grow to. */
   readonly partitionsMax: number;
   /** This node, and the nodes that clients can reach. */
@@ -149,6 +154,10 @@ export interface BrokerTopics {
   all(): readonly Topic[];
   /** `not-found`, or `access-refused`. A user without any right on the name learns nothing of it. */
   find(name: string, use: TopicUse): Topic | BrokerError;
+  /** The name of the topic with this id in the virtual host, or null. Only `find` says whether the user may learn it. */
+  nameOf(id: number): string | null;
+  /** True if `find` would allow this use. The question counts as no refusal. */
+  allows(topic: Topic, use: TopicUse): boolean;
   /** Why the user may no longer read a topic that `find` has returned, or null. */
   readRefusal(topic: Topic): BrokerError | null;
   /** The topic and partition of a stream; null: the user may not see it, or it is none. */
@@ -190,7 +199,7 @@ export interface BrokerTopics {
   /** All of Kafka's settings of a topic. */
   settings(topic: Topic): readonly ShownSetting[];
   /** All settings of a topic that a client of Kafka would make with these, as far as no policy changes them. */
-  newSettings(given: TopicSettings): readonly ShownSetting[];
+  newSettings(wanted: Pick<NewTopic, 'settings' | 'defaults'>): readonly ShownSetting[];
   /** Returns an id for an idempotent producer, unique in the cluster for ever. */
   newProducer(): bigint;
 }

@@ -184,6 +184,7 @@ function planChange(
       return invalidSettings(changes, replacesAll ? {} : topic.settings) ?? { command, topic };
     }
     case 'delete':
+      if (change.id !== undefined && change.id !== topic.id) return noTopic(topic.vhost, topic.name);
       return { command: { kind: 'deleteTopic', id: topic.id }, topic };
     default:
       return change satisfies never;

@@ -1,7 +1,7 @@
 // Kafka's settings of topics: which ones there are, which values they take, and what a topic shows. PURE.
 //
-// Streams follow those of retention and compaction (`cluster/machine/metadata/topic-limits.ts`). Most others are stored and shown without effect, because tools
-// send and compare them.
+// Streams follow those of retention and compaction (`cluster/machine/metadata/topic-limits.ts`). Produce follows those of `batchRulesOf`. Most others are
+// stored and shown without effect, because tools send and compare them.
 
 import {
   followedSettings,
@@ -56,6 +56,9 @@ const replicas: TopicSetting = {
 const day = 24 * 3600 * 1000;
 const mib = 1024 * 1024;
 
+/** As for messages of all protocols: larger batches do not fit into the log. */
+const batchBytesMax = 16 * mib - 1024;
+
 const known: Readonly<Record<string, TopicSetting>> = {
   'cleanup.policy': {
     kind: 'list',
@@ -77,7 +80,7 @@ const known: Readonly<Record<string, TopicSetting>> = {
   'local.retention.bytes': long(-2, -2n),
   'local.retention.ms': long(-2, -2n),
   'max.compaction.lag.ms': long(longMax, 1n),
-  'max.message.bytes': int(16 * mib, 0n),
+  'max.message.bytes': int(batchBytesMax, 0n),
   'message.downconversion.enable': boolean(false),
   'message.format.version': { kind: 'text', usual: '3.0-IV1', wanted: 'a text', allows: () => true },
   'message.timestamp.after.max.ms': long(longMax, 0n),
@@ -125,6 +128,37 @@ export function validSettings(settings: TopicSettings): TopicSettings {
     return [[name, settingsOf(retentionOf(alone, {}))[name]!] as const];
   });
   return Object.fromEntries(valid);
+}
+
+/** What a topic asks of the batches of Kafka's producers. */
+export interface BatchRules {
+  readonly bytesMax: number;
+  readonly needsKeys: boolean;
+  /** The node's time replaces that of the records. */
+  readonly hasAppendTime: boolean;
+  /** How many milliseconds the time of a record may lie before and after that of the node. */
+  readonly beforeMax: number;
+  readonly afterMax: number;
+}
+
+/** A change of settings makes a new object. */
+const rulesBySettings = new WeakMap<TopicSettings, BatchRules>();
+
+/** Invalid values, which older releases have stored, have no effect. */
+export function batchRulesOf(settings: TopicSettings): BatchRules {
+  const cached = rulesBySettings.get(settings);
+  if (cached !== undefined) return cached;
+  const limit = (name: string) =>
+    settingProblem(name, settings[name] ?? '') === null ? Number(settings[name]) : Number.POSITIVE_INFINITY;
+  const rules = {
+    bytesMax: Math.min(limit('max.message.bytes'), batchBytesMax),
+    needsKeys: settings['cleanup.policy']?.includes('compact') === true,
+    hasAppendTime: settings['message.timestamp.type'] === 'LogAppendTime',
+    beforeMax: limit('message.timestamp.before.max.ms'),
+    afterMax: limit('message.timestamp.after.max.ms'),
+  };
+  rulesBySettings.set(settings, rules);
+  return rules;
 }
 
 /** The limits by which the first records of a topic go. Those of its partitions can differ, by their policies or declared arguments. */

@@ -11,6 +11,7 @@ export class TopicTable {
   /** By virtual host, then by the name of the topic. */
   readonly #topics = new Map<string, Map<string, TopicState>>();
   readonly #names = new Map<string, readonly string[]>();
+  readonly #namesById = new Map<number, string>();
 
   constructor(cluster: Pick<Cluster, 'node' | 'metadata' | 'isUp' | 'leaderOf'>) {
     this.#cluster = cluster;
@@ -23,6 +24,16 @@ export class TopicTable {
     const { id, isPartitioned, settings } = topic;
     const partitions = topic.partitions.map(({ stream, number }) => this.#partition(stream, number));
     return { id, name, isPartitioned, partitions, settings };
+  }
+
+  /** Null: the id is of another virtual host, or of a topic that is deleted or hidden. */
+  nameOf(vhost: string, id: number): string | null {
+    this.#follow();
+    // Finding a topic by its id takes a step for each partition.
+    const name = this.#namesById.get(id) ?? this.#cluster.metadata.topics.withId(id)?.name;
+    if (name === undefined) return null;
+    this.#namesById.set(id, name);
+    return this.#visible(vhost, name)?.id === id ? name : null;
   }
 
   /** The topic and partition of a stream; null: it is of another virtual host, or was deleted. */
@@ -64,6 +75,7 @@ export class TopicTable {
     this.#version = topologyVersion;
     this.#topics.clear();
     this.#names.clear();
+    this.#namesById.clear();
   }
 
   #visible(vhost: string, name: string): TopicState | undefined {

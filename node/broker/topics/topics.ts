@@ -24,6 +24,7 @@ import { metadataUnavailable } from '../unavailable.ts';
 import type {
   Appended,
   BrokerTopics,
+  NewTopic,
   PartitionState,
   ReadAnswer,
   ShownSetting,
@@ -31,7 +32,6 @@ import type {
   TopicNode,
   TopicPartition,
   TopicRecord,
-  TopicSettings,
   TopicUse,
 } from './api.ts';
 import { Appending } from './appending.ts';
@@ -59,6 +59,12 @@ export class SessionTopics implements BrokerTopics {
   get clusterId(): string {
     return this.#session.broker.cluster.clusterId;
   }
+  get hasRecords(): boolean {
+    return this.#session.broker.cluster.metadata.topics.hasRecords;
+  }
+  get replicas(): number {
+    return Math.min(this.countNodes(), this.#session.broker.cluster.metadata.replication);
+  }
   get node(): number {
     return this.#session.broker.cluster.node;
   }
@@ -84,6 +90,17 @@ export class SessionTopics implements BrokerTopics {
     const topic = broker.topics.find(vhost, name);
     if (topic === undefined) return noTopic(vhost, name);
     return this.#streamsRefusal(topic, use) ?? topic;
+  }
+
+  nameOf(id: number): string | null {
+    return this.#session.broker.topics.nameOf(this.#session.vhost, id);
+  }
+
+  allows({ name, partitions }: Topic, use: TopicUse): boolean {
+    const { rights } = this.#session;
+    if (use === 'see') return rights.has('any', 'queue', name);
+    if (use === 'write') return rights.has(use, 'exchange', name);
+    return rights.has(use, 'queue', name) && partitions.every(({ stream }) => rights.has(use, 'queue', stream));
   }
 
   readRefusal(topic: Topic): BrokerError | null {
@@ -199,9 +216,11 @@ export class SessionTopics implements BrokerTopics {
     return settingsShown(settings, applied, partitions[0]!.replicas.length);
   }
 
-  newSettings(settings: TopicSettings): readonly ShownSetting[] {
-    const replicas = Math.min(this.countNodes(), this.#session.broker.cluster.metadata.replication);
-    return settingsShown(settings, retentionOf({ settings, defaults: kafkaDefaults }, {}), replicas);
+  newSettings({
+    settings,
+    defaults = kafkaDefaults,
+  }: Pick<NewTopic, 'settings' | 'defaults'>): readonly ShownSetting[] {
+    return settingsShown(settings, retentionOf({ settings, defaults }, {}), this.replicas);
   }
 
   newProducer(): bigint {

@@ -16,6 +16,7 @@ import {
   struct,
   text,
   until,
+  uuid,
 } from '../wire/types.ts';
 import { api, never, noPause, operationsUnknown } from './api.ts';
 
@@ -49,12 +50,17 @@ export const saslAuthenticate = api(
 
 const broker = { node: int32, host: text, port: int32 };
 
+/** Earlier versions tell the ids of topics, but ask and answer by names. */
+export const metadataByIdSince = 12;
+
 export const metadata = api(
   3,
-  [0, 9],
+  [0, 12],
   9,
   struct({
-    topics: distinct(nullableArray(struct({ name: text })), ({ name }) => name),
+    topics: distinct(nullableArray(struct({ id: since(10, uuid, undefined), name: nullableText })), ({ id, name }) =>
+      id === undefined ? `name ${name ?? ''}` : id,
+    ),
     mayCreate: since(4, boolean, true),
     asksClusterOperations: between(8, 10, boolean, false),
     asksTopicOperations: since(8, boolean, false),
@@ -67,7 +73,8 @@ export const metadata = api(
     topics: array(
       struct({
         error: int16,
-        name: text,
+        name: nullableText,
+        id: since(10, uuid, undefined),
         isInternal: since(1, boolean, false),
         partitions: array(
           struct({

@@ -22,7 +22,7 @@ const withInstance = (first: number) => since(first, nullableText, null);
 
 export const joinGroup = api(
   11,
-  [0, 7],
+  [0, 9],
   6,
   struct({
     group: text,
@@ -32,6 +32,7 @@ export const joinGroup = api(
     instance: withInstance(5),
     protocolType: text,
     protocols: array(struct({ name: text, metadata: bytes })),
+    reason: since(8, nullableText, null),
   }),
   struct({
     pause: since(2, int32, noPause),
@@ -40,6 +41,7 @@ export const joinGroup = api(
     protocolType: since(7, nullableText, null),
     protocol: nullableText,
     leader: text,
+    skipsAssignment: since(9, boolean, false),
     member: text,
     members: array(struct({ member: text, instance: withInstance(5), metadata: bytes })),
   }),
@@ -77,12 +79,16 @@ export const heartbeat = api(
 
 export const leaveGroup = api(
   13,
-  [0, 4],
+  [0, 5],
   4,
   struct({
     group: text,
     member: until(2, text, ''),
-    members: since(3, array(struct({ member: text, instance: nullableText })), []),
+    members: since(
+      3,
+      array(struct({ member: text, instance: nullableText, reason: since(5, nullableText, null) })),
+      [],
+    ),
   }),
   struct({
     pause: since(1, int32, noPause),
@@ -178,13 +184,13 @@ export const describeGroups = api(
 
 export const listGroups = api(
   16,
-  [0, 4],
+  [0, 5],
   3,
-  struct({ phases: since(4, array(text), []) }),
+  struct({ phases: since(4, array(text), []), kinds: since(5, array(text), []) }),
   struct({
     pause: since(1, int32, noPause),
     error: int16,
-    groups: array(struct({ group: text, protocolType: text, phase: since(4, text, '') })),
+    groups: array(struct({ group: text, protocolType: text, phase: since(4, text, ''), kind: since(5, text, '') })),
   }),
 );
 

@@ -3,7 +3,6 @@
 import { distinctPartitions } from '../wire/repeats.ts';
 import {
   array,
-  between,
   id64,
   int8,
   int16,
@@ -17,6 +16,8 @@ import {
   struct,
   text,
   time64,
+  until,
+  uuid,
 } from '../wire/types.ts';
 import { api, noPause } from './api.ts';
 
@@ -25,7 +26,7 @@ export const produceSince = 3;
 
 export const produce = api(
   0,
-  [0, 9],
+  [0, 11],
   9,
   struct({
     transactionalId: since(produceSince, nullableText, null),
@@ -54,9 +55,12 @@ export const produce = api(
   }),
 );
 
+export const fetchByIdSince = 13;
+const fetchedTopic = { name: until(fetchByIdSince - 1, text, ''), id: since(fetchByIdSince, uuid, undefined) };
+
 export const fetchRecords = api(
   1,
-  [4, 12],
+  [4, 13],
   12,
   struct({
     replica: int32,
@@ -69,7 +73,7 @@ export const fetchRecords = api(
     topics: distinctPartitions(
       array(
         struct({
-          name: text,
+          ...fetchedTopic,
           partitions: array(
             struct({
               partition: int32,
@@ -83,7 +87,7 @@ export const fetchRecords = api(
         }),
       ),
     ),
-    forgotten: since(7, array(struct({ name: text, partitions: array(int32) })), []),
+    forgotten: since(7, array(struct({ ...fetchedTopic, partitions: array(int32) })), []),
     rack: since(11, text, ''),
   }),
   struct({
@@ -92,7 +96,7 @@ export const fetchRecords = api(
     session: since(7, int32, 0),
     topics: array(
       struct({
-        name: text,
+        ...fetchedTopic,
         partitions: array(
           struct({
             partition: int32,
@@ -141,13 +145,13 @@ export const listOffsets = api(
 
 export const initProducerId = api(
   22,
-  [0, 4],
+  [0, 5],
   2,
   struct({
     transactionalId: nullableText,
     timeout: int32,
-    producer: between(3, 4, id64, -1n),
-    epoch: between(3, 4, int16, -1),
+    producer: since(3, id64, -1n),
+    epoch: since(3, int16, -1),
   }),
   struct({ pause: int32, error: int16, producer: id64, epoch: int16 }),
 );

@@ -8,7 +8,6 @@ import {
   int16,
   int32,
   int64,
-  noUuid,
   nullableArray,
   nullableText,
   since,
@@ -41,7 +40,7 @@ export const createTopics = api(
     topics: array(
       struct({
         name: text,
-        id: since(7, uuid, noUuid),
+        id: since(7, uuid, undefined),
         error: int16,
         message: nullableText,
         partitions: since(5, int32, -1),
@@ -65,7 +64,7 @@ export const deleteTopics = api(
   struct({
     topics: since(
       6,
-      distinct(array(struct({ name: nullableText, id: uuid })), ({ name, id }) => name ?? id),
+      distinct(array(struct({ name: nullableText, id: uuid })), ({ name, id }) => `${id} ${name}`),
       [],
     ),
     names: until(5, distinct(array(text)), []),
@@ -74,7 +73,12 @@ export const deleteTopics = api(
   struct({
     pause: int32,
     topics: array(
-      struct({ name: nullableText, id: since(6, uuid, noUuid), error: int16, message: since(5, nullableText, null) }),
+      struct({
+        name: nullableText,
+        id: since(6, uuid, undefined),
+        error: int16,
+        message: since(5, nullableText, null),
+      }),
     ),
   }),
 );

@@ -8,6 +8,7 @@ import { noPause } from '../messages/api.ts';
 import type { alterConfigs, describeConfigs, describeLogDirs, incrementalAlterConfigs } from '../messages/topics.ts';
 import { attempt, changeTopic } from './creating.ts';
 import { mapTopics, repeatsIn } from './lists.ts';
+import { nodeSettings } from './node-settings.ts';
 import { describeSettings } from './settings.ts';
 
 const Resource = { topic: 2, broker: 4 } as const;
@@ -18,8 +19,11 @@ export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = async (c
   pause: noPause,
   resources: await client.turns.map(resources, ({ kind, name, keys }) => {
     const head = { kind, name, message: null, settings: [] };
-    // Nodes have Warren's own settings, which are in their files.
-    if (kind === Resource.broker) return { ...head, error: ErrorCode.none };
+    if (kind === Resource.broker) {
+      // The empty name asks for what clients have set for all nodes, and a node does not know the files of the others.
+      const settings = name === `${client.topics.node}` ? describeSettings(nodeSettings(client), keys, true) : [];
+      return { ...head, error: ErrorCode.none, settings };
+    }
     if (kind !== Resource.topic)
       return { ...head, error: ErrorCode.invalidRequest, message: `there are no settings of kind ${kind}` };
     const topic = client.topics.find(name, 'see');

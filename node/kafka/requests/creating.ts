@@ -1,12 +1,13 @@
 // Makes, enlarges and deletes topics.
 
-import type { NewTopic, TopicChange, TopicChanged } from '../../broker/topics/api.ts';
+import { kafkaDefaults } from '../../../cluster/index.ts';
+import type { NewTopic, TopicChange, TopicChanged, TopicSettings } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import type { createPartitions, createTopics, deleteTopics } from '../messages/topics.ts';
-import { noUuid } from '../wire/types.ts';
+import { encodeTopicId, resolveTopicId } from '../topic-ids.ts';
 import { repeatsIn } from './lists.ts';
 import { describeSettings } from './settings.ts';
 
@@ -40,6 +41,16 @@ export const attempt = (change: () => Promise<unknown>) => change().then(() => a
 export const changeTopic = (client: KafkaClient, change: TopicChange): Promise<TopicChanged> =>
   client.ask((channel, reply) => channel.changeTopic(change, reply));
 
+/** The change that makes a topic with this node's default retention. */
+export function newTopic({ options, topics }: KafkaClient, name: string, partitions: number, settings: TopicSettings) {
+  const change = { kind: 'create', name, partitions, settings, isOfKafka: true } as const;
+  const defaults = { 'retention.ms': `${options.retentionMilliseconds}` };
+  if (topics.hasRecords) return { ...change, defaults };
+  // Only a setting outlasts the conversion to records.
+  const isUsual = defaults['retention.ms'] === kafkaDefaults['retention.ms'];
+  return isUsual ? change : { ...change, settings: { ...defaults, ...settings } };
+}
+
 /** Returns a function that counts the partitions which one request creates, and answers false for those beyond the limit. */
 export function limitPartitions({ options, topics }: KafkaClient): (partitions: number) => boolean {
   let left = options.requestPartitionsMax;
@@ -66,7 +77,8 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
   const mayAdd = limitPartitions(client);
   const create = async (wanted: (typeof topics)[number]) => {
     const { name, replicas, assignments, settings } = wanted;
-    const partitions = wanted.partitions === -1 ? options.partitions : wanted.partitions;
+    // The cluster places partitions itself, so assignments only say how many there are.
+    const partitions = assignments.length || (wanted.partitions === -1 ? options.partitions : wanted.partitions);
     if (!isTopicName(name))
       throw new TopicError(
         ErrorCode.invalidTopic,
@@ -74,13 +86,16 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
       );
     if (repeated.has(name)) throw namedTwice(name);
     const given = settings.flatMap(({ name: key, value }) => (value === null ? [] : [[key, value.trim()] as const]));
-    const change = { kind: 'create', name, partitions, settings: Object.fromEntries(given), isOfKafka: true } as const;
+    const change = newTopic(client, name, partitions, Object.fromEntries(given));
     const existing = client.topics.find(name, 'configure');
     if (!(existing instanceof BrokerError))
       throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' exists`);
     if (existing.code !== 'not-found') throw existing;
-    if (assignments.length > 0)
-      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the cluster places partitions itself: name no nodes');
+    if (assignments.length > 0 && (wanted.partitions !== -1 || replicas !== -1))
+      throw new TopicError(ErrorCode.invalidRequest, 'with assignments, partitions and replicas must be -1');
+    const numbers = assignments.map(({ partition }) => partition).sort((a, b) => a - b);
+    if (numbers.some((number, at) => number !== at))
+      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the assigned partitions must count up from 0');
     if (replicas === 0 || replicas < -1 || replicas > nodes)
       throw new TopicError(
         ErrorCode.invalidReplicationFactor,
@@ -92,43 +107,62 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
   };
   const made = client.turns.map(topics, async (wanted) => {
     const { name } = wanted;
-    const head = { name, id: noUuid };
     try {
       const change = await create(wanted);
-      return { ...head, ...(await client.turns.run(() => describeMade(client, change, wanted.replicas))) };
+      return { name, ...(await client.turns.run(() => describeMade(client, change))) };
     } catch (error) {
-      return { ...head, ...refusal(error), partitions: -1, replicas: -1, settings: null };
+      return { name, ...refusal(error), partitions: -1, replicas: -1, settings: null };
     }
   });
   return { pause: noPause, topics: await made };
 };
 
-/** `replicas`: as the client asked for them; they count in a trial. */
-function describeMade(
-  { topics }: KafkaClient,
-  { name, partitions, settings }: NewTopic & { readonly partitions: number },
-  replicas: number,
-) {
-  const topic = topics.find(name, 'see');
+/** After a trial there is no topic. */
+function describeMade({ topics }: KafkaClient, wanted: NewTopic & { readonly partitions: number }) {
+  const topic = topics.find(wanted.name, 'see');
   const isThere = !(topic instanceof BrokerError);
   return {
     ...accepted,
-    partitions,
-    replicas: isThere ? topic.partitions[0]!.replicas.length : replicas,
-    settings: describeSettings(isThere ? topics.settings(topic) : topics.newSettings(settings)),
+    id: isThere ? encodeTopicId(topics.clusterId, topic.id) : undefined,
+    partitions: wanted.partitions,
+    replicas: isThere ? topic.partitions[0]!.replicas.length : topics.replicas,
+    settings: describeSettings(isThere ? topics.settings(topic) : topics.newSettings(wanted)),
   };
 }
 
-export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, names }, version) => {
-  const wanted = version < 6 ? names : topics.map(({ name }) => name);
-  const answers = client.turns.map(wanted, async (name) => {
-    const head = { name, id: noUuid };
-    // This node announces no ids of topics.
-    if (name === null) return { ...head, error: ErrorCode.unknownTopicId, message: 'topics have no ids here' };
-    return { ...head, ...(await attempt(() => changeTopic(client, { kind: 'delete', name }))) };
+export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, names }) => {
+  const wanted: typeof topics = [...topics, ...names.map((name) => ({ name }))];
+  const answers = client.turns.map(wanted, ({ name, id }) => {
+    if (name === null && id !== undefined) return deleteById(client, id);
+    if (name !== null && id === undefined) return deleteByName(client, name);
+    return { name, id, error: ErrorCode.invalidRequest, message: 'give either the name or the id of a topic' };
   });
   return { pause: noPause, topics: await answers };
 };
+
+interface Deleted {
+  readonly name: string | null;
+  readonly id: string | undefined;
+  readonly error: ErrorCode;
+  readonly message: string | null;
+}
+
+async function deleteByName(client: KafkaClient, name: string): Promise<Deleted> {
+  const topic = client.topics.find(name, 'see');
+  const id = topic instanceof BrokerError ? undefined : encodeTopicId(client.topics.clusterId, topic.id);
+  return { name, id, ...(await attempt(() => changeTopic(client, { kind: 'delete', name }))) };
+}
+
+async function deleteById(client: KafkaClient, id: string): Promise<Deleted> {
+  const unknown = { name: null, id, error: ErrorCode.unknownTopicId, message: 'no topic has this id' };
+  const named = resolveTopicId(client.topics, id);
+  if (named === null) return unknown;
+  const isSeen = !(client.topics.find(named.name, 'see') instanceof BrokerError);
+  const outcome = await attempt(() => changeTopic(client, { kind: 'delete', ...named }));
+  if (outcome.error === ErrorCode.unknownTopicOrPartition) return unknown;
+  // The text of a refusal has the name too.
+  return isSeen ? { name: named.name, id, ...outcome } : { name: null, id, error: outcome.error, message: null };
+}
 
 export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async (client, { topics, isTrial }) => {
   const repeated = repeatsIn(topics);
@@ -137,9 +171,13 @@ export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async 
     if (repeated.has(name)) throw namedTwice(name);
     const topic = client.topics.find(name, 'configure');
     if (topic instanceof BrokerError) throw topic;
-    if ((assignments ?? []).length > 0)
-      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the cluster places partitions itself: name no nodes');
-    if (!mayAdd(count - topic.partitions.length)) throw tooManyPartitions(client);
+    const [added, assigned] = [count - topic.partitions.length, assignments?.length ?? 0];
+    if (added > 0 && assigned > 0 && assigned !== added)
+      throw new TopicError(
+        ErrorCode.invalidReplicaAssignment,
+        `${added} new partitions need as many assignments, and not ${assigned}`,
+      );
+    if (!mayAdd(added)) throw tooManyPartitions(client);
     await changeTopic(client, { kind: 'grow', name, count, isTrial });
   };
   const answers = client.turns.map(topics, async (wanted) => ({

@@ -19,10 +19,10 @@ import { BrokerError } from '../../errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
-import type { fetchRecords } from '../messages/records.ts';
+import { fetchByIdSince, type fetchRecords } from '../messages/records.ts';
 import type { ValueOf } from '../wire/types.ts';
 import { packRecords } from './fetched-records.ts';
-import { mapTopics } from './lists.ts';
+import { mapTopics, mapTopicsById } from './lists.ts';
 
 type Request = ValueOf<(typeof fetchRecords)['request']>;
 type Answer = ValueOf<(typeof fetchRecords)['answer']>;
@@ -36,12 +36,12 @@ const committed = 1;
 /** Epochs of requests that name all their partitions: they want no session or a new one, whatever the id. This node has no sessions. */
 const fullEpochs = [-1, 0];
 
-export const answerFetch: HandlerOf<typeof fetchRecords> = async (client, request) => {
+export const answerFetch: HandlerOf<typeof fetchRecords> = async (client, request, version) => {
   const isFull = request.session === 0 || fullEpochs.includes(request.sessionEpoch);
   const error = isFull ? ErrorCode.none : ErrorCode.fetchSessionNotFound;
   if (error !== ErrorCode.none) return { pause: noPause, error, session: 0, topics: [] };
   const fetching = new Fetching(client, request);
-  return { pause: noPause, error, session: 0, topics: await fetching.run() };
+  return { pause: noPause, error, session: 0, topics: await fetching.run(version >= fetchByIdSince) };
 };
 
 interface Wanted {
@@ -70,28 +70,33 @@ class Fetching {
     this.#bytesMax = Math.max(1, Math.min(request.bytesMax, client.options.fetchBytesMax));
   }
 
-  async run(): Promise<Answer['topics']> {
+  async run(isById: boolean): Promise<Answer['topics']> {
     const stopListening = this.#client.onGone(() => {
       this.#isOver = true;
       this.#giveUp();
     });
     try {
-      const topics = await this.#findPartitions();
+      const topics = await this.#findPartitions(isById);
       for (const wanted of this.#wanted) if (!this.#isOver) await this.#read(wanted);
       if (!this.#isEnough) await this.#wait();
-      return topics.map(({ name, topic, partitions }) => ({ name, partitions: this.#answersOf(topic, partitions) }));
+      return topics.map(({ name, id, topic, partitions }) => ({
+        name,
+        id,
+        partitions: this.#answersOf(topic, partitions),
+      }));
     } finally {
       stopListening();
     }
   }
 
-  #findPartitions() {
-    return mapTopics(this.#client, this.#request.topics, 'read', ({ name, partitions }, topic) => {
+  #findPartitions(isById: boolean) {
+    const find = ({ name, id, partitions }: Request['topics'][number], topic: Topic | BrokerError | null) => {
       return {
         name,
+        id,
         topic,
         partitions: partitions.map((request) => {
-          const place = topic instanceof BrokerError ? undefined : topic.partitions[request.partition];
+          const place = topic instanceof BrokerError ? undefined : topic?.partitions[request.partition];
           if (place !== undefined) {
             const wanted = {
               request,
@@ -104,18 +109,25 @@ class Fetching {
             return wanted;
           }
           this.#hasError = true;
-          const code = topic instanceof BrokerError ? codeOf(topic) : ErrorCode.unknownTopicOrPartition;
+          const missing = topic === null ? ErrorCode.unknownTopicId : ErrorCode.unknownTopicOrPartition;
+          const code = topic instanceof BrokerError ? codeOf(topic) : missing;
           return { answer: this.#empty(request.partition, code) };
         }),
       };
-    });
+    };
+    const { topics } = this.#request;
+    return isById ? mapTopicsById(this.#client, topics, 'read', find) : mapTopics(this.#client, topics, 'read', find);
   }
 
-  #answersOf(topic: Topic | BrokerError, asked: readonly (Wanted | Pick<Wanted, 'answer'>)[]): PartitionAnswer[] {
+  #answersOf(
+    topic: Topic | BrokerError | null,
+    asked: readonly (Wanted | Pick<Wanted, 'answer'>)[],
+  ): PartitionAnswer[] {
     const { topics } = this.#client;
     const filled = asked.filter((one): one is Wanted => 'count' in one && one.count > 0);
     // The user may have lost the right while the request waited.
-    const refused = topic instanceof BrokerError || filled.length === 0 ? null : topics.readRefusal(topic);
+    const refused =
+      topic === null || topic instanceof BrokerError || filled.length === 0 ? null : topics.readRefusal(topic);
     if (refused !== null) return asked.map(({ answer }) => this.#empty(answer.partition, codeOf(refused)));
     for (const { place, count } of filled) topics.delivered(place, count);
     return asked.map(({ answer }) => answer);

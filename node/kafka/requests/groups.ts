@@ -82,7 +82,7 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
     readonly protocol?: string | null;
     readonly member?: string;
   }) => {
-    const empty = { generation: -1, protocolType: null, leader: '', member, members: [] };
+    const empty = { generation: -1, protocolType: null, leader: '', skipsAssignment: false, member, members: [] };
     const protocol = joined.protocol ?? (version < firstWithNullProtocol ? '' : null);
     return { pause: noPause, ...empty, ...joined, protocol };
   };
@@ -150,15 +150,19 @@ export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (cli
   return { pause: noPause, groups: await described };
 };
 
-export const answerListGroups: HandlerOf<typeof listGroups> = async (client, { phases }) => {
-  const groups: { group: string; protocolType: string; phase: string }[] = [];
+/** The protocol of all groups. */
+const kind = 'classic';
+
+export const answerListGroups: HandlerOf<typeof listGroups> = async (client, { phases, kinds }) => {
+  const groups: { group: string; protocolType: string; phase: string; kind: string }[] = [];
+  const isAsked = kinds.length === 0 || kinds.some((asked) => asked.toLowerCase() === kind);
   const wanted = new Set(phases.map((phase) => phase.trim().toLowerCase()));
-  for (const name of client.coordinator.names(client.vhost)) {
+  for (const name of isAsked ? client.coordinator.names(client.vhost) : []) {
     if (!client.topics.seesGroup(name)) continue;
     const found = await groupFor(client, name);
     if (typeof found === 'number') continue;
     const { phase, protocolType } = found.group;
-    if (phases.length === 0 || wanted.has(phase.toLowerCase())) groups.push({ group: name, protocolType, phase });
+    if (phases.length === 0 || wanted.has(phase.toLowerCase())) groups.push({ group: name, protocolType, phase, kind });
   }
   return { pause: noPause, error: ErrorCode.none, groups };
 };

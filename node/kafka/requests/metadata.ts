@@ -2,12 +2,15 @@
 
 import type { Topic } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
-import type { HandlerOf } from '../client.ts';
+import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause, operationsUnknown } from '../messages/api.ts';
-import { type describeCluster, type metadata, ofBrokers } from '../messages/connecting.ts';
+import { type describeCluster, type metadata, metadataByIdSince, ofBrokers } from '../messages/connecting.ts';
+import { encodeTopicId } from '../topic-ids.ts';
 import { type Broker, brokersFor, leaderAmong } from './brokers.ts';
-import { attempt, changeTopic, isTopicName, limitPartitions } from './creating.ts';
+import { attempt, changeTopic, isTopicName, limitPartitions, newTopic } from './creating.ts';
+import { findById } from './lists.ts';
+import { clusterOperations, topicOperations } from './operations.ts';
 
 export const answerMetadata: HandlerOf<typeof metadata> = async (client, request, version) => {
   const { topics, options } = client;
@@ -17,11 +20,12 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
   const mayAdd = limitPartitions(client);
   const find = async (name: string): Promise<Topic | ErrorCode> => {
     let topic = topics.find(name, 'see');
-    if (mayCreate && topic instanceof BrokerError && topic.code === 'not-found') {
-      if (!isTopicName(name)) return ErrorCode.invalidTopic;
+    const isMissing = topic instanceof BrokerError && topic.code === 'not-found';
+    if (isMissing && !isTopicName(name)) return ErrorCode.invalidTopic;
+    if (isMissing && mayCreate) {
       // The client asks again, and that request creates the topic.
       if (!mayAdd(Math.min(options.partitions, options.requestPartitionsMax))) return ErrorCode.leaderNotAvailable;
-      const change = { kind: 'create', name, partitions: options.partitions, settings: {}, isOfKafka: true } as const;
+      const change = newTopic(client, name, options.partitions, {});
       const { error } = await attempt(() => changeTopic(client, change));
       // Asking again would not help.
       if (error === ErrorCode.invalidTopic) return error;
@@ -29,8 +33,19 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
     }
     return topic instanceof BrokerError ? codeOf(topic) : topic;
   };
-  const names = isForAll ? [] : request.topics!.map(({ name }) => name);
-  const found = isForAll ? topics.all() : await client.turns.map(names, find);
+  const findAsked = ({ id, name }: Asked): Topic | ErrorCode | Promise<Topic | ErrorCode> => {
+    if (id === undefined) return find(name ?? '');
+    if (version < metadataByIdSince) return ErrorCode.invalidRequest;
+    const topic = findById(topics, id, 'see') ?? ErrorCode.unknownTopicId;
+    return topic instanceof BrokerError ? codeOf(topic) : topic;
+  };
+  const asked = isForAll ? [] : request.topics!;
+  const found = isForAll ? topics.all() : await client.turns.map(asked, findAsked);
+  const operations = request.asksTopicOperations
+    ? await client.turns.map(found, (topic) =>
+        typeof topic === 'number' ? operationsUnknown : topicOperations(topics, topic),
+      )
+    : [];
   const brokers = brokersFor(client);
   return {
     pause: noPause,
@@ -38,38 +53,52 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
     clusterId: topics.clusterId,
     controller: brokers[0]!.node,
     topics: found.map((topic, at) =>
-      typeof topic === 'number' ? missing(names[at]!, topic) : describe(topic, brokers, topics.node),
+      typeof topic === 'number'
+        ? missing(asked[at]!, topic, version)
+        : describe(client, topic, brokers, operations[at]),
     ),
-    operations: operationsUnknown,
+    operations: request.asksClusterOperations ? clusterOperations : operationsUnknown,
   };
 };
 
-const missing = (name: string, error: ErrorCode) => ({
+interface Asked {
+  readonly id?: string | undefined;
+  readonly name: string | null;
+}
+
+const missing = ({ id, name }: Asked, error: ErrorCode, version: number) => ({
   error,
-  name,
+  name: id !== undefined && version >= metadataByIdSince ? null : (name ?? ''),
+  id,
   isInternal: false,
   partitions: [],
   operations: operationsUnknown,
 });
 
-const describe = ({ name, partitions }: Topic, brokers: readonly Broker[], self: number) => ({
+const describe = (
+  { topics }: KafkaClient,
+  { id, name, partitions }: Topic,
+  brokers: readonly Broker[],
+  operations = operationsUnknown,
+) => ({
   error: ErrorCode.none,
   name,
+  id: encodeTopicId(topics.clusterId, id),
   isInternal: false,
   partitions: partitions.map((partition) => ({
     error: ErrorCode.none,
     partition: partition.number,
-    leader: leaderAmong(brokers, partition, self),
+    leader: leaderAmong(brokers, partition, topics.node),
     // Not the term of the group, which may fall when a topic is made anew: Java ignores metadata with a lower epoch.
     epoch: 0,
     replicas: partition.replicas,
     inSync: partition.inSync,
     offline: partition.replicas.filter((node) => !partition.inSync.includes(node)),
   })),
-  operations: operationsUnknown,
+  operations,
 });
 
-export const answerCluster: HandlerOf<typeof describeCluster> = (client) => {
+export const answerCluster: HandlerOf<typeof describeCluster> = (client, { asksOperations }) => {
   const brokers = brokersFor(client);
   return {
     pause: noPause,
@@ -79,6 +108,6 @@ export const answerCluster: HandlerOf<typeof describeCluster> = (client) => {
     clusterId: client.topics.clusterId,
     controller: brokers[0]!.node,
     brokers,
-    operations: operationsUnknown,
+    operations: asksOperations ? clusterOperations : operationsUnknown,
   };
 };

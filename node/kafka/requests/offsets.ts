@@ -37,9 +37,11 @@ export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, {
         error,
         offset,
         time: at,
-        epoch: 0,
+        epoch: offset < 0 ? -1 : 0,
       });
       if (topic instanceof BrokerError) return answer(codeOf(topic), none);
+      // These times stand for places in Kafka's tiered storage.
+      if (time < Place.highestTime) return answer(ErrorCode.unsupportedVersion, none);
       const place = topic.partitions[partition];
       if (place === undefined) return answer(ErrorCode.unknownTopicOrPartition, none);
       const isKnown = time === Place.first || (await whenUpToDate(place.group));

@@ -1,8 +1,9 @@
 // Stores what producers send: one batch for each partition, confirmed when it is on the disks of a majority.
 
 import type { Appended, Topic, TopicPartition } from '../../broker/topics/api.ts';
+import { batchRulesOf } from '../../broker/topics/settings.ts';
 import { BrokerError } from '../../errors.ts';
-import { type BatchProblem, batchProblem, recordsIn } from '../../records/batch.ts';
+import { type BatchProblem, findBatchFault, recordsIn, writeAppendTime } from '../../records/batch.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
@@ -10,8 +11,13 @@ import { type initProducerId, type produce, produceSince } from '../messages/rec
 import type { Refusal } from '../refusals.ts';
 import { mapTopics } from './lists.ts';
 
-/** As for messages of all protocols: larger ones do not fit into the log. */
-const batchBytesMax = 16 * 1024 * 1024 - 1024;
+interface Stored {
+  readonly offset: number;
+  /** -1: the records keep their own times. */
+  readonly appendTime: number;
+}
+/** `record`: the number of the record that is the reason. */
+type Refused = Refusal & { readonly record?: number | null };
 
 const problems: Readonly<Record<BatchProblem, Refusal>> = {
   corrupt: { error: ErrorCode.corruptMessage, message: 'the batch does not match its checksum' },
@@ -42,6 +48,11 @@ const problems: Readonly<Record<BatchProblem, Refusal>> = {
   time: {
     error: ErrorCode.invalidTimestamp,
     message: 'the time of a record is beyond 2^53: it must be in milliseconds since 1970',
+  },
+  untimely: {
+    error: ErrorCode.invalidTimestamp,
+    message:
+      "the time of a record is too far from the node's: see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms",
   },
   keyless: { error: ErrorCode.invalidRecord, message: 'the topic is compacted, so each record needs a key' },
 };
@@ -78,15 +89,16 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
           : null;
   const answers = await mapTopics(client, topics, 'write', async ({ name, partitions }, topic) => {
     const stored = client.turns.map(partitions, async ({ partition, records }) => {
-      const outcome = refusal ?? (await store(client, topic, partition, records));
+      const outcome: Refused | Stored = refusal ?? (await store(client, topic, partition, records));
       const isStored = 'offset' in outcome;
+      const record = isStored ? null : (outcome.record ?? null);
       return {
         partition,
         error: isStored ? ErrorCode.none : outcome.error,
         offset: isStored ? outcome.offset : -1,
-        appendTime: -1,
+        appendTime: isStored ? outcome.appendTime : -1,
         first: -1,
-        recordErrors: [],
+        recordErrors: isStored || record === null ? [] : [{ record, message: outcome.message }],
         message: isStored ? null : outcome.message,
       };
     });
@@ -106,23 +118,31 @@ function store(
   topic: Topic | BrokerError,
   number: number,
   records: Buffer | null,
-): Promise<Refusal | { readonly offset: number }> | Refusal {
+): Promise<Refusal | Stored> | Refused {
   if (topic instanceof BrokerError) return { error: codeOf(topic), message: topic.detail };
   const partition = topic.partitions[number];
   if (partition === undefined)
     return { error: ErrorCode.unknownTopicOrPartition, message: `topic '${topic.name}' has no partition ${number}` };
   if (records === null) return { error: ErrorCode.invalidRecord, message: 'there are no records' };
-  if (records.length > batchBytesMax)
-    return { error: ErrorCode.messageTooLarge, message: `a batch may have ${batchBytesMax} bytes at most` };
-  const needsKeys = topic.settings['cleanup.policy']?.includes('compact') === true;
-  const problem = batchProblem(records, client.options, needsKeys);
-  return problem === null ? append(client, partition, records) : problems[problem];
+  const { bytesMax, needsKeys, hasAppendTime, beforeMax, afterMax } = batchRulesOf(topic.settings);
+  if (records.length > bytesMax)
+    return {
+      error: ErrorCode.messageTooLarge,
+      message: `a batch of topic '${topic.name}' may have ${bytesMax} bytes at most (max.message.bytes)`,
+    };
+  const checksTimes = !hasAppendTime && Number.isFinite(Math.min(beforeMax, afterMax));
+  const now = hasAppendTime || checksTimes ? Math.floor(client.wall()) : -1;
+  const times = checksTimes ? ([now - beforeMax, now + afterMax] as const) : null;
+  const fault = findBatchFault(records, client.options, { needsKeys, times });
+  if (fault !== null) return { ...problems[fault.problem], record: fault.record };
+  if (hasAppendTime) writeAppendTime(records, now);
+  return append(client, partition, records, hasAppendTime ? now : -1);
 }
 
-const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffer) =>
-  new Promise<Refusal | { readonly offset: number }>((resolve) =>
+const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffer, appendTime: number) =>
+  new Promise<Refusal | Stored>((resolve) =>
     topics.append(partition, batch, recordsIn(batch), (outcome) =>
-      resolve(outcome.kind === 'stored' ? outcome : outcomes[outcome.kind]),
+      resolve(outcome.kind === 'stored' ? { offset: outcome.offset, appendTime } : outcomes[outcome.kind]),
     ),
   );
 

@@ -3,7 +3,7 @@
 import type { ShownSetting } from '../../broker/topics/api.ts';
 
 /** As clients are told where a value comes from. */
-const Source = { topic: 1, usual: 5 } as const;
+const Source = { topic: 1, node: 4, usual: 5 } as const;
 const kinds: Readonly<Record<ShownSetting['kind'], number>> = {
   boolean: 1,
   text: 2,
@@ -13,17 +13,21 @@ const kinds: Readonly<Record<ShownSetting['kind'], number>> = {
   list: 7,
 };
 
-/** `names`: those that are asked for; null or none: all. */
-export const describeSettings = (settings: readonly ShownSetting[], names: readonly string[] | null = null) =>
+/** `names`: those that are asked for; null or none: all. `isOfNode`: the settings are a node's, which clients cannot change. */
+export const describeSettings = (
+  settings: readonly ShownSetting[],
+  names: readonly string[] | null = null,
+  isOfNode = false,
+) =>
   settings
     .filter(({ name }) => names === null || names.length === 0 || names.includes(name))
     .map(({ name, kind, value, own }) => ({
       name,
       value,
-      source: own === null ? Source.usual : Source.topic,
+      source: isOfNode ? Source.node : own === null ? Source.usual : Source.topic,
       synonyms: own === null ? [] : [{ name, value: own, source: Source.topic }],
       kind: kinds[kind],
-      isReadOnly: false,
+      isReadOnly: isOfNode,
       isSecret: false,
       documentation: null,
     }));

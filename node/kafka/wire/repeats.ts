@@ -28,6 +28,7 @@ export const distinct = <List extends readonly unknown[] | null>(
 
 interface AskedTopic {
   readonly name: string;
+  readonly id?: string | undefined;
   readonly partitions: readonly (number | { readonly partition: number })[];
 }
 
@@ -35,11 +36,12 @@ interface AskedTopic {
 export const distinctPartitions = <List extends readonly AskedTopic[] | null>(list: Type<List>): Type<List> =>
   filtered(list, (topics: readonly AskedTopic[]) => {
     const seenOf = new Map<string, Set<number>>();
-    return topics.flatMap(({ name, partitions: asked }) => {
-      const isRepeat = seenOf.has(name);
-      const seen = seenOf.get(name) ?? new Set<number>();
-      seenOf.set(name, seen);
-      const partitions = asked.filter((one) => addNew(seen, typeof one === 'number' ? one : one.partition));
-      return isRepeat && partitions.length === 0 ? [] : { name, partitions };
+    return topics.flatMap((topic) => {
+      const key = topic.id ?? topic.name;
+      const isRepeat = seenOf.has(key);
+      const seen = seenOf.get(key) ?? new Set<number>();
+      seenOf.set(key, seen);
+      const partitions = topic.partitions.filter((one) => addNew(seen, typeof one === 'number' ? one : one.partition));
+      return isRepeat && partitions.length === 0 ? [] : { ...topic, partitions };
     });
   });

@@ -43,12 +43,15 @@ export const boolean: Type<boolean> = {
   read: (reader) => reader.int8() !== 0,
   write: (writer, value) => writer.int8(value ? 1 : 0),
 };
-/** 16 bytes; all 0: none. */
-export const uuid: Type<Buffer> = {
-  read: (reader) => reader.fixed(16),
-  write: (writer, value) => writer.bytes(value),
+const noUuid = Buffer.alloc(16);
+/** 16 bytes, in hexadecimal. Undefined: none, for which the protocol has 16 zeros. */
+export const uuid: Type<string | undefined> = {
+  read: (reader) => {
+    const value = reader.fixed(16);
+    return value.equals(noUuid) ? undefined : value.toString('hex');
+  },
+  write: (writer, value) => writer.bytes(value === undefined ? noUuid : Buffer.from(value, 'hex')),
 };
-export const noUuid = Buffer.alloc(16);
 
 const sized = (hasShortLength: boolean): Type<Buffer | null> => ({
   read: (reader) => reader.sized(hasShortLength),
@@ -130,7 +133,10 @@ export const since = <T>(from: number, type: Type<T>, substitute: T): Type<T> =>
 export const until = <T>(to: number, type: Type<T>, substitute: T): Type<T> => between(0, to, type, substitute);
 
 type Fields = Readonly<Record<string, Type<never>>>;
-type Values<F> = { readonly [K in keyof F]: ValueOf<F[K]> };
+type OptionalNames<F> = { [K in keyof F]: undefined extends ValueOf<F[K]> ? K : never }[keyof F];
+type Values<F> = { readonly [K in Exclude<keyof F, OptionalNames<F>>]: ValueOf<F[K]> } & {
+  readonly [K in OptionalNames<F>]?: ValueOf<F[K]>;
+};
 
 /** Fields in their order, then the tagged ones. */
 export function struct<const F extends { readonly [name: string]: unknown }>(fields: F): Type<Values<F>> {
@@ -143,7 +149,7 @@ export function struct<const F extends { readonly [name: string]: unknown }>(fie
       return value as Values<F>;
     },
     write: (writer, value) => {
-      for (const [name, type] of entries) type.write(writer, value[name] as never);
+      for (const [name, type] of entries) type.write(writer, (value as Record<string, never>)[name]!);
       writer.tags();
     },
     shape: { kind: 'struct', fields: entries },

@@ -20,6 +20,8 @@ export const versionsOf = ({ versions: [first, last] }: Api): number[] =>
 /** What exists in the cluster. */
 export interface Known {
   readonly topics: readonly string[];
+  /** Of the first topic. */
+  readonly id: string | undefined;
   readonly group: string;
   readonly member: string;
   readonly generation: number;
@@ -39,6 +41,8 @@ export interface Terms {
   /** The share of fields with a boundary value. */
   readonly oddness: number;
   readonly scale?: Scale;
+  /** Values of single fields, by their paths. */
+  readonly given?: Readonly<Record<string, unknown>>;
 }
 
 export const scaledPrefix = 'many-';
@@ -49,7 +53,7 @@ const headerNames = ['content-type', 'expiration', 'priority', 'timestamp', 'x-d
 const ordinary: readonly (readonly [path: RegExp, value: (terms: Terms) => unknown])[] = [
   [/^CreateTopics.topics.name$/, ({ dice }) => `new-${dice.below(4)}`],
   [/^CreateTopics.topics.(partitions|replicas)$/, () => -1],
-  [/^Create.*\.assignments$/, () => []],
+  [/^Create.*\.assignments$|\.kinds$/, () => []],
   [/^JoinGroup.member$/, ({ dice, known, oddness }) => (dice.chance(oddness) ? '' : known.member)],
   [
     /\.settings.name$|\.keys$/,
@@ -64,6 +68,7 @@ const ordinary: readonly (readonly [path: RegExp, value: (terms: Terms) => unkno
   [/\.(protocols.name|protocol)$/, () => 'range'],
   [/\.protocolType$/, () => 'consumer'],
   [/\.names?$/, ({ dice, known }) => dice.pick(known.topics)],
+  [/^Fetch.*\.id$/, ({ known }) => known.id],
   [/\.(groups?|key)$/, ({ known }) => known.group],
   [/\.member$/, ({ known }) => known.member],
   [/\.generation$/, ({ known }) => known.generation],
@@ -79,6 +84,7 @@ const ordinary: readonly (readonly [path: RegExp, value: (terms: Terms) => unkno
 /** `path`: the operation's name, then those of the fields. `place`: that of the entry of the scaled list that the value is in. */
 export function generate(type: wire.Type<unknown>, path: string, terms: Terms, place = -1, mayBeNull = true): unknown {
   const { dice, version, oddness, scale } = terms;
+  if (terms.given !== undefined && path in terms.given) return terms.given[path];
   const { shape } = type;
   if (shape?.kind === 'present') return generate(shape.type, path, terms, place, false);
   if (shape?.kind === 'between')
@@ -124,7 +130,7 @@ function ordinaryValue(path: string, terms: Terms): unknown {
 const nothing = Buffer.alloc(0);
 function emptyValue(type: wire.Type<unknown>, mayBeNull: boolean): unknown {
   if (type === wire.nullableText) return mayBeNull ? null : '';
-  if (type === wire.uuid) return wire.noUuid;
+  if (type === wire.uuid) return undefined;
   return type === wire.nullableBytes ? nothing : type === wire.id64 ? 0n : 0;
 }
 
@@ -140,7 +146,7 @@ function boundaryValue(type: wire.Type<unknown>, dice: Dice, mayBeNull: boolean)
   const bits = widths.get(type);
   if (bits !== undefined) return bits === 64 ? dice.boundary(bits) : Number(dice.boundary(bits));
   if (type === wire.boolean) return dice.chance(0.5);
-  if (type === wire.uuid) return dice.bytes(16);
+  if (type === wire.uuid) return dice.bytes(16).toString('hex');
   if (mayBeNull && dice.chance(0.2)) return null;
   if (type === wire.nullableText) return dice.oddText(wire.textBytesMax);
   if (type === wire.nullableBytes) return dice.bytes(dice.pick([0, 1, 10, 61, 70_000]));

@@ -15,41 +15,50 @@ export interface Scene extends Known {
   readonly port: number;
 }
 
+/** Only Kafka minds it: with 0 it makes no topic. */
+const timeout = 30_000;
 let groups = 0;
 
-/** `hasMember` false: the group is empty. */
+/** `hasMember` false: the group is empty. `rebalance`: the member's timeout, in milliseconds. */
 export const setScene = (
-  bench: Bench,
+  bench: Pick<Bench, 'kafkaPort'>,
   name: string,
   partitions: number,
   hasMember: boolean,
   batch = rawBatch(threeRecords(), 3),
+  rebalance = 0,
 ): Promise<Scene> =>
   insist(bench.kafkaPort, async (speaker) => {
     const topics = [{ name, partitions, replicas: -1, assignments: [], settings: [] }];
-    await speaker.ask(createTopics, 2, { topics, timeout: 0, isTrial: false });
+    await speaker.ask(createTopics, 2, { topics, timeout, isTrial: false });
     const records = [{ name, partitions: [{ partition: 0, records: batch }] }];
-    const stored = await speaker.ask(produce, 3, { transactionalId: null, acks: -1, timeout: 0, topics: records });
+    const stored = await speaker.ask(produce, 3, { transactionalId: null, acks: -1, timeout, topics: records });
     expect(stored!.topics[0]!.partitions[0]).toMatchObject({ error: 0 });
     const group = `group-${++groups}`;
     const { port, error } = (await speaker.ask(findCoordinator, 0, { key: group, kind: 0, keys: [] }))!;
     expect(error).toBe(0);
-    const joined = await speak(port, (coordinator) => fillGroup(coordinator, group, name, hasMember));
-    return { topics: [name], group, port, ...joined };
+    const joined = await speak(port, (coordinator) => fillGroup(coordinator, group, name, hasMember, rebalance));
+    const asks = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+    const { id } = (await speaker.ask(metadata, 12, { topics: [{ name }], ...asks }))!.topics[0]!;
+    return { topics: [name], id, group, port, ...joined };
   });
 
-async function fillGroup(speaker: KafkaSpeaker, group: string, topic: string, hasMember: boolean) {
+async function fillGroup(speaker: KafkaSpeaker, group: string, topic: string, hasMember: boolean, rebalance: number) {
   const outsider = { group, member: '', instance: null, generation: -1 };
   const topics = [{ name: topic, partitions: [{ partition: 0, offset: 1, epoch: -1, note: 'n'.repeat(4096) }] }];
   const committed = await speaker.ask(offsetCommit, 2, { ...outsider, retention: -1, topics });
   expect(committed!.topics[0]!.partitions[0]).toMatchObject({ error: 0 });
   if (!hasMember) return { member: '', generation: -1 };
-  const wishes = { protocolType: 'consumer', protocols: [{ name: 'range', metadata: Buffer.alloc(10_000) }] };
+  const wishes = {
+    reason: null,
+    protocolType: 'consumer',
+    protocols: [{ name: 'range', metadata: Buffer.alloc(10_000) }],
+  };
   const { member, generation } = (await speaker.ask(joinGroup, 1, {
     ...outsider,
     ...wishes,
     session: 60_000,
-    rebalance: 0,
+    rebalance,
   }))!;
   const own = { ...outsider, member, generation, protocolType: null, protocol: null };
   expect(await speaker.ask(syncGroup, 0, { ...own, assignments: [] })).toMatchObject({ error: 0 });
@@ -61,7 +70,7 @@ export const deleteAll = (bench: Bench, prefix: string): Promise<void> =>
   insist(bench.kafkaPort, async (speaker) => {
     const all = { topics: null, mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
     const names = (await speaker.ask(metadata, 1, all))!.topics
-      .map(({ name }) => name)
+      .map(({ name }) => name!)
       .filter((name) => name.startsWith(prefix));
     const { topics } = (await speaker.ask(deleteTopics, 1, { names, topics: [], timeout: 0 }))!;
     expect(topics.filter(({ error }) => error !== 0)).toEqual([]);

@@ -59,6 +59,7 @@ export function storedMessage(publication: Publication, properties: Buffer, body
 }
 
 export class FakeBackend implements BrokerApi {
+  readonly hasTopicIds = true;
   readonly clusterId = 'fake';
   readonly changes = 0;
   readonly consumerGroups = {} as never;

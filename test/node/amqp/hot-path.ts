@@ -52,6 +52,7 @@ const channelBackend: BrokerChannel = {
   close() {},
 };
 const backend: BrokerApi = {
+  hasTopicIds: true,
   consumerGroups: {} as never,
   clusterId: 'fake',
   changes: 0,

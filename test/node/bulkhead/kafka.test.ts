@@ -100,7 +100,7 @@ test('a first request that is cut short ends its connection, also if the login o
 test.each(['join', 'tick'] as const)('a group that has thrown in %s is loaded again', async (method) => {
   const client = world.connect();
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
-  const terms = { session: 10_000, rebalance: 10_000, instance: null, protocolType: method, protocols };
+  const terms = { session: 10_000, rebalance: 10_000, instance: null, protocolType: method, protocols, reason: null };
   const join = async (member: string) => (await client.ask(joinGroup, 5, { group: method, member, ...terms }))!;
   const { member } = await join('');
   const failing = vi.spyOn(Group.prototype, method).mockImplementation(function (this: Group) {

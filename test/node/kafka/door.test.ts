@@ -116,9 +116,10 @@ describe('every operation', () => {
 /** Every field that a request may have, without a value. */
 const blank = new Proxy({} as Record<string, unknown>, {
   get: (_, name) => {
-    const lists = ['topics', 'names', 'resources', 'keys', 'forgotten', 'settings', 'groups', 'phases'];
+    const lists = ['topics', 'names', 'resources', 'keys', 'forgotten', 'settings', 'groups', 'phases', 'kinds'];
     if ([...lists, 'protocols', 'members', 'assignments', 'acls', 'filters'].includes(String(name))) return [];
-    if (['transactionalId', 'name', 'principal', 'host', 'instance', 'protocol'].includes(String(name))) return null;
+    if (['transactionalId', 'name', 'principal', 'host', 'instance', 'protocol', 'reason'].includes(String(name)))
+      return null;
     if (['key', 'rack', 'group', 'member', 'protocolType'].includes(String(name))) return '';
     return name === 'acks' ? 1 : name === 'producer' ? -1n : 0;
   },
@@ -334,7 +335,7 @@ describe('a topic', () => {
     [{ name: 'a b' }, ErrorCode.invalidTopic, "'a b' is no topic's name"],
     [{ name: 'x', partitions: 0 }, ErrorCode.invalidPartitions, 'partitions must be from 1 to 1000'],
     [{ name: 'x', replicas: 9 }, ErrorCode.invalidReplicationFactor, '9 replicas need as many nodes; there are 3'],
-    [{ name: 'x', assignments: [{ partition: 0, nodes: [1] }] }, ErrorCode.invalidReplicaAssignment, 'name no nodes'],
+    [{ name: 'x', assignments: [{ partition: 0, nodes: [1] }] }, ErrorCode.invalidRequest, 'must be -1'],
     [{ name: 'x', settings: [{ name: 'y', value: '1' }] }, ErrorCode.invalidConfig, "there is no topic setting 'y'"],
     [
       { name: 'x', settings: [{ name: 'retention.ms', value: 'y' }] },

@@ -60,11 +60,11 @@ async function committed(client: KafkaSpeaker, group: string) {
 /** Returns a function that leaves. */
 async function enter(client: KafkaSpeaker, group: string, metadata: Buffer, protocolType = 'consumer') {
   const named = { group, instance: 'i', protocolType };
-  const wishes = { session: 60_000, rebalance: 60_000, protocols: [{ name: 'range', metadata }] };
+  const wishes = { session: 60_000, rebalance: 60_000, protocols: [{ name: 'range', metadata }], reason: null };
   const { member, generation } = (await client.ask(joinGroup, 7, { ...named, ...wishes, member: '' }))!;
   expect(generation).toBe(1);
   await client.ask(syncGroup, 5, { ...named, member, generation, protocol: 'range', assignments: [] });
-  return () => client.ask(leaveGroup, 4, { group, member: '', members: [{ member, instance: 'i' }] });
+  return () => client.ask(leaveGroup, 4, { group, member: '', members: [{ member, instance: 'i', reason: null }] });
 }
 
 test('negative offsets and leader epochs are kept as they were committed', async () => {
@@ -198,9 +198,9 @@ test('an empty group keeps its protocol type, and is listed by its state in any 
   await commit(client, group, 't', [1, 0]);
   await new Promise((resolve) => setTimeout(resolve, 500));
   const listed = async (phase: string) =>
-    (await client.ask(listGroups, 4, { phases: [phase] }))!.groups.filter((one) => one.group === group);
+    (await client.ask(listGroups, 4, { phases: [phase], kinds: [] }))!.groups.filter((one) => one.group === group);
   for (const phase of ['Empty', 'empty', ' EMPTY '])
-    expect(await listed(phase)).toEqual([{ group, protocolType: 'consumer', phase: 'Empty' }]);
+    expect(await listed(phase)).toEqual([{ group, protocolType: 'consumer', phase: 'Empty', kind: '' }]);
   expect(await listed('stable')).toEqual([]);
 });
 

@@ -320,7 +320,13 @@ describe('groups on three nodes', () => {
     const client = world.connect(node);
     const other = world.connect((node % 3) + 1);
     expect((await other.ask(heartbeat, 4, { ...named, generation: 0, member: 'x' }))!.error).toBe(notCoordinator);
-    const wishes = { session: 20_000, rebalance: 20_000, protocolType: 'consumer', protocols: protocols('range') };
+    const wishes = {
+      reason: null,
+      session: 20_000,
+      rebalance: 20_000,
+      protocolType: 'consumer',
+      protocols: protocols('range'),
+    };
     const { member } = (await client.ask(joinGroup, 7, { ...named, ...wishes, member: '' }))!;
     const joined = (await client.ask(joinGroup, 7, { ...named, ...wishes, member }))!;
     expect(joined).toMatchObject({ error: 0, leader: member });
@@ -342,8 +348,9 @@ describe('groups on three nodes', () => {
     expect((await next.ask(offsetFetch, 7, asked))!.topics).toEqual([
       { name: 't', partitions: [{ partition: 0, offset: 42, epoch: -1, note: 'here', error: 0 }] },
     ]);
-    expect((await next.ask(listGroups, 4, { phases: [] }))!.groups).toContainEqual({
+    expect((await next.ask(listGroups, 4, { phases: [], kinds: [] }))!.groups).toContainEqual({
       group: 'g',
+      kind: '',
       protocolType: 'consumer',
       phase: 'Stable',
     });

@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { createAcls, deleteAcls } from '../../../node/kafka/messages/acls.ts';
+import * as lacking from '../../../node/kafka/messages/lacking.ts';
 import {
   alterPartitionReassignments,
   electLeaders,
@@ -57,4 +58,26 @@ test('no partition needs an election', async () => {
     error: 0,
     topics: [],
   });
+});
+
+test.each([0, 3])('the steps of a transaction are refused with 53 in version %i', async (version) => {
+  const producer = { transactionalId: 'x', producer: 1n, epoch: 0 };
+  const added = await client.ask(lacking.addPartitionsToTxn, version, {
+    ...producer,
+    topics: [{ name: 't', partitions: [0, 1] }],
+  });
+  const topics = [{ name: 't', partitions: [{ partition: 0, offset: 1, epoch: -1, note: null }] }];
+  const member = { group: 'g', generation: -1, member: '', instance: null };
+  const committed = await client.ask(lacking.txnOffsetCommit, version, { ...producer, ...member, topics });
+  expect([errorsOf(added), errorsOf(committed)]).toEqual([[[53, 53]], [[53]]]);
+  for (const api of [lacking.addOffsetsToTxn, lacking.endTxn])
+    expect(await client.ask(api, version, null)).toMatchObject({ error: 53 });
+});
+
+test('other operations that are not announced are refused with 35', async () => {
+  const topics = [{ name: 't', partitions: [{ partition: 0, current: -1, epoch: 0 }] }];
+  expect(errorsOf(await client.ask(lacking.offsetForLeaderEpoch, 4, { replica: -1, topics }))).toEqual([[35]]);
+  expect(await client.ask(lacking.listTransactions, 0, null)).toMatchObject({ error: 35 });
+  for (const api of [lacking.describeClientQuotas, lacking.describeUserScramCredentials])
+    expect(await client.ask(api, 0, null)).toMatchObject({ error: 35 });
 });

@@ -72,6 +72,7 @@ test('a member with too many protocols is disconnected', async () => {
   const join = (count: number) =>
     world.connect().ask(joinGroup, 4, {
       ...{ group: 'g', session: 10_000, rebalance: 0, member: '', instance: null, protocolType: 'consumer' },
+      reason: null,
       protocols: namesUpTo(count).map((name) => ({ name, metadata: Buffer.alloc(0) })),
     });
   expect([await join(3), await join(4)]).toEqual([expect.anything(), null]);
@@ -160,7 +161,7 @@ test('batches without acknowledgement are stored, also if their client leaves wh
 });
 
 test('a long answer is written in steps, to the same bytes', () => {
-  const topic = { name: 'é', id: Buffer.alloc(16), error: 0, message: null, partitions: 1, replicas: 1, settings: [] };
+  const topic = { name: 'é', error: 0, message: null, partitions: 1, replicas: 1, settings: [] };
   const value = { pause: 0, topics: new Array<typeof topic>(100).fill(topic) };
   const [whole, stepped] = [new MessageWriter(7, true), new MessageWriter(7, true)];
   createTopics.answer.write(whole, value);

@@ -56,7 +56,7 @@ const make = async (client: KafkaSpeaker, name: string) => {
 };
 
 beforeAll(async () => {
-  world = await KafkaWorld.start(1, 3, {}, logins);
+  world = await KafkaWorld.start(1, 3, { connectionsMax: 200 }, logins);
   await vi.waitFor(() =>
     expect(isInForce('tenants', world.cluster.node(1).cluster.metadata.machineVersion)).toBe(true),
   );
@@ -76,17 +76,36 @@ async function send(client: KafkaSpeaker, name: string, count: number): Promise<
   const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
   return answer!.topics[0]!.partitions[0]!.error;
 }
-async function fetchFrom(client: KafkaSpeaker, name: string, partition = 0, waitMilliseconds = 0) {
+async function fetchFrom(client: KafkaSpeaker, name: string, partition = 0, waitMilliseconds = 0, id?: string) {
   const place = { partition, offset: 0, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 100 };
   const common = { replica: -1, bytesMax: 100, isolation: 0, session: 0, sessionEpoch: -1, forgotten: [], rack: '' };
-  const topics = [{ name, partitions: [place] }];
-  const answer = await client.ask(fetchRecords, 12, { ...common, waitMilliseconds, bytesMin: 1, topics });
+  const topics = [{ name, id, partitions: [place] }];
+  const answer = await client.ask(fetchRecords, id === undefined ? 12 : 13, {
+    ...common,
+    waitMilliseconds,
+    bytesMin: 1,
+    topics,
+  });
   return answer!.topics[0]!.partitions[0]!;
 }
+
+const asks = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: true };
+const idOf = async (name: string) =>
+  (await (await logIn('all')).ask(metadata, 12, { ...asks, topics: [{ name }] }))!.topics[0]!.id;
 
 const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSpeaker) => Promise<number>]>> = {
   Produce: ['write', (client) => send(client, 't', 1)],
   Fetch: ['read', async (client) => (await fetchFrom(client, 't')).error],
+  'Fetch by id': ['read', async (client) => (await fetchFrom(client, '', 0, 0, await idOf('t'))).error],
+  'Metadata by id': [
+    'configure,write,read',
+    async (client) => {
+      const answer = await client.ask(metadata, 12, { ...asks, topics: [{ name: null, id: await idOf('t') }] });
+      const { error, name } = answer!.topics[0]!;
+      expect(name).toBe(error === 0 ? 't' : null);
+      return error;
+    },
+  ],
   Metadata: [
     'configure,write,read',
     async (client) => {
@@ -189,7 +208,14 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   JoinGroup: [
     'read',
     async (client) => {
-      const wishes = { session: 6_000, rebalance: 6_000, protocolType: 'x', protocols: [], instance: null };
+      const wishes = {
+        session: 6_000,
+        rebalance: 6_000,
+        protocolType: 'x',
+        protocols: [],
+        instance: null,
+        reason: null,
+      };
       const { error } = (await client.ask(joinGroup, 7, { group: 't', ...wishes, member: 'x' }))!;
       return error === ErrorCode.inconsistentGroupProtocol ? 0 : error;
     },
@@ -209,6 +235,34 @@ test.each(Object.entries(asked))('%s', async (_, [allowed, ask]) => {
     if (error === 0) welcome.push(user);
   }
   expect(welcome.join()).toBe(allowed);
+});
+
+test('a user who may not delete a topic cannot do so by its id, and learns its name only with a right on it', async () => {
+  const request = { topics: [{ name: null, id: await idOf('t') }], names: [], timeout: 0 };
+  const remove = async (user: string) => (await (await logIn(user)).ask(deleteTopics, 6, request))!.topics[0];
+  expect(await remove('read')).toMatchObject({ error: 29, name: 't' });
+  expect(await remove('nothing')).toMatchObject({ error: 29, name: null, message: null });
+});
+
+test('the id of a topic is unknown in another virtual host', async () => {
+  await change({ kind: 'setVhost', name: 'other' });
+  await change({ kind: 'setPermission', user: 'all', vhost: 'other', configure: '.*', write: '.*', read: '.*' });
+  const client = await logIn('other:all');
+  expect(await make(client, 't')).toBe(0);
+  expect((await fetchFrom(client, '', 0, 0, await idOf('t'))).error).toBe(ErrorCode.unknownTopicId);
+});
+
+test("the authorized operations of a topic are the user's rights", async () => {
+  const bitsOf = async (user: string) => {
+    const { operations } = (await (await logIn(user)).ask(metadata, 9, { ...asks, topics: [{ name: 't' }] }))!
+      .topics[0]!;
+    return Array.from({ length: 32 }, (_, bit) => bit).filter((bit) => (operations >> bit) & 1);
+  };
+  expect([await bitsOf('read'), await bitsOf('write'), await bitsOf('configure')]).toEqual([
+    [3, 8, 10],
+    [4, 8, 10],
+    [5, 6, 7, 8, 10, 11],
+  ]);
 });
 
 async function addUser(name: string, pattern: string): Promise<KafkaSpeaker> {
@@ -262,7 +316,7 @@ test('lists leave out what the user may not see, without a line in the audit log
   world.audit.length = 0;
   const common = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
   expect((await stranger.ask(metadata, 9, { ...common, topics: null }))!.topics).toEqual([]);
-  expect((await stranger.ask(listGroups, 4, { phases: [] }))!.groups).toEqual([]);
+  expect((await stranger.ask(listGroups, 4, { phases: [], kinds: [] }))!.groups).toEqual([]);
   await owner.ask(deleteGroups, 2, { groups: ['lists'] });
   expect(world.audit).toMatchObject([{ event: 'deleteGroup', user: 'lists', object: 'lists', result: 'ok' }]);
 });

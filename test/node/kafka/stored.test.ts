@@ -111,7 +111,7 @@ test('a group refuses assignments and commits that are too large to store, and g
   const client = await withTopic('read');
   const named = { group: 'large', instance: 'i'.repeat(32_767) };
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
-  const terms = { session: 60_000, rebalance: 60_000, protocolType: 'consumer', protocols };
+  const terms = { session: 60_000, rebalance: 60_000, protocolType: 'consumer', protocols, reason: null };
   const { member, generation } = (await client.ask(joinGroup, 5, { ...named, member: '', ...terms }))!;
   const sync = async (bytes: number) => {
     const assignments = [{ member, assignment: Buffer.alloc(bytes) }];

@@ -7,13 +7,14 @@ import { singles } from '../../../node/broker/streams/singles.ts';
 import { encodeProperties, readProperties } from '../../../node/message/fields.ts';
 import { withStreamOffset } from '../../../node/message/stream-offset.ts';
 import type { StoredMessage } from '../../../node/message/types.ts';
-import { batchProblem, type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
+import { type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
 import { createRecordFormat } from '../../../node/records/keyed.ts';
 import { messageOf, recordOf } from '../../../node/records/mapping.ts';
 import { unpack } from '../../../node/records/unpack.ts';
 import { int64Of } from '../../../node/records/varints.ts';
 import { xxhash32 } from '../../../node/records/xxhash32.ts';
 import {
+  batchProblem,
   rawBatch,
   rawRecord,
   readBatch,

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Kafka and its tools, for the benchmark of Kafka's door. kafka-brokers.ts says how to install them. -->
+<!-- Kafka and its tools, which a test and a benchmark compare Warren with. .ci/toolchains copies them into the tests' cache. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>warren</groupId>

@@ -1,0 +1,130 @@
+// Warren and a real broker of Kafka get the same requests. Their answers are the same, but for ids, times, addresses, the texts of errors, and the differences
+// that the manual lists.
+
+import { readFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { createTopics } from '../../node/kafka/messages/topics.ts';
+import { classPath, KafkaBrokers } from '../bench/kafka-brokers.ts';
+import { Dice } from '../generated/dice.ts';
+import { generate } from '../generated/kafka/requests.ts';
+import { type Scene, setScene } from '../generated/kafka/scene.ts';
+import { rawBatch, rawRecord, threeRecords } from '../support/batches.ts';
+import { KafkaSpeaker } from '../support/kafka-world.ts';
+import { type Case, cases, rules } from './kafka-brokers/cases.ts';
+import { isMissing, source, useHarness } from './programs.ts';
+
+/** The first cell of a row in the manual, and the differences that it stands for: `CASE PATH: WARREN, KAFKA`. */
+const differences: readonly (readonly [row: string, pattern: RegExp])[] = [];
+
+/** Fields with times, addresses or texts for people. */
+const uncompared = /\.(message|host|port|clusterId|folder|documentation)$/;
+/** Fields that count beside an error. */
+const besideError = /^(error|name|id|partition|group|recordErrors)$/;
+/** A generator without boundary values gives each seed the same kind of request. */
+const seed = 48;
+
+describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classPath, 'kafka.Kafka'] }))(
+  'Warren',
+  async () => {
+    const [port, ...ports] = await freePorts(4);
+    useHarness({ nodes: 1, ports, settings: { 'kafka.port': `${port}`, 'kafka.group.delay.milliseconds': '0' } });
+
+    test('answers as Kafka does, but for the differences in the manual', async () => {
+      const ofWarren = answersOf(port!);
+      const kafka = await KafkaBrokers.start(
+        1,
+        {
+          'offsets.topic.num.partitions': 1,
+          'log.cleaner.enable': 'false',
+          'log.retention.ms': -1,
+          'log.index.size.max.bytes': 4096,
+        },
+        ['-Xmx300m', '-XX:TieredStopAtLevel=1'],
+      );
+      onTestFinished(() => kafka.stop());
+      const [ours, theirs] = await Promise.all([ofWarren, answersOf(Number(kafka.servers[0]!.split(':')[1]))]);
+      const found = cases.flatMap(({ title }, at) => [...compare(ours[at], theirs[at], `${title} `)]);
+      expect(found.filter((line) => !differences.some(([, pattern]) => pattern.test(line))).join('\n')).toBe('');
+      expect(differences.filter(([, pattern]) => !found.some((line) => pattern.test(line)))).toEqual([]);
+    });
+  },
+);
+
+test('each difference from Kafka is a row of the manual', () => {
+  const page = readFileSync(source('../../node/docs/kafka.md'), 'utf8');
+  expect(differences.filter(([row]) => !page.includes(`\n| ${row} |`))).toEqual([]);
+});
+
+/** Each case has its own topic and group, so that no answer depends on how fast a broker applies an earlier change. */
+async function answersOf(kafkaPort: number): Promise<unknown[]> {
+  // Kafka makes its coordinator at the first use. A scene that waits for it repeats its batch.
+  await setScene({ kafkaPort }, 'first', 1, true, undefined, 60_000);
+  const answers: unknown[] = [];
+  for (let first = 0; first < cases.length; first += 20) {
+    const some = cases.slice(first, first + 20);
+    const scenes = await Promise.all(some.map((one, at) => sceneOf(one, kafkaPort, `topic-${first + at}`)));
+    for (const [at, one] of some.entries()) answers.push(await ask(one, scenes[at]!));
+  }
+  return answers;
+}
+
+async function sceneOf({ title, operation }: Case, kafkaPort: number, name: string): Promise<Scene> {
+  const isRuled = title.includes('ruled');
+  if (isRuled) {
+    const settings = Object.entries(rules).map(([key, value]) => ({ name: key, value }));
+    const topics = [{ name, partitions: 1, replicas: -1, assignments: [], settings }];
+    await speak(kafkaPort, (speaker) => speaker.ask(createTopics, 7, { topics, timeout: 30_000, isTrial: false }));
+  }
+  const batch = isRuled ? rawBatch(rawRecord({ key: 'k' }), 1, { time: Date.now() }) : rawBatch(threeRecords(), 3);
+  return setScene({ kafkaPort }, name, 1, !operation.includes('Delete'), batch, 60_000);
+}
+
+async function ask({ operation, api, version, given: fields }: Case, known: Scene): Promise<unknown> {
+  const own = Object.entries(fields).map(([path, value]) => [path, value === 'TOPIC_ID' ? known.id : value]);
+  const given = {
+    'CreateTopics.topics.name': `new-${known.topics[0]}`,
+    'FindCoordinator.keys': [known.group],
+    ...Object.fromEntries(own),
+  };
+  const request = generate(api.request, operation, { dice: new Dice(seed), known, version, oddness: 0, given });
+  const answer = await speak(known.port, (speaker) => speaker.ask(api, version, request));
+  const names = new Map<unknown, string>([
+    [known.group, 'GROUP'],
+    [known.member || null, 'MEMBER'],
+    [known.id, 'TOPIC_ID'],
+  ]);
+  const replace = (key: string, value: unknown) => {
+    if (typeof value === 'bigint') return value < 0 ? `${value}` : 'PRODUCER';
+    if (Object(value).type === 'Buffer') return Buffer.from(Object(value).data).toString('hex');
+    // The list has the groups of all cases.
+    if (operation === 'ListGroups' && key === 'groups')
+      return (value as { group: string }[]).filter(({ group }) => group === known.group);
+    if (typeof value !== 'string' || value === '') return value;
+    return names.get(value) ?? (key === 'id' || key === 'member' ? 'OTHER_ID' : value);
+  };
+  return answer === null ? 'disconnected' : JSON.parse(JSON.stringify(answer, replace));
+}
+
+function speak<T>(port: number, task: (speaker: KafkaSpeaker) => Promise<T>): Promise<T> {
+  const speaker = new KafkaSpeaker(port);
+  return task(speaker).finally(() => speaker.end());
+}
+
+function* compare(ours: unknown, theirs: unknown, path: string): Generator<string> {
+  if (uncompared.test(path) || isDeepStrictEqual(ours, theirs)) return;
+  const [left, right] = [Object(ours), Object(theirs)];
+  if (left !== ours || right !== theirs || left.length !== right.length) {
+    const show = (value: unknown) =>
+      Array.isArray(value)
+        ? `${value.length} entries`
+        : value === Object(value)
+          ? 'an answer'
+          : `${value}`.slice(0, 40);
+    return yield `${path}: ${show(ours)}, ${show(theirs)}`;
+  }
+  const keys = left.error === right.error ? Object.keys({ ...left, ...right }) : ['error'];
+  for (const key of keys.filter((key) => !left.error || besideError.test(key)))
+    yield* compare(left[key], right[key], Array.isArray(left) ? path : `${path}.${key}`);
+}
