@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
+import { initProducerId } from '../../node/kafka/messages/records.ts';
 import { createTopics } from '../../node/kafka/messages/topics.ts';
 import { classPath, KafkaBrokers } from '../bench/kafka-brokers.ts';
 import { Dice } from '../generated/dice.ts';
@@ -16,13 +17,43 @@ import { type Case, cases, rules } from './kafka-brokers/cases.ts';
 import { isMissing, source, useHarness } from './programs.ts';
 
 /** The first cell of a row in the manual, and the differences that it stands for: `CASE PATH: WARREN, KAFKA`. */
-const differences: readonly (readonly [row: string, pattern: RegExp])[] = [];
+const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
+  ['Produce before version 3', /^Produce [012] .*: an answer, disconnected$/],
+  ['the first offset in the answer to Produce', /^Produce .*\.first: -1, 0$/],
+  ['a record whose time is more than an hour ahead', /^Produce .*\(a day ahead\) .*\.error: 0, 32$/],
+  ['several wrong records in a batch', /^Produce .*\.recordErrors: 1 entries, 2 entries$/],
+  ['fetch sessions', /^Fetch .*\(new session\) \.session: 0, /],
+  ['a request with a later leader epoch', /^Fetch .*\(later epoch\) .*\.error: 0, 75$/],
+  ["a member's commit to a group that does not exist", /^OffsetCommit .*\(unknown group\) .*\.error: 25, 22$/],
+  [
+    'a commit with an empty group id; with an offset of 2^53 or more',
+    /^OffsetCommit .*\(empty group id\) .*\.error: 24, 22$/,
+  ],
+  ['the only member of a group joins with another protocol type', /^JoinGroup .*\(other type\) \.error: 0, 23$/],
+  ['a consumer that was assigned nothing', /^SyncGroup .*\.assignment: 0{20}, $/],
+  ['authorized operations', /^(DescribeGroups .*\.operations: 328, 3400|DescribeCluster .*\.operations: 5376, 8096)$/],
+  ['the id after a trial of CreateTopics', /^CreateTopics .*\(trial\) \.topics\.id: undefined, OTHER_ID$/],
+  ['a setting without a value in CreateTopics', /^CreateTopics .*\(setting without a value\) .*\.error: 0, 40$/],
+  [
+    'the settings that a topic shows',
+    /^CreateTopics .*\.settings\.((flush\.(messages|ms)|max\.message\.bytes|message\.timestamp\.after\.max\.ms|segment\.(index\.)?bytes)\.value|(min\.insync\.replicas|segment\.index\.bytes)\.source): /,
+  ],
+  [
+    'settings that Kafka 4 has removed',
+    /\.settings\.message\.(downconversion\.enable|format\.version|timestamp\.difference\.max\.ms): an answer, undefined$/,
+  ],
+  [
+    '`errors.deadletterqueue.group.enable`, `max.decompressed.message.bytes`, `remote.copy.lag.*`',
+    /\.settings\.(errors\.deadletterqueue\.group\.enable|max\.decompressed\.message\.bytes|remote\.copy\.lag\.(bytes|ms)): undefined, an answer$/,
+  ],
+  ['sizes in DescribeLogDirs', /^DescribeLogDirs .*\.(bytes: \d+|total: -1|usable: -1), \d+$/],
+];
 
 /** Fields with times, addresses or texts for people. */
 const uncompared = /\.(message|host|port|clusterId|folder|documentation)$/;
 /** Fields that count beside an error. */
 const besideError = /^(error|name|id|partition|group|recordErrors)$/;
-/** A generator without boundary values gives each seed the same kind of request. */
+/** Fixed, because the table of differences is about these requests. */
 const seed = 48;
 
 describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classPath, 'kafka.Kafka'] }))(
@@ -38,7 +69,8 @@ describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classP
         {
           'offsets.topic.num.partitions': 1,
           'log.cleaner.enable': 'false',
-          'log.retention.ms': -1,
+          // The records of the scenes are old, and must stay.
+          'log.initial.task.delay.ms': 3_600_000,
           'log.index.size.max.bytes': 4096,
         },
         ['-Xmx300m', '-XX:TieredStopAtLevel=1'],
@@ -61,6 +93,11 @@ test('each difference from Kafka is a row of the manual', () => {
 async function answersOf(kafkaPort: number): Promise<unknown[]> {
   // Kafka makes its coordinator at the first use. A scene that waits for it repeats its batch.
   await setScene({ kafkaPort }, 'first', 1, true, undefined, 60_000);
+  // Kafka takes its first ids of producers from the controller, and refuses requests meanwhile.
+  const producer = { transactionalId: null, timeout: 0, producer: -1n, epoch: -1 };
+  await expect
+    .poll(() => speak(kafkaPort, (speaker) => speaker.ask(initProducerId, 0, producer)))
+    .toMatchObject({ error: 0 });
   const answers: unknown[] = [];
   for (let first = 0; first < cases.length; first += 20) {
     const some = cases.slice(first, first + 20);
@@ -101,6 +138,7 @@ async function ask({ operation, api, version, given: fields }: Case, known: Scen
     // The list has the groups of all cases.
     if (operation === 'ListGroups' && key === 'groups')
       return (value as { group: string }[]).filter(({ group }) => group === known.group);
+    if (key === 'settings' && Array.isArray(value)) return Object.fromEntries(value.map((one) => [one.name, one]));
     if (typeof value !== 'string' || value === '') return value;
     return names.get(value) ?? (key === 'id' || key === 'member' ? 'OTHER_ID' : value);
   };
