@@ -85,6 +85,17 @@ export interface ShownSetting {
   readonly own: string | null;
 }
 
+/** What a topic asks of the batches of Kafka's producers. */
+export interface BatchRules {
+  readonly bytesMax: number;
+  readonly needsKeys: boolean;
+  /** The node's time replaces that of the records. */
+  readonly hasAppendTime: boolean;
+  /** How many milliseconds the time of a record may lie before and after that of the node. */
+  readonly beforeMax: number;
+  readonly afterMax: number;
+}
+
 /** A node that serves clients. */
 export interface TopicNode {
   readonly node: number;
@@ -196,9 +207,10 @@ export interface BrokerTopics {
   delivered(partition: TopicPartition, records: number): void;
   /** Calls `readable` once when there may be a record at this offset. Returns a function that stops the waiting. */
   wait(partition: TopicPartition, from: number, readable: () => void): () => void;
+  batchRules(topic: Topic): BatchRules;
   /** All of Kafka's settings of a topic. */
   settings(topic: Topic): readonly ShownSetting[];
-  /** All settings of a topic that a client of Kafka would make with these, as far as no policy changes them. */
+  /** All settings of a topic that a client of Kafka would make with these settings, as far as no policy changes them. */
   newSettings(wanted: Pick<NewTopic, 'settings' | 'defaults'>): readonly ShownSetting[];
   /** Returns an id for an idempotent producer, unique in the cluster for ever. */
   newProducer(): bigint;

@@ -11,7 +11,7 @@ import {
   settingsOf,
   type TopicSettings,
 } from '../../../cluster/index.ts';
-import type { ShownSetting } from './api.ts';
+import type { BatchRules, ShownSetting } from './api.ts';
 
 interface TopicSetting {
   readonly kind: ShownSetting['kind'];
@@ -128,17 +128,6 @@ export function validSettings(settings: TopicSettings): TopicSettings {
     return [[name, settingsOf(retentionOf(alone, {}))[name]!] as const];
   });
   return Object.fromEntries(valid);
-}
-
-/** What a topic asks of the batches of Kafka's producers. */
-export interface BatchRules {
-  readonly bytesMax: number;
-  readonly needsKeys: boolean;
-  /** The node's time replaces that of the records. */
-  readonly hasAppendTime: boolean;
-  /** How many milliseconds the time of a record may lie before and after that of the node. */
-  readonly beforeMax: number;
-  readonly afterMax: number;
 }
 
 /** A change of settings makes a new object. */

@@ -23,6 +23,7 @@ import { shownMessage } from '../hidden-headers.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type {
   Appended,
+  BatchRules,
   BrokerTopics,
   NewTopic,
   PartitionState,
@@ -36,7 +37,7 @@ import type {
 } from './api.ts';
 import { Appending } from './appending.ts';
 import { noTopic } from './changes.ts';
-import { retentionOfAll, settingsShown } from './settings.ts';
+import { batchRulesOf, retentionOfAll, settingsShown } from './settings.ts';
 
 /** The operations whose rights each use requires. */
 const operationOf = {
@@ -209,6 +210,10 @@ export class SessionTopics implements BrokerTopics {
 
   wait({ group, uid }: TopicPartition, from: number, readable: () => void): () => void {
     return this.#session.broker.cluster.awaitStream(group, uid, from, readable);
+  }
+
+  batchRules({ settings }: Topic): BatchRules {
+    return batchRulesOf(settings);
   }
 
   settings({ settings, partitions }: Topic): readonly ShownSetting[] {

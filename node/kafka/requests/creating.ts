@@ -1,6 +1,5 @@
 // Makes, enlarges and deletes topics.
 
-import { kafkaDefaults } from '../../../cluster/index.ts';
 import type { NewTopic, TopicChange, TopicChanged, TopicSettings } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
@@ -47,7 +46,8 @@ export function newTopic({ options, topics }: KafkaClient, name: string, partiti
   const defaults = { 'retention.ms': `${options.retentionMilliseconds}` };
   if (topics.hasRecords) return { ...change, defaults };
   // Only a setting outlasts the conversion to records.
-  const isUsual = defaults['retention.ms'] === kafkaDefaults['retention.ms'];
+  const usual = topics.newSettings({ settings: {} }).find((setting) => setting.name === 'retention.ms');
+  const isUsual = defaults['retention.ms'] === usual?.value;
   return isUsual ? change : { ...change, settings: { ...defaults, ...settings } };
 }
 

@@ -16,7 +16,7 @@ export function mapTopics<Asked extends { readonly name: string }, T>(
   return turns.map(entries, (asked) => work(asked, find(asked.name)));
 }
 
-/** The same for entries that name their topics by ids. Null: no topic has the id. */
+/** Works as `mapTopics` for entries that name their topics by ids. Null: no topic has the id. */
 export function mapTopicsById<Asked extends { readonly id?: string | undefined }, T>(
   { topics, turns }: KafkaClient,
   entries: readonly Asked[],

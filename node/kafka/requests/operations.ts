@@ -21,7 +21,7 @@ const operationsOfUses: readonly (readonly [TopicUse, number])[] = [
   ['configure', Operation.create | Operation.delete | Operation.alter | Operation.alterConfigs],
 ];
 
-/** The same for all users: no client of Kafka can change the cluster, and the right to make a topic depends on its name. */
+/** All users have these operations: no client of Kafka can change the cluster, and the right to make a topic depends on its name. */
 export const clusterOperations = Operation.describe | Operation.describeConfigs | Operation.idempotentWrite;
 
 export const topicOperations = (topics: BrokerTopics, topic: Topic): number =>

@@ -1,7 +1,6 @@
 // Stores what producers send: one batch for each partition, confirmed when it is on the disks of a majority.
 
 import type { Appended, Topic, TopicPartition } from '../../broker/topics/api.ts';
-import { batchRulesOf } from '../../broker/topics/settings.ts';
 import { BrokerError } from '../../errors.ts';
 import { type BatchProblem, findBatchFault, recordsIn, writeAppendTime } from '../../records/batch.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
@@ -124,7 +123,7 @@ function store(
   if (partition === undefined)
     return { error: ErrorCode.unknownTopicOrPartition, message: `topic '${topic.name}' has no partition ${number}` };
   if (records === null) return { error: ErrorCode.invalidRecord, message: 'there are no records' };
-  const { bytesMax, needsKeys, hasAppendTime, beforeMax, afterMax } = batchRulesOf(topic.settings);
+  const { bytesMax, needsKeys, hasAppendTime, beforeMax, afterMax } = client.topics.batchRules(topic);
   if (records.length > bytesMax)
     return {
       error: ErrorCode.messageTooLarge,
