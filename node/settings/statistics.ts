@@ -9,6 +9,12 @@ export const statisticsSettings = {
   'statistics.interval.milliseconds': integer(5_000, 100, 60_000, 'time between two samples of all counts'),
   'statistics.snapshot.milliseconds': integer(1_000, 10, 60_000, 'time for which all viewers share one answer'),
   'statistics.histories.max': integer(1_000, 0, 1_000_000, 'queues whose last ten minutes are kept for charts'),
+  'statistics.topic.histories.max': integer(
+    2_000,
+    0,
+    1_000_000,
+    'lines of charts whose last ten minutes are kept: two for each busy topic, and one for the lag of each group in each topic',
+  ),
   'statistics.lags.max': integer(
     1_000,
     0,

@@ -22,6 +22,8 @@ import {
 } from './counts.ts';
 import type { HistoryRow } from './histories.ts';
 import type { NodeStatistics } from './node-statistics.ts';
+import type { Point } from './series.ts';
+import { joinLine, type TopicLine, topicHistoryQuestion } from './topic-histories.ts';
 
 export interface ViewOptions {
   /** How long all viewers share an answer. */
@@ -128,6 +130,13 @@ export class ClusterStatistics {
   async histories(queues: readonly number[]): Promise<(readonly HistoryRow[])[][]> {
     const { answers } = await this.#cluster.ask(historyQuestion, { queues }, this.#asking());
     return queues.map((_, at) => answers.map(({ value }) => (value as HistoryRow[][])[at] ?? []));
+  }
+
+  /** The samples of each line, oldest first. Older nodes have none, so rates lack their clients. */
+  async topicHistories(lines: readonly TopicLine[]): Promise<Point[][]> {
+    const { answers } = await this.#cluster.ask(topicHistoryQuestion, lines, this.#asking());
+    const ofNodes = (at: number) => answers.map(({ value }) => (value as Point[][])[at] ?? []);
+    return lines.map((line, at) => joinLine(line, ofNodes(at)));
   }
 
   #asking() {

@@ -92,14 +92,16 @@ const consumersNeeded = (published: number, taken: number, consumers: number): n
 
 const severities: readonly Severity[] = ['critical', 'warning'];
 
-/** Merges the findings of several nodes. Of equal findings the earliest stays. The most severe come first, and among them the oldest. */
+/** A dead node often causes the other findings of its severity. */
+const rankOf = ({ severity, kind }: Finding): number =>
+  2 * severities.indexOf(severity) + (kind === 'node-down' ? 0 : 1);
+
+/** Merges the findings of several nodes. Of equal findings the earliest stays. The most severe come first, and among them dead nodes, then the oldest. */
 export function mergeFindings(findings: readonly Finding[]): Finding[] {
   const merged = new Map<string, Finding>();
   for (const finding of findings) {
     const known = merged.get(keyOf(finding));
     if (known === undefined || finding.since < known.since) merged.set(keyOf(finding), finding);
   }
-  return [...merged.values()].sort(
-    (a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity) || a.since - b.since,
-  );
+  return [...merged.values()].sort((a, b) => rankOf(a) - rankOf(b) || a.since - b.since);
 }

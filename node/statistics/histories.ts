@@ -5,7 +5,7 @@
 import { queueCounts, type Sums } from '../broker/tallies.ts';
 import type { Depth } from './counts.ts';
 
-const historySamples = 120;
+export const historySamples = 120;
 
 /**
  * Time, then the counts in the order of `queueCounts`, then ready, unacknowledged and delayed messages. Ready and unacknowledged are -1 if another node

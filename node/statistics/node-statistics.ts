@@ -48,6 +48,7 @@ import { ResourceWatch } from './resources.ts';
 import { Returning } from './returning.ts';
 import { findingOfFullStreams, findingOfProducers, findingsOfGaps } from './stream-findings.ts';
 import { findingsOfTopics } from './topic-findings.ts';
+import { TopicHistories, type TopicLine, topicHistoryQuestion } from './topic-histories.ts';
 import { upgradeConditions } from './upgrade.ts';
 
 export interface StatisticsOptions {
@@ -62,6 +63,8 @@ export interface StatisticsOptions {
   readonly seriesMax: number;
   /** Queues whose samples are kept for charts. */
   readonly historiesMax: number;
+  /** Rates of topics and lags of groups whose samples are kept for charts. */
+  readonly topicHistoriesMax: number;
   readonly turnMilliseconds: number;
   readonly connectionsMax: number;
   /** The release of Warren that this node runs. */
@@ -108,6 +111,7 @@ export class NodeStatistics {
   readonly #options: StatisticsOptions;
   readonly #resources = new ResourceWatch();
   readonly #histories: Histories;
+  readonly #topicHistories: TopicHistories;
   readonly #samples: Sample[] = [];
   /** The changes in each of the last samples, oldest first. */
   readonly #changes: { readonly sample: number; readonly sums: readonly Sums[] }[] = [];
@@ -125,11 +129,13 @@ export class NodeStatistics {
     this.#returning = new Returning(options.queueMilliseconds);
     this.groups = new GroupWatch(options);
     this.#histories = new Histories(options.historiesMax);
+    this.#topicHistories = new TopicHistories(options.topicHistoriesMax);
     this.#turns = new Turns(options.turnMilliseconds);
     this.depths = new Depths(cluster, this.#turns);
     cluster.answer(nodeQuestion, (body) => this.figures((body as NodeQuestion).after));
     cluster.answer(objectsQuestion, (body) => this.#objects(body as ObjectsQuestion));
     cluster.answer(historyQuestion, (body) => this.#historiesOf(body as HistoryQuestion));
+    cluster.answer(topicHistoryQuestion, (body) => (body as TopicLine[]).map((line) => this.#topicHistories.get(line)));
   }
 
   start(): void {
@@ -262,7 +268,10 @@ export class NodeStatistics {
     this.#changes.push({ sample: tallies.samples, sums: changed });
     if (this.#changes.length > samplesKept) this.#changes.shift();
     this.#resources.refresh().catch(this.#failed);
-    this.groups.sample(this.#sources.groupLags(), clock.wall()).catch(this.#failed);
+    this.#topicHistories.sampleRates(time, changed, cluster.metadata);
+    this.groups
+      .sample(this.#topicHistories.sampleLags(time, this.#sources.groupLags()), clock.wall())
+      .catch(this.#failed);
     this.findings();
     await this.depths.walk(tallies.samples, seconds);
     if (this.#samples.at(-1)?.time !== time) this.#samples.push(this.#sampleAt(time));

@@ -49,6 +49,7 @@ export function createStatistics(
       errorMilliseconds: settings['findings.error.milliseconds'],
       seriesMax: settings['statistics.lags.max'],
       historiesMax: settings['statistics.histories.max'],
+      topicHistoriesMax: settings['statistics.topic.histories.max'],
       turnMilliseconds: settings['http.turn.milliseconds'],
       connectionsMax: doors.connectionsMax,
       release: readVersion(),

@@ -1,7 +1,7 @@
 // How far the readers of streams are behind, as their own node knows it: consumer groups of Kafka's clients that this node coordinates, and named readers of
 // AMQP in the streams that it leads. Stateless.
 
-import type { Cluster, QueueRecord, StreamStatus } from '../../../cluster/index.ts';
+import type { Cluster, StreamStatus } from '../../../cluster/index.ts';
 import { recordsFrom } from '../streams/reader-sums.ts';
 import type { Topic } from './api.ts';
 import type { ClusterGroupStore } from './group-store.ts';
@@ -41,21 +41,51 @@ export interface LagSources {
 export const behind = ({ offset, first = 0, end }: PartitionLag): number | null =>
   offset === null || end === null ? null : recordsFrom(offset, { first, next: end });
 
+/** As `behind`, if the group begins at the first record where it has no offset. Only its members know whether it does. */
+export const behindAtMost = (place: PartitionLag): number | null => behind({ ...place, offset: place.offset ?? 0 });
+
 /** Records that a group has not read, of the partitions for which that is known. */
 export const lagOf = ({ partitions }: Pick<GroupLag, 'partitions'>): number =>
   partitions.reduce((sum, partition) => sum + (behind(partition) ?? 0), 0);
 
-/** The lag if the group begins at the first record where it has no offset. Only its members know whether it does. */
+/** The sum of `behindAtMost`. */
 export const lagMaxOf = ({ partitions }: Pick<GroupLag, 'partitions'>): number =>
-  lagOf({ partitions: partitions.map((partition) => ({ ...partition, offset: partition.offset ?? 0 })) });
+  partitions.reduce((sum, partition) => sum + (behindAtMost(partition) ?? 0), 0);
+
+/** How far one reader is behind in one topic. */
+export interface TopicLag {
+  readonly partitions: number;
+  /** See `lagOf` and `lagMaxOf`. Null: a partition does not answer. */
+  readonly lag: number | null;
+  readonly lagMax: number | null;
+  /** The next record to read in the partition with the greatest lag; null: the reader is not behind. */
+  readonly furthest: { readonly partition: number; readonly offset: number } | null;
+}
+
+export function topicLagOf(partitions: readonly PartitionLag[]): TopicLag {
+  let [furthest, most]: [TopicLag['furthest'], number] = [null, 0];
+  for (const place of partitions) {
+    const lag = behindAtMost(place) ?? 0;
+    if (lag > most) [furthest, most] = [{ partition: place.partition, offset: place.end! - lag }, lag];
+  }
+  const isKnown = partitions.every(({ end }) => end !== null);
+  const [lag, lagMax] = isKnown ? [lagOf({ partitions }), lagMaxOf({ partitions })] : [null, null];
+  return { partitions: new Set(partitions.map(({ partition }) => partition)).size, lag, lagMax, furthest };
+}
 
 const steps = 64;
+const partitionsPerStep = 16;
 const nobody: LiveGroup = { state: 'Empty', members: [] };
 
-/** Returns a function to await in each round of a loop. It leaves other work a turn now and then. */
-function createPause(): () => Promise<void> | undefined {
+/** Returns a function to await in each round of a loop. It leaves other work a turn now and then, and sooner after a round with many partitions. */
+function createPause(): (partitions?: number) => Promise<void> | undefined {
   let count = 0;
-  return () => (++count % steps === 0 ? new Promise<void>((resolve) => setImmediate(resolve)) : undefined);
+  return (partitions = 0) => {
+    count += 1 + partitions / partitionsPerStep;
+    if (count < steps) return undefined;
+    count = 0;
+    return new Promise<void>((resolve) => setImmediate(resolve));
+  };
 }
 
 /** Yields in steps, and leaves other work a turn between them. */
@@ -65,8 +95,8 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
   const pause = createPause();
   for (const vhost of [...cluster.metadata.vhosts()]) {
     for (const name of store.live?.names(vhost) ?? []) {
-      await pause();
       const group = await ownGroup(sources, vhost, name, statuses);
+      await pause(group?.partitions.length);
       if (group !== null) yield group;
     }
   }
@@ -91,27 +121,28 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
   yield* readers.values();
 }
 
-/** Yields the consumer groups of this node that read a stream, each with that partition only. */
+/** Yields the consumer groups of this node that read some of these streams, each with those partitions only. */
 export async function* ownGroupsOf(
   sources: LagSources,
-  { vhost, uid }: Pick<QueueRecord, 'vhost' | 'uid'>,
+  vhost: string,
+  uids: ReadonlySet<number>,
 ): AsyncGenerator<GroupLag> {
   const statuses = new Statuses(sources.cluster);
   const pause = createPause();
   for (const name of sources.consumerGroups.live?.names(vhost) ?? []) {
-    await pause();
-    const group = await ownGroup(sources, vhost, name, statuses, uid);
+    const group = await ownGroup(sources, vhost, name, statuses, uids);
+    await pause(group?.partitions.length);
     if (group !== null && group.partitions.length > 0) yield group;
   }
 }
 
-/** Null: this node does not coordinate the group, or there is none. `only`: the uid of the one stream that is wanted. */
+/** Null: this node does not coordinate the group, or there is none. `only`: the uids of the streams that are wanted. */
 export async function ownGroup(
   { consumerGroups: store, topics, cluster }: LagSources,
   vhost: string,
   name: string,
   statuses = new Statuses(cluster),
-  only?: number,
+  only?: ReadonlySet<number>,
 ): Promise<GroupLag | null> {
   const stored = findStored(store, vhost, name);
   // A group in memory may have members that are not stored yet.
@@ -122,7 +153,7 @@ export async function ownGroup(
   );
   // Kafka's clients commit an offset below 0 to say that they have none.
   for (const [uid, { offset }] of stored?.offsets ?? []) offsets.set(uid, offset < 0 ? null : offset);
-  const wanted = [...offsets].filter(([uid]) => only === undefined || uid === only);
+  const wanted = [...offsets].filter(([uid]) => only === undefined || only.has(uid));
   const partitions = await Promise.all(
     wanted.map(async ([uid, offset]) => {
       const place = topics.placeOf(vhost, uid);

@@ -1,6 +1,6 @@
 // Consumer groups of the whole cluster, on any node: asks the nodes that coordinate them, and lets these change them.
 //
-//   list, find, ofStream   every node answers with its own groups          setOffsets, remove      every node is asked, and the coordinator acts
+//   list, find, ofStream, ofTopic   every node answers with its own groups     setOffsets, remove      every node is asked, and the coordinator acts
 //
 // State owned: the last list, which viewers share for a while.
 
@@ -14,12 +14,15 @@ import {
   ownGroups,
   ownGroupsOf,
   type PartitionLag,
+  type TopicLag,
+  topicLagOf,
 } from './group-lags.ts';
 import type { CommittedOffsets, GroupOutcome } from './groups-api.ts';
 
 const listQuestion = 'consumer groups';
 const findQuestion = 'consumer group';
 const streamQuestion = 'consumer groups of a stream';
+const topicQuestion = 'consumer groups of a topic';
 const changeQuestion = 'change of a consumer group';
 
 /** The most groups that one node lists. Those that are furthest behind stay. */
@@ -45,6 +48,12 @@ export interface StreamGroup extends Pick<ListedGroup, 'name' | 'changedAt' | 's
   readonly place: PartitionLag;
 }
 
+/** A consumer group in one topic. */
+export interface TopicGroup extends Pick<ListedGroup, 'name' | 'changedAt' | 'state' | 'members'> {
+  /** Null: the group's node runs release 0.2, which only has the sum over all the group's topics. */
+  readonly lag: TopicLag | null;
+}
+
 interface Change {
   readonly vhost: string;
   readonly name: string;
@@ -67,9 +76,20 @@ export function answerGroups(sources: LagSources): void {
   });
   cluster.answer(streamQuestion, async (body) => {
     const rows: StreamGroup[] = [];
-    for await (const group of ownGroupsOf(sources, body as Pick<QueueRecord, 'vhost' | 'uid'>)) {
+    const { vhost, uid } = body as Pick<QueueRecord, 'vhost' | 'uid'>;
+    for await (const group of ownGroupsOf(sources, vhost, new Set([uid]))) {
       const { name, changedAt, state, members } = listed(group);
       if (rows.push({ name, changedAt, state, members, place: group.partitions[0]! }) === listedMax) break;
+    }
+    return rows;
+  });
+  cluster.answer(topicQuestion, async (body) => {
+    const { vhost, name: topic } = body as Pick<Change, 'vhost' | 'name'>;
+    const uids = new Set(cluster.metadata.topics.find(vhost, topic)?.partitions.map(({ stream }) => stream.uid));
+    const rows: TopicGroup[] = [];
+    for await (const group of ownGroupsOf(sources, vhost, uids)) {
+      const { name, changedAt, state, members } = listed(group);
+      if (rows.push({ name, changedAt, state, members, lag: topicLagOf(group.partitions) }) === listedMax) break;
     }
     return rows;
   });
@@ -140,10 +160,24 @@ export class GroupQuestions {
   /** The consumer groups of Kafka's clients that read a stream, as far as nodes answer. */
   async ofStream({ vhost, uid }: QueueRecord): Promise<readonly StreamGroup[]> {
     const { answers } = await this.#ask(streamQuestion, { vhost, uid });
-    const found = answers
-      .flatMap(({ value }) => value as readonly StreamGroup[])
-      .sort((a, b) => a.changedAt - b.changedAt);
-    return [...new Map(found.map((group) => [group.name, group])).values()];
+    return latestOf(answers.flatMap(({ value }) => value as readonly StreamGroup[]));
+  }
+
+  /** The consumer groups of Kafka's clients that read a topic. Older nodes do not know this question, so their groups come from `list`. */
+  async ofTopic(
+    { vhost, name }: Pick<Change, 'vhost' | 'name'>,
+    sharedMilliseconds: number,
+  ): Promise<{ readonly groups: readonly TopicGroup[]; readonly isComplete: boolean }> {
+    const { answers, missing } = await this.#ask(topicQuestion, { vhost, name });
+    const groups = latestOf(answers.flatMap(({ value }) => value as readonly TopicGroup[]));
+    if (missing.length === 0) return { groups, isComplete: true };
+    const { groups: all, isComplete } = await this.list(sharedMilliseconds);
+    const known = new Set(groups.map((group) => group.name));
+    const others = all.filter(
+      (group) =>
+        group.protocol === 'kafka' && group.vhost === vhost && group.topics.includes(name) && !known.has(group.name),
+    );
+    return { groups: [...groups, ...others.map((group) => ({ ...group, lag: null }))], isComplete };
   }
 
   /** A long list is stored in parts: if one of them fails, the earlier ones stay. */
@@ -169,6 +203,11 @@ export class GroupQuestions {
     return this.#cluster.ask(question, body, { milliseconds: this.#milliseconds });
   }
 }
+
+/** Keeps the latest row of each group. */
+const latestOf = <Row extends Pick<ListedGroup, 'name' | 'changedAt'>>(rows: Row[]): Row[] => [
+  ...new Map(rows.sort((a, b) => a.changedAt - b.changedAt).map((row) => [row.name, row])).values(),
+];
 
 /** After a change of leaders two nodes may list a group: the later one knows more. */
 function joined(first: ListedGroup, second: ListedGroup): ListedGroup {

@@ -33,6 +33,8 @@ export interface PageRequest extends Selection {
   readonly list: ClientList;
   /** The list has only the consumers of this queue. */
   readonly queue?: string;
+  /** The list has only the consumers of this topic in `vhost`. */
+  readonly topic?: string;
   /** The wanted fields; omitted: all. */
   readonly fields?: readonly string[];
   readonly after?: Place;
@@ -65,7 +67,7 @@ export function answerForClients(
     const actives = new ActiveConsumers(cluster);
     const context = { node, hasAlarm: cluster.alarm !== null, isActive: actives.has };
     const look = (facts: ClientFacts) => (request.list === 'consumers' ? actives.look(facts) : undefined);
-    return pageOf(listeners, request, context, rates, turns, look);
+    return pageOf(listeners, request, queuesOf(cluster, request), context, rates, turns, look);
   });
   cluster.answer(closeQuestion, (body) => {
     const { reason, ...selection } = Object(body) as { readonly reason?: unknown } & Selection;
@@ -87,6 +89,12 @@ function readRequest(body: unknown): PageRequest {
   if (!isObject(body) || !clientLists.includes(body.list as ClientList))
     throw new Error(`no such list of clients: ${JSON.stringify(body)}`);
   return body as unknown as PageRequest;
+}
+
+/** The names of the queues whose consumers a request wants; null: all. */
+function queuesOf({ metadata }: Cluster, { vhost = '', queue, topic }: PageRequest): ReadonlySet<unknown> | null {
+  if (topic === undefined) return queue === undefined ? null : new Set([queue]);
+  return new Set(metadata.topics.find(vhost, topic)?.partitions.map(({ stream }) => stream.name));
 }
 
 /** Which consumers get the messages of queues with a single active consumer: the shards of the queues know. */
@@ -126,12 +134,13 @@ class ActiveConsumers {
 async function pageOf(
   listeners: readonly WithClients[],
   request: PageRequest,
+  queues: ReadonlySet<unknown> | null,
   context: RowContext,
   rates: ByteRates,
   turns: Turns,
   look: (facts: ClientFacts) => Promise<unknown> | undefined,
 ): Promise<Page> {
-  const { list, fields, queue, after: [firstListener, firstClient, rowsTold] = [0, 0, 0] } = request;
+  const { list, fields, after: [firstListener, firstClient, rowsTold] = [0, 0, 0] } = request;
   const rows: Description[] = [];
   let length = 0;
   for (let listener = firstListener; listener < listeners.length; listener++)
@@ -148,7 +157,7 @@ async function pageOf(
       for (const row of rowsOf(list, facts, context)) {
         if (turns.isOver) await turns.next();
         if (++told <= rowsTold && isBegun) continue;
-        if (queue !== undefined && (row.queue as Description).name !== queue) continue;
+        if (queues !== null && !queues.has((row.queue as Description).name)) continue;
         const whole = { ...row, ...extra };
         const shown = fields === undefined ? whole : chosen(whole, fields);
         rows.push(shown);

@@ -119,6 +119,13 @@ async function listAll(context: Context, { query }: ApiRequest, wanted: PageRequ
 export const consumersOf = async (context: Context, vhost: string, queue: string): Promise<readonly Description[]> =>
   (await find(context, { list: 'consumers', vhost, queue })).rows;
 
+/** An older node answers with all its consumers in the virtual host. */
+export const consumersOfTopic = async (
+  context: Context,
+  vhost: string,
+  topic: string,
+): Promise<readonly Description[]> => (await find(context, { list: 'consumers', vhost, topic })).rows;
+
 /** Returns the rows of all nodes, by node and then in the order in which clients connected. */
 async function find({ cluster, options, turns }: Context, wanted: PageRequest): Promise<Found> {
   const { askMilliseconds: milliseconds } = options;

@@ -5,6 +5,7 @@ import {
   type CommandReply,
   type ExchangeRecord,
   isInForce,
+  isStream,
   notYetInForce,
   type QueueRecord,
   ResultCode,
@@ -61,6 +62,13 @@ const defaultExchange = 'amq.default';
 /** The user who asks for a change, and the address. */
 export type Requester = Pick<ApiRequest, 'principal' | 'remoteAddress'>;
 
+interface ObjectCounts {
+  /** With the streams. */
+  readonly queues: number;
+  readonly streams: number;
+  readonly exchanges: number;
+}
+
 export class Context {
   readonly cluster: Cluster;
   readonly broker: BrokerApi;
@@ -70,7 +78,7 @@ export class Context {
   readonly changes: Changes;
   readonly statistics: ClusterStatistics;
   readonly queuePages: Shelf;
-  #counts: { readonly version: number; readonly queues: number; readonly exchanges: number } | null = null;
+  #counts: (ObjectCounts & { readonly version: number }) | null = null;
 
   constructor(
     cluster: Cluster,
@@ -89,15 +97,17 @@ export class Context {
   }
 
   /** Includes the default exchange of each virtual host. */
-  async objectCounts(): Promise<{ readonly queues: number; readonly exchanges: number }> {
+  async objectCounts(): Promise<ObjectCounts> {
     const { metadata } = this.cluster;
     const version = metadata.topologyVersion;
     if (this.#counts?.version !== version) {
       const queues = await collect(metadata.queues(), (queue) => !keepsGroups(queue), this.turns);
       const named = await collect(metadata.exchanges(), ({ name }) => name !== '', this.turns);
-      this.#counts = { version, queues: queues.length, exchanges: named.length + [...metadata.vhosts()].length };
+      const streams = await collect(queues, ({ shard }) => isStream(metadata, shard), this.turns);
+      const exchanges = named.length + [...metadata.vhosts()].length;
+      this.#counts = { version, queues: queues.length, streams: streams.length, exchanges };
     }
-    return { queues: this.#counts.queues, exchanges: this.#counts.exchanges };
+    return this.#counts;
   }
 
   /** Throws if there is no such vhost. */

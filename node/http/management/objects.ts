@@ -268,11 +268,12 @@ export function exchangeKind({ metadata }: Cluster, statistics: ClusterStatistic
     nameOf: ({ name }) => name,
     describe,
     more: {
-      fields: new Set(['message_stats']),
+      fields: new Set(['message_stats', 'topic']),
       describe: async (exchanges) => {
         const { missing } = await statistics.objects();
         return exchanges.map((exchange) => ({
           ...describe(exchange),
+          ...(metadata.topics.find(exchange.vhost, exchange.name)?.isPartitioned ? { topic: exchange.name } : {}),
           message_stats: exchangeStats(statistics.exchange(exchange.vhost, exchange.name), missing.length === 0),
         }));
       },

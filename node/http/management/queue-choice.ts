@@ -14,12 +14,16 @@ const choices: Readonly<Record<string, (depth: Depth | undefined) => boolean>> =
   unavailable: (depth) => depth === undefined,
 };
 
-/** `only` null: all queues, without those that keep consumer groups. */
+/** `only`: one choice, or `queue,` and a choice. Null: all queues, without those that keep consumer groups. */
 export async function choose(
-  { cluster: { metadata }, statistics }: Context,
+  context: Context,
   all: Iterable<QueueRecord>,
   only: string | null,
 ): Promise<Iterable<QueueRecord>> {
+  const { cluster, statistics } = context;
+  const { metadata } = cluster;
+  const [, choice] = /^queue,([a-z-]+)$/.exec(only ?? '') ?? [];
+  if (choice !== undefined) return choose(context, await choose(context, all, 'queue'), choice);
   const queues = pick(all, (queue) => !keepsGroups(queue));
   if (only === null) return queues;
   if (only === 'stream' || only === 'queue')

@@ -27,7 +27,7 @@ const settlements: ReadonlyMap<unknown, Settlement> = new Map<unknown, Settlemen
 ]);
 
 const onlyHelp =
-  '`only` takes those that are `growing`, `no-consumer`, `not-empty`, `unavailable`, a `stream`, or a `queue` and no stream';
+  '`only` takes those that are `growing`, `no-consumer`, `not-empty`, `unavailable`, a `stream`, or a `queue` and no stream; `queue,unavailable` takes those that are both';
 
 function* inVhost(queues: Iterable<QueueRecord>, vhost: string): Generator<QueueRecord> {
   for (const queue of queues) if (queue.vhost === vhost) yield queue;

@@ -48,6 +48,7 @@ async function overview(context: Context, query: URLSearchParams): Promise<Descr
     const sum = [...figures.nodes.values()].reduce((all, one) => all + one[count], 0);
     return sum > 0 || isComplete ? { [count]: sum } : {};
   };
+  const { queues, streams, exchanges } = await context.objectCounts();
   return {
     management_version: version,
     rabbitmq_version: version,
@@ -63,8 +64,10 @@ async function overview(context: Context, query: URLSearchParams): Promise<Descr
       ...total('channels'),
       ...total('connections'),
       ...total('consumers'),
-      ...(await context.objectCounts()),
+      queues,
+      exchanges,
     },
+    stream_count: streams,
     listeners: nodes.flatMap((node) => listenersOf(node, byNode.get(node.node))),
     missing_nodes: figures.missing,
   };

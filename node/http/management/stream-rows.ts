@@ -2,7 +2,7 @@
 
 import type { StreamStatus } from '../../../cluster/index.ts';
 import { behindOf, type ReaderSum, recordsFrom } from '../../broker/streams/reader-sums.ts';
-import { behind } from '../../broker/topics/group-lags.ts';
+import { behind, behindAtMost } from '../../broker/topics/group-lags.ts';
 import type { StreamGroup } from '../../broker/topics/group-questions.ts';
 import type { Description } from './values.ts';
 
@@ -65,6 +65,7 @@ export const describeGroups = (groups: readonly StreamGroup[]): readonly Descrip
       members,
       next_offset: place.offset,
       behind: behind(place),
+      behind_max: behindAtMost(place),
     }))
     .sort(slowestFirst);
 

@@ -3,19 +3,20 @@
 import { type MetadataView, type ParameterRecord, settingsComponent, type TopicState } from '../../../cluster/index.ts';
 import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
 import { noTopic } from '../../broker/topics/changes.ts';
-import { retentionOfAll, settingsShown } from '../../broker/topics/settings.ts';
+import { GroupQuestions } from '../../broker/topics/group-questions.ts';
 import type { Context, Requester } from './context.ts';
-import { type Kind, list } from './lists.ts';
-import { describeRetention, queueKind } from './objects.ts';
+import { list } from './lists.ts';
 import type { ApiRequest } from './requests.ts';
 import { visibleVhosts } from './roles.ts';
 import { type Answer, done, ok, type Route, route } from './routes.ts';
 import { readChanges, readPartitions, readSettings, topicsIn } from './topic-definitions.ts';
-import { badRequest, type Description, shortText } from './values.ts';
+import { showTopic, topicKind } from './topic-rows.ts';
+import { badRequest, shortText } from './values.ts';
 
 export function topicRoutes(context: Context): Route[] {
   const { cluster, options, turns } = context;
   const { metadata } = cluster;
+  const groups = new GroupQuestions(cluster, options.askMilliseconds);
   const listed = async ({ query }: ApiRequest, vhosts: readonly string[]) =>
     ok(await list(topicsIn(metadata, vhosts), topicKind(context), query, options, turns));
   return [
@@ -28,8 +29,9 @@ export function topicRoutes(context: Context): Route[] {
     route(
       'GET',
       'topics/:vhost/:topic',
-      'one topic, with its streams and all settings that apply',
-      (_, { vhost, topic }) => showTopic(context, topicNamed(context, vhost, topic)),
+      'one topic, with its streams and all settings that apply. `streams_from` (a partition) and `streams_count` choose streams; `readers=true` adds its readers by any protocol, with their lag; `history=true` adds recent rates, and the lag of `reader` (`kafka:NAME` or `amqp:NAME`) or of the slowest one',
+      async ({ query }, { vhost, topic }) =>
+        ok(await showTopic(context, groups, topicNamed(context, vhost, topic), query)),
     ),
     route(
       'PUT',
@@ -113,61 +115,4 @@ async function putTopic(context: Context, request: ApiRequest, vhost: string, na
   }
   if (!changed.isNew) await change({ ...configure, isTrial: Object.keys(changes).length === 0 });
   return declared(changed);
-}
-
-function topicKind({ cluster, statistics }: Context): Kind<TopicState> {
-  const describe = (topic: TopicState): Description => ({
-    name: topic.name,
-    vhost: topic.vhost,
-    partitions: topic.partitions.length,
-    plain: !topic.isPartitioned,
-    settings: topic.settings,
-    retention: describeRetention(retentionOfAll(cluster.metadata, topic.partitions)),
-  });
-  const { describe: describeStreams } = queueKind(cluster, statistics).more!;
-  return {
-    nameOf: ({ name }) => name,
-    describe,
-    more: {
-      fields: new Set(['records', 'bytes', 'publish_rate']),
-      async describe(topics) {
-        const streams = await describeStreams(
-          topics.flatMap(({ partitions }) => partitions.map(({ stream }) => stream)),
-        );
-        let at = 0;
-        return topics.map((topic) => ({
-          ...describe(topic),
-          ...sumsOf(streams.slice(at, (at += topic.partitions.length))),
-        }));
-      },
-    },
-  };
-}
-
-/** Null: the state of a stream is unknown at the moment. */
-function sumsOf(streams: readonly Description[]): Description {
-  const sum = (measure: (stream: Description) => unknown) =>
-    streams.reduce((total, stream) => total + Number(measure(stream) ?? 0), 0);
-  const areKnown = streams.every(({ state }) => state === 'running');
-  type Stats = { readonly publish_details?: { readonly rate: number } } | undefined;
-  return {
-    records: areKnown ? sum(({ messages }) => messages) : null,
-    bytes: areKnown ? sum((stream) => stream.message_bytes) : null,
-    publish_rate: sum((stream) => (stream.message_stats as Stats)?.publish_details?.rate),
-  };
-}
-
-async function showTopic(context: Context, topic: TopicState): Promise<Answer> {
-  const { cluster, statistics } = context;
-  const { settings, partitions } = topic;
-  const replicas = cluster.metadata.replicas(partitions[0]!.stream.shard).length;
-  const shown = settingsShown(settings, retentionOfAll(cluster.metadata, partitions), replicas);
-  const head = topicKind(context).describe(topic);
-  const streams = await queueKind(cluster, statistics).more!.describe(partitions.map(({ stream }) => stream));
-  return ok({
-    ...head,
-    ...sumsOf(streams),
-    effective_settings: Object.fromEntries(shown.map(({ name, value }) => [name, value])),
-    streams: streams.map((stream, at) => ({ ...stream, partition: partitions[at]!.number })),
-  });
 }

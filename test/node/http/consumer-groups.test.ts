@@ -184,9 +184,39 @@ describe('a consumer group', () => {
     const { cluster } = world.brokers[2]!;
     const groupsOf = async (stream: string) =>
       describeGroups(await new GroupQuestions(cluster, 5_000).ofStream(cluster.metadata.queue('/', stream)!));
-    const row = { name: 'single', state: 'Empty', members: 0, next_offset: 1, behind: records - 1 };
+    const row = {
+      name: 'single',
+      state: 'Empty',
+      members: 0,
+      next_offset: 1,
+      behind: records - 1,
+      behind_max: records - 1,
+    };
     expect(await groupsOf('orders-0')).toContainEqual(row);
     expect(await groupsOf('orders-1')).not.toContainEqual(expect.objectContaining({ name: 'single' }));
+  });
+
+  test('is shown with its topic, with the record that it reads next', async () => {
+    await places('parts', { to: 1, topic: 'orders', partition: 1 });
+    await places('parts', { to: 4, topic: 'orders', partition: 0 });
+    const { body } = await api('GET', 'topics/%2F/orders?readers=true&streams_from=1&streams_count=1', undefined, 2);
+    expect(body).toMatchObject({ records: 2 * records, streams: [{ partition: 1 }], readers_complete: true });
+    expect(body.readers).toContainEqual({
+      ...{ protocol: 'kafka', name: 'parts', state: 'Empty', members: 0, partitions: 2 },
+      ...{ lag: 7, lag_max: 7, furthest: { partition: 1, offset: 1 } },
+    });
+    expect((await api('GET', 'topics/%2F/orders?streams_count=-1')).status).toBe(400);
+  });
+
+  test('is shown with its topic, without a lag, if its node does not know that question', async () => {
+    await places('early', { to: 1, topic: 'orders' });
+    const { cluster } = world.brokers[0]!;
+    const ask: typeof cluster.ask = (question, body, options) =>
+      cluster.ask(question === 'consumer groups of a topic' ? 'of a later release' : question, body, options);
+    const questions = new GroupQuestions({ ask } as typeof cluster, 5_000);
+    const { groups, isComplete } = await questions.ofTopic({ vhost: '/', name: 'orders' }, 0);
+    expect([groups.find(({ name }) => name === 'early'), isComplete]).toMatchObject([{ lag: null }, true]);
+    expect((await questions.ofTopic({ vhost: '/', name: 'other' }, 0)).groups).toEqual([]);
   });
 
   test('is kept in streams that no list of queues shows', async () => {

@@ -118,6 +118,7 @@ beforeAll(async () => {
       ...{ intervalMilliseconds: 1_000, historiesMax: 1, turnMilliseconds: 2, connectionsMax: 10 },
       queueMessages: 100,
       seriesMax: 100,
+      topicHistoriesMax: 1,
       errorMilliseconds: 60_000,
       queueMilliseconds: 60_000,
       release: '0',

@@ -160,6 +160,14 @@ describe('a node finds', () => {
     expect(untilExpiry(115 * day + Date.now(), '17', 'weeks')).toMatch(/valid until/);
   });
 
+  it('a dead node before older findings of its severity', () => {
+    const conditions = new Conditions();
+    conditions.update(conditionsOf(statusWith({}, [3]), true), 2000);
+    const older = { ...conditions.all[0]!, kind: 'queue-without-consumers', since: 1000 };
+    const merged = mergeFindings([older, ...conditions.all, { ...older, kind: 'disk-full', severity: 'critical' }]);
+    expect(merged.map(({ kind }) => kind)).toEqual(['disk-full', 'node-down', 'queue-without-consumers']);
+  });
+
   it('the same trouble on two nodes twice, and one trouble that two nodes see once, since the first saw it', () => {
     const halted = { groups: [group(1, { halted: 'a bug' })] };
     const [first, second] = [new Conditions(), new Conditions()];
