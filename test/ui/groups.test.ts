@@ -39,7 +39,7 @@ describe.skipIf(hasNoBrowser)('the pages of consumer groups', () => {
     await page.getByLabel('Type billing to confirm').fill('billing');
     await page.getByRole('button', { name: 'Delete group', exact: true }).click();
     await page.getByText('There is no consumer group.').waitFor();
-    await page.getByRole('link', { name: 'Topics and streams' }).click();
-    await page.getByRole('link', { name: 'orders-1' }).waitFor();
+    await page.getByRole('link', { name: 'Topics' }).click();
+    await page.getByRole('link', { name: 'orders', exact: true }).waitFor();
   });
 });

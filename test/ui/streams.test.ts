@@ -66,8 +66,8 @@ describe.skipIf(hasNoBrowser)('the page of a stream', () => {
     await page.getByLabel('Read from').fill('soon');
     await page.getByLabel('Read from').press('Enter');
     await page.getByRole('alert').getByText("offset is 'soon', and not first, last, next").waitFor();
-    await page.getByRole('link', { name: 'Streams' }).click();
-    await page.getByRole('table', { name: 'Queues' }).getByText('Stream', { exact: true }).waitFor();
+    await page.getByRole('main').getByRole('link', { name: 'Topics' }).click();
+    await page.getByRole('table', { name: 'Topics' }).getByText('Stream', { exact: true }).waitFor();
   });
 
   it.skipIf(process.env.WARREN_SCREENSHOTS === undefined)(

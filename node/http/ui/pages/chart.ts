@@ -20,7 +20,7 @@ export interface Line {
 interface Props {
   readonly title: string;
   /** The second line is dashed. */
-  readonly lines: readonly [Line, Line];
+  readonly lines: readonly [Line] | readonly [Line, Line];
   readonly isFilled?: boolean;
   readonly seconds: number;
 }
@@ -31,7 +31,7 @@ export function Chart({ title, lines, isFilled = false, seconds }: Props) {
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const mode = useStore(theme);
-  const data = aligned(lines[0].points, lines[1].points);
+  const data = aligned(lines[0].points, lines[1]?.points ?? []);
 
   useLayoutEffect(() => {
     const element = place.current!;
@@ -52,7 +52,7 @@ export function Chart({ title, lines, isFilled = false, seconds }: Props) {
 
   const summary = `${title}: ${lines.map(({ name, now }) => `${name} ${now}`).join(', ')}`;
   return html`<figure class="panel chart"><figcaption><b>${title}</b>
-      <span class="key">${lines[0].name} ${lines[0].now}</span><span class="key b">${lines[1].name} ${lines[1].now}</span></figcaption>
+      ${lines.map(({ name, now }, at) => html`<span class=${at === 0 ? 'key' : 'key b'}>${name} ${now}</span>`)}</figcaption>
     <div class="plot" ref=${place} role="img" aria-label=${summary}></div></figure>`;
 }
 

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks';
 import { bindingRemoval, bindTo, whyNoList } from './bindings.ts';
 import { ask } from './dialogs.ts';
-import { rateOf } from './figures.ts';
+import { exchangeRate } from './figures.ts';
 import { dash, rate } from './format.ts';
 import { html } from './html.ts';
 import { useLive } from './live.ts';
@@ -48,6 +48,7 @@ export function ExchangePage({ route }: { route: Route }) {
         <button class="btn" onClick=${() => publishTo(vhost, exchange.name, key)}>Publish…</button>
         ${!isDefault && !name.startsWith('amq.') && html`<button class="btn danger" onClick=${() => removeExchange(path, exchange, why === null ? rows.length : null)}>Delete…</button>`}</div></div>
       <p class="muted">${describe(exchange)}</p></div>
+    ${exchange.topic !== undefined && html`<p class="panel pad">This exchange leads to the partitions of <a href=${linkTo('topics', vhost, exchange.topic)}>topic ${shown}</a>, whose page has the rates and readers of all protocols.</p>`}
     ${
       routes &&
       why === null &&
@@ -61,9 +62,10 @@ export function ExchangePage({ route }: { route: Route }) {
         keyOf=${({ binding }: Row) => `${binding.destination_type} ${binding.destination} ${binding.properties_key}`} rowClass=${({ isHit }: Row) => (isHit === false ? 'no' : '')} /></div></section>`;
 }
 
-function describe({ type, vhost, durable, internal, message_stats: stats, arguments: table }: Exchange): string {
+function describe(exchange: Exchange): string {
+  const { type, vhost, durable, internal, arguments: table } = exchange;
   const alternate = table['alternate-exchange'];
-  const [enters, leaves] = [rateOf(stats, 'publish_in'), rateOf(stats, 'publish_out')];
+  const [enters, leaves] = [exchangeRate(exchange, 'publish_in'), exchangeRate(exchange, 'publish_out')];
   const parts = [
     `Type ${type}`,
     `virtual host ${vhost}`,

@@ -1,7 +1,7 @@
 // The page that lists all exchanges.
 
 import { ask, readTable } from './dialogs.ts';
-import { rateOf } from './figures.ts';
+import { exchangeRate } from './figures.ts';
 import { rate } from './format.ts';
 import { html } from './html.ts';
 import { PagedList } from './paged-list.ts';
@@ -20,9 +20,14 @@ const columns = (showsVhost: boolean): readonly Column<Exchange>[] => [
     cell: ({ vhost, name }) =>
       html`<a href=${linkTo('exchanges', vhost, name || 'amq.default')}>${name === '' ? '(default exchange)' : visibleName(name)}</a>${showsVhost && html`<small>${vhost}</small>`}`,
   },
-  { title: 'Type', sort: 'type', cell: ({ type }) => type },
-  { title: 'In /s', kind: 'n', cell: ({ message_stats: stats }) => rate(rateOf(stats, 'publish_in')) },
-  { title: 'Out /s', kind: 'n', cell: ({ message_stats: stats }) => rate(rateOf(stats, 'publish_out')) },
+  {
+    title: 'Type',
+    sort: 'type',
+    cell: ({ type, vhost, topic }) =>
+      topic === undefined ? type : html`${type}, of a <a href=${linkTo('topics', vhost, topic)}>topic</a>`,
+  },
+  { title: 'In /s', kind: 'n', cell: (exchange) => rate(exchangeRate(exchange, 'publish_in')) },
+  { title: 'Out /s', kind: 'n', cell: (exchange) => rate(exchangeRate(exchange, 'publish_out')) },
   {
     title: 'Properties',
     kind: 'w2 muted',

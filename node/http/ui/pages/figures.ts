@@ -4,13 +4,17 @@
 
 import type { Points } from './chart.ts';
 import type { Known } from './format.ts';
-import type { Details, Queue, Stats } from './types.ts';
+import type { Details, Exchange, Queue, Stats } from './types.ts';
 
 const detailsOf = (stats: Stats, name: string): Details | undefined =>
   stats?.[`${name}_details`] as Details | undefined;
 
 /** Returns a rate per second. Undefined: unknown. */
 export const rateOf = (stats: Stats, name: string): number | undefined => detailsOf(stats, name)?.rate ?? undefined;
+
+/** The rate of a topic's exchange is unknown: Kafka's clients write past it. */
+export const exchangeRate = ({ topic, message_stats: stats }: Exchange, name: string): number | undefined =>
+  topic === undefined ? rateOf(stats, name) : undefined;
 
 /** Counts of messages that leave a queue for ever: acknowledged, or delivered without acknowledgement. */
 const leaving = ['ack', 'deliver_no_ack', 'get_no_ack'];

@@ -12,7 +12,7 @@ import { count, timeOfDay } from './format.ts';
 import { GroupPage, GroupsPage } from './groups.ts';
 import { html } from './html.ts';
 import { handleKey } from './keys.ts';
-import { liveState, pause, retryNow, useLive } from './live.ts';
+import { isLoading, liveState, pause, retryNow, useLive } from './live.ts';
 import { NodesPage } from './nodes.ts';
 import { useOtherNodes } from './nodes-known.ts';
 import { OverviewPage, overviewPath } from './overview.ts';
@@ -22,6 +22,8 @@ import { QueuesPage } from './queues.ts';
 import { type Session, signOut } from './requests.ts';
 import { type Route, route } from './router.ts';
 import { useStore } from './store.ts';
+import { TopicPage } from './topic.ts';
+import { TopicsPage } from './topics.ts';
 import type { Overview } from './types.ts';
 
 interface Place {
@@ -36,15 +38,22 @@ interface Place {
 const places: readonly Place[] = [
   { page: '', title: 'Overview' },
   { page: 'queues', title: 'Queues', total: 'queues' },
+  { page: 'topics', title: 'Topics' },
   { page: 'exchanges', title: 'Exchanges', total: 'exchanges', isRest: true },
   { page: 'groups', title: 'Consumer groups', isRest: true },
   { page: 'connections', title: 'Connections', total: 'connections', isRest: true },
-  { page: 'dead-letters', title: 'Dead letters' },
+  { page: 'dead-letters', title: 'Dead letters', isRest: true },
   { page: 'nodes', title: 'Nodes' },
   { page: 'admin', title: 'Admin', isRest: true },
 ];
 
-function pageOf({ page, names }: Route): ComponentType<{ route: Route }> {
+/** `#/queues?only=stream` is the former address of the list of topics. */
+const placeOf = ({ page, names, query }: Route): string =>
+  page === 'queues' && names.length < 2 && query.get('only') === 'stream' ? 'topics' : page;
+
+function pageOf(current: Route): ComponentType<{ route: Route }> {
+  const [page, { names }] = [placeOf(current), current];
+  if (page === 'topics') return names.length > 1 ? TopicPage : TopicsPage;
   if (page === 'queues') return names.length > 1 ? QueuePage : QueuesPage;
   if (page === 'exchanges') return names.length > 1 ? ExchangePage : ExchangesPage;
   if (page === 'groups') return names.length > 1 ? GroupPage : GroupsPage;
@@ -90,8 +99,9 @@ export function Frame({ session }: { session: Session }) {
     <nav aria-label="Pages" class=${isOpen ? 'open' : ''}><ul>
       ${places.map(({ page, title, total, isRest }) => {
         const known = total === undefined ? undefined : overview?.object_totals?.[total];
+        const streams = total === 'queues' ? (overview?.stream_count ?? 0) : 0;
         return html`<li class=${isRest ? 'rest' : ''}><a href=${`#/${page}`} aria-current=${isCurrent(page, current) ? 'page' : undefined}>${title}
-          ${typeof known === 'number' && html`<small>${count(known)}</small>`}</a></li>`;
+          ${typeof known === 'number' && html`<small>${count(known - streams)}</small>`}</a></li>`;
       })}
       <li id="more"><button type="button" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>More</button></li>
     </ul></nav>
@@ -101,12 +111,12 @@ export function Frame({ session }: { session: Session }) {
       <button class="btn small" id="help" aria-label="Keyboard shortcuts" title="Keyboard shortcuts (?)" onClick=${showKeys}>?</button>
     </div></div>
   </header>
-  <main id="main" tabindex="-1"><${Banner} node=${session.node} /><${Page} key=${view} route=${current} /></main>
+  <main id="main" tabindex="-1"><${Banner} node=${session.node} /><${Page} key=${view} route=${current} /><${Loading} /></main>
   ${keysShown > 0 && html`<${Keys} key=${keysShown} close=${() => setKeysShown((shown) => (shown === keysShown ? 0 : shown))} />`}`;
 }
 
 const isCurrent = (page: string, current: Route): boolean =>
-  page === current.page || (page === 'admin' && adminPages.includes(current.page));
+  page === placeOf(current) || (page === 'admin' && adminPages.includes(current.page));
 
 const stateName = (kind: string): string =>
   ({ connecting: 'Connecting', live: 'Live', polling: 'Every 5 s', paused: 'Paused', broken: 'Not live' })[kind] ??
@@ -120,6 +130,13 @@ function skip(event: Event): void {
 
 const Sign = () =>
   html`<svg viewBox="0 0 24 24" fill="none" stroke="currentColor" stroke-width="2.4" stroke-linecap="round" aria-hidden="true"><path d="M3 20v-7a9 9 0 0 1 18 0v7" /><path d="M8.5 20v-6.5a3.5 3.5 0 0 1 7 0V20" /></svg>`;
+
+/** Stands below a page that still lacks figures. */
+function Loading() {
+  const { kind } = useStore(liveState);
+  if (!useStore(isLoading) || kind === 'broken') return null;
+  return html`<p class="loading muted">${kind === 'paused' ? 'Live figures are paused. Resume them to load this page.' : 'Loading…'}</p>`;
+}
 
 /** Says how old the figures are when the node does not answer. */
 function Banner({ node }: { node: string | null }) {
@@ -135,7 +152,7 @@ function Banner({ node }: { node: string | null }) {
   if (!isBroken) return null;
   const wait = Math.max(0, Math.ceil((state.retryAt - now) / 1000));
   return html`<div class="banner" role="status"><b>Not live since ${timeOfDay(state.since)}.</b> ${node} does not answer. The figures shown are from that time.
-    ${wait > 0 ? ` Trying again in ${wait} s` : ' Trying again'}<button class="link" onClick=${retryNow}>now</button>
+    ${wait > 0 ? ` Trying again in ${wait} s` : ' Trying again'}: <button class="link" onClick=${retryNow}>now</button>
     ${others.length > 0 && html`, or open ${others.map(({ name, address }, index) => html`${index > 0 && ' or '}<a href=${`${address}${location.hash}`}>${name}</a>`)}`}.</div>`;
 }
 

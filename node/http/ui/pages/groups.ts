@@ -9,6 +9,7 @@ import { visibleName } from './queue-rows.ts';
 import { apiPath, post, remove } from './requests.ts';
 import { go, linkTo, type Route } from './router.ts';
 import { type Column, Table } from './table.ts';
+import { lagText, linkToRecord } from './topic-readers.ts';
 
 interface ListedGroup {
   readonly vhost: string;
@@ -19,6 +20,8 @@ interface ListedGroup {
   readonly members: number | null;
   readonly topics: readonly string[];
   readonly lag: number;
+  /** The lag if the group begins at the first record where it has no offset. */
+  readonly lag_max: number;
 }
 
 interface Member {
@@ -31,7 +34,8 @@ interface Member {
 interface Place {
   readonly topic: string;
   readonly partition: number;
-  readonly offset: number;
+  /** Null, as `lag`: the group has committed no offset here. */
+  readonly offset: number | null;
   /** Null: the topic does not answer, as `lag`. */
   readonly end: number | null;
   readonly lag: number | null;
@@ -43,9 +47,13 @@ interface Group {
   readonly name: string;
   readonly state: string;
   readonly lag: number;
+  readonly lag_max: number;
   readonly members: readonly Member[];
   readonly partitions: readonly Place[];
 }
+
+const topicLink = (vhost: string, topic: string) =>
+  html`<a href=${linkTo('topics', vhost, topic)}>${visibleName(topic)}</a>`;
 
 const columns = (showsVhost: boolean): readonly Column<ListedGroup>[] => [
   {
@@ -61,21 +69,29 @@ const columns = (showsVhost: boolean): readonly Column<ListedGroup>[] => [
   },
   { title: 'State', kind: 'w2', cell: ({ state }) => state ?? dash },
   { title: 'Members', kind: 'n', sort: 'members', cell: ({ members }) => count(members ?? undefined) },
-  { title: 'Behind', kind: 'n', sort: 'lag', cell: ({ lag }) => count(lag) },
-  { title: 'Topics', kind: 'name w2', cell: ({ topics }) => topics.map(visibleName).join(', ') },
+  { title: 'Behind', kind: 'n', sort: 'lag', cell: ({ lag, lag_max: most }) => lagText(lag, most) },
+  {
+    title: 'Topics',
+    kind: 'name w2',
+    cell: ({ vhost, topics }) => topics.map((topic, at) => [at > 0 && ', ', topicLink(vhost, topic)]),
+  },
 ];
 
 export function GroupsPage({ route }: { route: Route }) {
-  const topics = html`<a class="btn" href="#/queues?only=stream">Topics and streams</a>`;
   return html`<${PagedList} route=${route} list="consumer-groups" title="Consumer groups" filter="Part of a group's name" columns=${columns}
     keyOf=${({ vhost, protocol, name }: ListedGroup) => `${vhost}\n${protocol}\n${name}`}
-    empty="There is no consumer group. The first commit of a Kafka consumer makes one." buttons=${topics} />`;
+    empty="There is no consumer group. The first commit of a Kafka consumer makes one." />`;
 }
 
-const partitionColumns: readonly Column<Place>[] = [
-  { title: 'Topic', kind: 'name', cell: ({ topic }) => visibleName(topic) },
+const partitionColumns = (vhost: string): readonly Column<Place>[] => [
+  { title: 'Topic', kind: 'name', cell: ({ topic }) => topicLink(vhost, topic) },
   { title: 'Partition', kind: 'n', cell: ({ partition }) => `${partition}` },
-  { title: 'Offset', kind: 'n w2', cell: ({ offset }) => count(offset) },
+  {
+    title: 'Offset',
+    kind: 'n',
+    cell: ({ topic, partition, offset }) =>
+      html`<a href=${linkToRecord(vhost, topic, partition, offset)} title="Show the record that the group reads next">${offset === null ? 'none' : count(offset)}</a>`,
+  },
   { title: 'End', kind: 'n w2', cell: ({ end }) => count(end ?? undefined) },
   { title: 'Behind', kind: 'n', cell: ({ lag }) => count(lag ?? undefined) },
   { title: 'Member', kind: 'w3', cell: ({ member }) => member ?? dash },
@@ -97,17 +113,26 @@ export function GroupPage({ route: { names } }: { route: Route }) {
   if (answer.status !== 200)
     return html`<section data-page="group">${back}<h1>${visibleName(name)}</h1>
       <p class="panel pad" role="alert">${(answer.body as unknown as { readonly reason?: string }).reason}</p></section>`;
-  const { state, lag, members, partitions } = answer.body;
+  const { state, members, partitions } = answer.body;
   const isBusy = members.length > 0;
   return html`<section data-page="group">
     <div>${back}<div class="head"><h1>${visibleName(name)}</h1><div class="tools">
       <button class="btn" onClick=${() => moveOffsets(path, answer.body)}>Move offsets…</button></div></div>
-      <p class="muted">${state}, ${isBusy ? counted(members.length, 'member') : 'no members'}, ${lag === 0 ? 'up to date' : `${counted(lag, 'record')} behind`}</p></div>
-    <div class="panel"><h2>Partitions</h2><${Table} label="Partitions" columns=${partitionColumns} rows=${partitions}
+      <p class="muted">${state}, ${isBusy ? counted(members.length, 'member') : 'no members'}, ${progressOf(answer.body)}</p></div>
+    <div class="panel"><h2>Partitions</h2><${Table} label="Partitions" columns=${partitionColumns(vhost)} rows=${partitions}
       keyOf=${({ topic, partition }: Place) => `${topic} ${partition}`} empty="No offsets are stored yet." /></div>
     <div class="panel"><h2>Members</h2><${Table} label="Members" columns=${memberColumns} rows=${members} keyOf=${({ id }: Member) => id}
       empty="No members. The group continues at its offsets when a consumer joins." /></div>
     <div class="panel pad stack"><b>Cannot be undone</b><div class="tools"><button class="btn danger" onClick=${() => deleteGroup(path, name)}>Delete group ${visibleName(name)}…</button></div></div></section>`;
+}
+
+function progressOf({ lag, lag_max: most, partitions }: Group): string {
+  const lacking = partitions.filter(({ offset }) => offset === null).length;
+  if (most > lag)
+    return `up to ${counted(most, 'record')} behind: it has committed no offset in ${counted(lacking, 'partition')}`;
+  if (lag > 0) return `${counted(lag, 'record')} behind`;
+  if (partitions.length === 0) return 'no offsets';
+  return partitions.some(({ end }) => end === null) ? 'lag unknown: a partition does not answer' : 'up to date';
 }
 
 const allTopics = 'all topics';

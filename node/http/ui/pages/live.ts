@@ -4,7 +4,7 @@
 //
 // State owned: the wanted paths, their latest answers, the stream. A hidden tab has no stream: a browser opens only six connections to a host.
 
-import { useLayoutEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { ask, isSignedOut, RequestError, session, signedOut } from './requests.ts';
 import { Store } from './store.ts';
 
@@ -21,6 +21,9 @@ export type LiveState =
   | { readonly kind: 'broken'; readonly since: number; readonly retryAt: number };
 
 export const liveState = new Store<LiveState>({ kind: 'connecting' });
+
+/** True while an element waits for its first answer. */
+export const isLoading = new Store(false);
 
 /** A stream that is silent for this time is broken: the server writes to it every second. */
 const silenceMilliseconds = 12_000;
@@ -55,6 +58,18 @@ export function useLive<T>(path: string | null): Answer<T> | null {
   return path === null ? null : ((answers.get(path) as Answer<T> | undefined) ?? null);
 }
 
+/** Returns the latest value that was not null, so that figures stay visible until the next ones are loaded. */
+export function useLast<T>(value: T | null): T | null {
+  const last = useRef<T | null>(null);
+  if (value !== null) last.current = value;
+  return last.current;
+}
+
+function noteLoading(): void {
+  const lacks = [...wanted.keys()].some((path) => !answers.has(path));
+  if (lacks !== isLoading.value) isLoading.set(lacks);
+}
+
 export function pause(on: boolean): void {
   isPaused = on;
   schedule();
@@ -76,6 +91,7 @@ function schedule(): void {
   isScheduled = true;
   setTimeout(() => {
     isScheduled = false;
+    noteLoading();
     connect();
   });
 }
@@ -149,6 +165,7 @@ function answered(path: string, status: number, body: unknown): void {
   answers.set(path, { status, body, at: Date.now() });
   if (answers.size > answersMax) answers.delete(answers.keys().next().value!);
   for (const changed of [...(wanted.get(path) ?? [])]) changed();
+  noteLoading();
 }
 
 async function poll(path: string): Promise<void> {

@@ -22,7 +22,7 @@ function App() {
     return () => clearInterval(timer);
   }, [current === null]);
   if (current === null)
-    return html`<main id="main">${isLost && html`<p role="status">The node does not answer. Trying again…</p>`}</main>`;
+    return html`<main id="main"><p role="status" class="muted">${isLost ? 'The node does not answer. Trying again…' : 'Loading…'}</p></main>`;
   if (current.user === null) return html`<${Login} session=${current} />`;
   return html`<${Frame} session=${current} /><${Dialogs} />`;
 }

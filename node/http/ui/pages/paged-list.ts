@@ -1,9 +1,10 @@
 // Lists that the API filters, sorts and cuts into pages.
 
+import { useRef, useState } from 'preact/hooks';
 import type { Content } from './html.ts';
 import { html } from './html.ts';
 import { listingOf } from './listing.ts';
-import { useLive } from './live.ts';
+import { useLast, useLive } from './live.ts';
 import { type Route, setQuery } from './router.ts';
 import { type Column, Table } from './table.ts';
 import type { Page } from './types.ts';
@@ -24,20 +25,46 @@ interface Props<Row> {
 
 export function PagedList<Row>({ route: { query }, list, title, filter, columns, keyOf, empty, buttons }: Props<Row>) {
   const { name, vhost, sorting, path } = listingOf(query, list);
-  const answer = useLive<Page<Row>>(path);
+  const live = useLive<Page<Row>>(path);
+  const answer = useLast(live);
+  const steady = useSteadyRows(path, live?.status === 200 ? live.body.items : null, keyOf);
+  // Figures do not change the order of names.
+  const isByName = sorting.by === 'name';
   const vhosts = useVhosts();
   const shown = answer?.status === 200 ? answer.body : null;
   return html`<section data-page=${list}>
     <div class="head"><h1>${title}</h1><div class="tools">${buttons}</div></div>
     <div class="tools"><input type="search" placeholder=${`${filter}  ( / )`} aria-label=${filter} value=${name}
         onInput=${(event: InputEvent) => setQuery({ name: (event.target as HTMLInputElement).value, page: null })} />
-      <${VhostChoice} vhosts=${vhosts} chosen=${vhost} /></div>
+      <${VhostChoice} vhosts=${vhosts} chosen=${vhost} />${!isByName && steady.sortAgain}</div>
     ${answer !== null && shown === null && html`<p class="panel pad" role="alert">${(answer.body as { reason?: string }).reason}</p>`}
     ${
       shown !== null &&
-      html`<div class="panel"><${Table} label=${title} columns=${columns(vhosts.length > 1 && vhost === null)} rows=${shown.items} keyOf=${keyOf} sorting=${sorting} empty=${name === '' ? empty : 'Nothing matches the filter.'} />
+      html`<div class="panel"><${Table} label=${title} columns=${columns(vhosts.length > 1 && vhost === null)} rows=${isByName ? shown.items : steady.rows} keyOf=${keyOf} sorting=${sorting} empty=${name === '' ? empty : 'Nothing matches the filter.'} />
       <${Pager} list=${shown} /></div>`
     }</section>`;
+}
+
+/**
+ * Returns rows that keep their places while their figures change, and a button if their order is out of date. A row that no longer belongs to this page
+ * keeps its last figures until the list is sorted again. A new `path` starts a new list. `latest` null: not loaded yet.
+ */
+export function useSteadyRows<Row>(path: string, latest: readonly Row[] | null, keyOf: (row: Row) => string) {
+  const kept = useRef<{ path: string; rows: readonly Row[] }>({ path: '', rows: [] });
+  const [, draw] = useState(0);
+  if (latest === null) return { rows: kept.current.rows, sortAgain: null };
+  const byKey = new Map(latest.map((row) => [keyOf(row), row]));
+  const before = kept.current;
+  const isNew = before.path !== path || before.rows.length !== latest.length;
+  const rows = isNew ? latest : before.rows.map((row) => byKey.get(keyOf(row)) ?? row);
+  kept.current = { path, rows };
+  const isOutOfOrder = rows.some((row, index) => keyOf(row) !== keyOf(latest[index]!));
+  const order = () => {
+    kept.current = { path: '', rows: [] };
+    draw((times) => times + 1);
+  };
+  const button = html`<button class="btn small" onClick=${order}>Order has changed: sort again</button>`;
+  return { rows, sortAgain: isOutOfOrder ? button : null };
 }
 
 /** Shows which rows of a list are visible, and buttons for other pages. */

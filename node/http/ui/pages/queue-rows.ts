@@ -13,7 +13,6 @@ import type { Queue } from './types.ts';
 export const rowFields = [
   'name',
   'vhost',
-  'type',
   'state',
   'messages',
   'messages_ready',
@@ -52,7 +51,6 @@ export const rowKey = ({ queue }: QueueRow): string => queueKey(queue);
 
 function Flag({ row: { queue, growth } }: { row: QueueRow }) {
   if (isDown(queue)) return html`<span class="tag bad">Unavailable</span>`;
-  if (queue.type === 'stream') return html`<span class="tag">Stream</span>`;
   if (queue.consumers === 0 && (queue.messages_ready ?? 0) > 0) return html`<span class="tag warn">No consumer</span>`;
   if (isGrowing(growth)) return html`<span class="tag warn">Growing</span>`;
   return null;
@@ -80,8 +78,7 @@ export function queueColumns(showsVhost: boolean): readonly Column<QueueRow>[] {
     { title: 'Ready', kind: 'n', sort: 'messages_ready', cell: ({ queue }) => count(queue.messages_ready) },
     {
       title: 'Trend',
-      cell: ({ queue, points, growth }) =>
-        html`<${Spark} points=${points} isGrowing=${queue.type !== 'stream' && isGrowing(growth)} />`,
+      cell: ({ points, growth }) => html`<${Spark} points=${points} isGrowing=${isGrowing(growth)} />`,
     },
     {
       title: 'Unacked',

@@ -1,12 +1,12 @@
-// The page that lists all queues, with filters.
+// The page that lists all queues, with filters. Streams are in the list of topics.
 
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect } from 'preact/hooks';
 import { ask, readTable } from './dialogs.ts';
 import { html } from './html.ts';
 import { listingOf } from './listing.ts';
-import { type Answer, useLive } from './live.ts';
-import { Pager } from './paged-list.ts';
-import { type QueueRow, queueColumns, rowFields, rowKey, toRow } from './queue-rows.ts';
+import { useLast, useLive } from './live.ts';
+import { Pager, useSteadyRows } from './paged-list.ts';
+import { queueColumns, rowFields, rowKey, toRow } from './queue-rows.ts';
 import { apiPath, put } from './requests.ts';
 import { go, linkTo, type Route, setQuery } from './router.ts';
 import { Table } from './table.ts';
@@ -20,17 +20,17 @@ const choices: readonly (readonly [only: string | null, title: string])[] = [
   ['no-consumer', 'No consumer'],
   ['not-empty', 'Not empty'],
   ['unavailable', 'Unavailable'],
-  ['stream', 'Streams'],
 ];
 
 export function QueuesPage({ route: { query } }: { route: Route }) {
   const only = query.get('only');
-  const more = { columns: rowFields, ...(only === null ? {} : { only }) };
+  const more = { columns: rowFields, only: only === null || only === 'queue' ? 'queue' : `queue,${only}` };
   const longestFirst = { by: 'messages_ready', isReversed: true };
   const { name, vhost, page, sorting, path } = listingOf(query, 'queues', longestFirst, more);
   const answer = useLive<Page<Queue>>(path);
   const vhosts = useVhosts();
-  const { rows, isOutOfOrder, order } = useSteadyRows(path, answer);
+  const latest = answer?.status === 200 ? answer.body.items.map((queue) => toRow(queue, answer.at)) : null;
+  const { rows, sortAgain } = useSteadyRows(path, latest, rowKey);
   const shown = useLast(answer?.status === 200 ? answer.body : null);
 
   useEffect(() => {
@@ -51,42 +51,13 @@ export function QueuesPage({ route: { query } }: { route: Route }) {
           html`<button aria-pressed=${choice === only} onClick=${() => setQuery({ only: choice, page: null })}>${title}</button>`,
       )}</div>
       <${VhostChoice} vhosts=${vhosts} chosen=${vhost} />
-      ${isOutOfOrder && html`<button class="btn small" onClick=${order}>Order has changed: sort again</button>`}</div>
+      ${sortAgain}</div>
     ${answer !== null && answer.status !== 200 && html`<p class="error" role="alert">${(answer.body as unknown as { reason?: string }).reason}</p>`}
     ${
       shown !== null &&
       html`<div class="panel"><${Table} label="Queues" columns=${queueColumns(vhosts.length > 1 && vhost === null)} rows=${rows} keyOf=${rowKey} sorting=${sorting} empty=${empty} />
       <${Pager} list=${shown} /></div>`
     }</section>`;
-}
-
-/** Returns the latest value that was not null, so that a list stays visible until the next one is loaded. */
-function useLast<T>(value: T | null): T | null {
-  const last = useRef<T | null>(null);
-  if (value !== null) last.current = value;
-  return last.current;
-}
-
-/**
- * Returns rows that keep their places while their figures change. A row that no longer belongs to this page keeps its last figures until the list is
- * sorted again. A new `path` starts a new list.
- */
-function useSteadyRows(path: string, answer: Answer<Page<Queue>> | null) {
-  const kept = useRef<{ path: string; rows: readonly QueueRow[] }>({ path: '', rows: [] });
-  const [, draw] = useState(0);
-  if (answer?.status !== 200) return { rows: kept.current.rows, isOutOfOrder: false, order: () => {} };
-  const latest = answer.body.items.map((queue) => toRow(queue, answer.at));
-  const byKey = new Map(latest.map((row) => [rowKey(row), row]));
-  const before = kept.current;
-  const isNew = before.path !== path || before.rows.length !== latest.length;
-  const rows = isNew ? latest : before.rows.map((row) => byKey.get(rowKey(row)) ?? row);
-  kept.current = { path, rows };
-  const isOutOfOrder = rows.some((row, index) => rowKey(row) !== rowKey(latest[index]!));
-  const order = () => {
-    kept.current = { path: '', rows: [] };
-    draw((times) => times + 1);
-  };
-  return { rows, isOutOfOrder, order };
 }
 
 function declareQueue(vhost: string, vhosts: readonly string[]): void {

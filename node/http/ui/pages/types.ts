@@ -10,6 +10,8 @@ export interface Details {
 export type Stats = { readonly [name: string]: unknown } | undefined;
 
 export interface Overview {
+  /** Streams among the queues of `object_totals`. */
+  readonly stream_count?: number;
   readonly object_totals?: Readonly<Record<string, Known<number>>>;
   readonly queue_totals?: {
     readonly messages?: Known<number>;
@@ -55,12 +57,10 @@ export interface Queue {
   readonly arguments?: Readonly<Record<string, unknown>>;
   readonly policy?: Known<string>;
   readonly operator_policy?: Known<string>;
-  /** Of a stream: the limits that apply. Null: no limit. */
-  readonly retention?: {
-    readonly milliseconds: number | null;
-    readonly bytes: number | null;
-    readonly compacted: boolean;
-  };
+  /** Of a stream: its topic, its number there, and the limits that apply. */
+  readonly topic?: string;
+  readonly partition?: number;
+  readonly retention?: Retention;
   readonly effective_policy_definition?: Known<Readonly<Record<string, unknown>>>;
   readonly consumer_details?: readonly Consumer[];
   /** Offset of a stream's oldest record. `first_time`: when that was stored, in milliseconds since 1970. `next_offset`: what the next record gets. */
@@ -69,8 +69,71 @@ export interface Queue {
   readonly first_time?: Known<number>;
   /** The readers of a stream, the slowest one first. */
   readonly readers?: readonly Reader[];
+  readonly groups?: readonly StreamGroup[];
   /** The present redrive, or the last one. */
   readonly redrive?: Redrive;
+}
+
+/** Null: no limit. */
+export interface Retention {
+  readonly milliseconds: number | null;
+  readonly bytes: number | null;
+  readonly compacted: boolean;
+}
+
+export interface StreamGroup {
+  readonly name: string;
+  readonly state: string;
+  readonly members: number;
+  /** Null, as `behind`: the group has committed no offset here. */
+  readonly next_offset: number | null;
+  readonly behind: number | null;
+  /** The lag if the group begins at the first record where it has no offset. */
+  readonly behind_max: number | null;
+}
+
+export interface ListedTopic {
+  readonly name: string;
+  readonly vhost: string;
+  readonly partitions: number;
+  readonly plain: boolean;
+  readonly settings: Readonly<Record<string, string>>;
+  readonly retention: Retention;
+  /** Null, as `bytes`: a partition does not answer. */
+  readonly records: number | null;
+  readonly bytes: number | null;
+  readonly publish_rate: number;
+  readonly read_rate: number;
+}
+
+/** Oldest first. */
+export type Samples = readonly (readonly [at: number, value: number])[];
+
+export interface Topic extends ListedTopic {
+  readonly first_time: number | null;
+  readonly streams: readonly Queue[];
+  /** The slowest one first. */
+  readonly readers: readonly TopicReader[];
+  readonly readers_complete: boolean;
+  /** `lag_max` is that of `reader`. */
+  readonly history: Readonly<Record<'publish_rate' | 'read_rate' | 'lag_max', Samples>> & {
+    readonly reader: string | null;
+  };
+}
+
+export interface TopicReader {
+  readonly protocol: 'kafka' | 'amqp';
+  readonly name: string;
+  /** Of a consumer group. */
+  readonly state?: string;
+  readonly members?: number;
+  /** Of a reader by AMQP; null: it is not connected. */
+  readonly connection?: string | null;
+  readonly client?: string | null;
+  readonly lag: number | null;
+  readonly lag_max: number | null;
+  /** The record that it reads next where its lag is greatest. */
+  readonly furthest: { readonly partition: number; readonly offset: number } | null;
 }
 
 export interface Redrive {
@@ -125,6 +188,8 @@ export interface Exchange {
   readonly durable: boolean;
   readonly auto_delete: boolean;
   readonly internal: boolean;
+  /** The topic whose partitions are bound to this exchange. */
+  readonly topic?: string;
   readonly arguments: Readonly<Record<string, unknown>>;
   readonly message_stats?: Stats;
 }

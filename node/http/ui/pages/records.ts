@@ -1,0 +1,84 @@
+// The records of a stream, from any offset or time on.
+
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { html } from './html.ts';
+import { type Message, Messages } from './messages.ts';
+import { apiPath, ask as get } from './requests.ts';
+import { type Route, setQuery } from './router.ts';
+import type { Queue } from './types.ts';
+
+const shownRecords = 10;
+const shownBytes = 65_536;
+
+/** People name times as their browser shows them: `2030-01-31 12:00`, or `12:00` for today. The API gets them with their zone. */
+function placeOf(text: string): string {
+  const match = /^(?:(\d{4}-\d\d-\d\d)(?:[ T]|$))?(\d\d:\d\d(?::\d\d)?)?$/.exec(text);
+  if (match === null || text === '') return text;
+  // Sweden writes dates as ISO 8601 does.
+  const [, day = new Date().toLocaleDateString('sv'), time = '00:00'] = match;
+  const at = new Date(`${day}T${time}`);
+  return Number.isNaN(at.getTime()) ? text : at.toISOString();
+}
+
+/** The key of a record takes the place of its routing key. */
+function withKey(record: Message): Message {
+  const key = (record.properties.headers as Readonly<Record<string, unknown>> | undefined)?.['x-kafka-key'];
+  return key === undefined ? record : { ...record, routing_key: typeof key === 'string' ? key : JSON.stringify(key) };
+}
+
+/** Shows records from the place in the address on; without one the latest. */
+export function Records({ route, stream, title }: { route: Route; stream: Queue; title: string }) {
+  const path = apiPath('queues', stream.vhost, stream.name);
+  const panel = useRef<HTMLDivElement>(null);
+  const [records, setRecords] = useState<readonly Message[] | null>(null);
+  const [problem, setProblem] = useState<string | null>(null);
+  const first = stream.first_offset ?? 0;
+  const next = stream.next_offset ?? 0;
+  const asked = route.query.get('from') ?? '';
+  const [reads, setReads] = useState(0);
+  /** What stands in the field and is not read yet: live figures must not overwrite it. Null: nothing was typed. */
+  const [typed, setTyped] = useState<string | null>(null);
+  useEffect(() => {
+    let isWanted = true;
+    const readFrom = (offset: string): Promise<readonly Message[]> =>
+      get(`${path}/messages?offset=${encodeURIComponent(offset)}&count=${shownRecords}&truncate=${shownBytes}`);
+    const readLatest = async () => {
+      const found = await readFrom(`${Math.max(first, next - shownRecords)}`);
+      // An answer ends early if records are large.
+      return (found.at(-1)?.offset ?? next) < next - 1 ? readFrom('last') : found;
+    };
+    const show = (found: readonly Message[] | null, wrong: string | null) => {
+      if (!isWanted) return;
+      setRecords(found);
+      setProblem(wrong);
+    };
+    (asked === '' ? readLatest() : readFrom(placeOf(asked))).then(
+      (found) => show(found, null),
+      (error: Error) => show(null, error.message),
+    );
+    return () => {
+      isWanted = false;
+    };
+  }, [path, asked, reads]);
+  // A link to a record shows it, once the panel has its height.
+  useEffect(() => {
+    if (asked !== '') panel.current?.scrollIntoView({ block: 'nearest' });
+  }, [records]);
+  const from = records?.[0]?.offset ?? next;
+  const after = (records?.at(-1)?.offset ?? next - 1) + 1;
+  const show = (place: string | null) => {
+    setTyped(null);
+    setQuery({ from: place });
+  };
+  return html`<div class="panel" ref=${panel}><div class="head"><h2>${title}</h2><div class="tools">
+      <input type="search" aria-label="Read from" placeholder="Offset, time, or 1h" value=${typed ?? asked} spellcheck=${false}
+        onInput=${(event: Event) => setTyped((event.target as HTMLInputElement).value)}
+        onChange=${(event: Event) => show((event.target as HTMLInputElement).value.trim() || null)} />
+      <button class="btn small" disabled=${from <= first} onClick=${() => show(`${Math.max(first, from - shownRecords)}`)}>Older</button>
+      <button class="btn small" disabled=${after >= next} onClick=${() => show(`${after}`)}>Newer</button>
+      <button class="btn small" onClick=${() => (asked === '' ? setReads(reads + 1) : show(null))}>Latest</button></div></div>
+    ${problem !== null && html`<p class="pad error" role="alert">${problem}</p>`}
+    ${records === null && problem === null && html`<p class="pad muted">Loading…</p>`}
+    ${records?.length === 0 && html`<p class="pad muted">${asked === '' ? 'No records.' : 'There is no record from there on.'}</p>`}
+    ${records !== null && records.length > 0 && html`<${Messages} messages=${records.map(withKey)} />`}</div>`;
+}

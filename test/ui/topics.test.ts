@@ -1,0 +1,224 @@
+// The pages of topics in a real browser, with clients of Kafka and AMQP: who reads, who is behind and at which record, and changes by their loss.
+//
+//   WARREN_SCREENSHOTS=1      also writes the manual's picture to node/docs/images/, after five minutes of traffic
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { connect } from 'amqplib';
+import { type ConsumerRunConfig, Kafka, logLevel, Partitioners, type Producer } from 'kafkajs';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { useCluster } from '../processes/support.ts';
+import { hasNoBrowser, useBrowser } from './browser.ts';
+
+const trafficMilliseconds = 300_000;
+const kafkaPorts = await freePorts(3);
+
+describe.skipIf(hasNoBrowser)('the pages of topics', () => {
+  const cluster = useCluster({ settingsOf: (node) => ({ 'kafka.port': `${kafkaPorts[node - 1]}` }) });
+  const visitors = useBrowser();
+  const kafka = new Kafka({ brokers: kafkaPorts.map((port) => `127.0.0.1:${port}`), logLevel: logLevel.NOTHING });
+  const ends: (() => Promise<void>)[] = [];
+  let producer: Producer;
+
+  const at = (hash: string) => `${cluster().nodes[0]!.http}/${hash}`;
+  const api = async (method: string, path: string, body?: object) => {
+    const headers = { authorization: `Basic ${Buffer.from('guest:guest').toString('base64')}` };
+    const response = await fetch(at(`api/${path}`), { method, headers, body: JSON.stringify(body) });
+    const text = await response.text();
+    return { status: response.status, body: text === '' ? null : JSON.parse(text) };
+  };
+  const makeTopic = (name: string, partitions: number) =>
+    api('PUT', `topics/%2F/${name}`, { partitions, settings: { 'retention.ms': 604_800_000 } });
+  const order = (number: number) => ({ key: `customer-${number % 97}`, value: `{"order":${number},"state":"paid"}` });
+  const write = (topic: string, partition: number, count: number) =>
+    producer.send({ topic, messages: Array.from({ length: count }, (_, number) => ({ ...order(number), partition })) });
+  const joinGroup = async (groupId: string, topic: string, config: ConsumerRunConfig) => {
+    const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 200, maxBytesPerPartition: 4096 });
+    ends.push(() => consumer.disconnect());
+    await consumer.subscribe({ topic, fromBeginning: true });
+    await consumer.run(config);
+  };
+  const amqpChannel = async (name: string) => {
+    const connection = await connect(cluster().urls[1]!, { clientProperties: { connection_name: name } });
+    ends.push(() => connection.close());
+    const channel = await connection.createChannel();
+    await channel.prefetch(200);
+    return channel;
+  };
+  const row = (page: Page, table: string, name: string) =>
+    page.getByRole('table', { name: table }).getByRole('row', { name });
+  const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
+
+  beforeAll(async () => {
+    expect((await makeTopic('payments', 3)).status).toBe(201);
+    producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
+    ends.push(() => producer.disconnect());
+    await producer.connect();
+    await write('payments', 0, 10);
+    await write('payments', 2, 30);
+    await api('POST', 'consumer-groups/%2F/billing/offsets', { topic: 'payments', to: 8 });
+    await joinGroup('stuck', 'payments', { autoCommit: false, eachMessage: async () => {} });
+    const channel = await amqpChannel('archive');
+    for (const stream of ['payments-0', 'payments-2'])
+      await channel.consume(stream, (record) => channel.ack(record!), { arguments: { 'x-stream-offset': 'first' } });
+    await api('PUT', 'queues/%2F/clicks', { durable: true, arguments: { 'x-queue-type': 'stream' } });
+    await api('PUT', 'queues/%2F/jobs', { durable: true });
+  });
+  afterAll(async () => {
+    await Promise.all(ends.map((end) => end()));
+  });
+
+  it('list a topic once, and keep its partitions out of the queues', async () => {
+    const page = await visitors().enter(at('#/queues'));
+    await row(page, 'Queues', 'jobs').waitFor();
+    expect(await page.getByRole('table', { name: 'Queues' }).getByRole('link').allTextContents()).toEqual(['jobs']);
+    await page.getByRole('link', { name: 'Queues 1', exact: true }).waitFor();
+    for (const hash of ['#/topics', '#/queues?only=stream']) {
+      await page.goto(at(hash));
+      await row(page, 'Topics', 'payments 3 40').getByText('7 days').waitFor();
+      await row(page, 'Topics', 'clicks Stream').getByText('for ever').waitFor();
+    }
+  });
+
+  it('show readers of both protocols, and lead from a lag to its record', async () => {
+    const page = await visitors().enter(at('#/topics/%2F/payments'));
+    await page.getByRole('heading', { name: 'stuck is up to 40 records behind' }).waitFor();
+    await row(page, 'Readers', 'archive AMQP Connected 0').waitFor();
+    await press(page, 'Chart the lag of billing');
+    await page.getByRole('img', { name: 'Records behind: billing 24' }).waitFor();
+    await row(page, 'Readers', 'billing Kafka No members 24').getByRole('link', { name: '8 in partition 2' }).click();
+    await page.getByRole('heading', { name: 'Records of partition 2' }).waitFor();
+    await page.locator('pre').getByText('"order": 8').waitFor();
+    await row(page, 'Messages', '{"order":8,').getByText('customer-8').waitFor();
+  });
+
+  it('keep the history of a lag for a page that opens later', async () => {
+    const lags = async () => {
+      const { history } = (await api('GET', 'topics/%2F/payments?readers=true&history=true&reader=kafka:billing')).body;
+      return history.lag_max.slice(-2).map(([, lag]: number[]) => lag);
+    };
+    await expect.poll(lags, { timeout: 30_000 }).toEqual([24, 24]);
+  });
+
+  it('do not call a group without offsets up to date', async () => {
+    const page = await visitors().enter(at('#/groups'));
+    await row(page, 'Consumer groups', 'up to 40').getByRole('link', { name: 'stuck' }).click();
+    await page.getByText('up to 40 records behind: it has committed no offset in 3 partitions').waitFor();
+    await row(page, 'Partitions', 'payments 2 none').getByRole('link', { name: 'none' }).click();
+    await page.locator('pre').getByText('"order": 0').waitFor();
+  });
+
+  it('lead from a partition and from the exchange to the topic', async () => {
+    const page = await visitors().enter(at('#/queues/%2F/payments-2'));
+    await row(page, 'Consumer groups', 'billing Empty 0 22').waitFor();
+    await row(page, 'Consumer groups', 'stuck Stable 1 up to 30').waitFor();
+    await page.getByRole('link', { name: 'topic payments' }).waitFor();
+    await page.goto(at('#/exchanges/%2F/payments'));
+    await page.getByText('Type direct, virtual host /, durable', { exact: true }).waitFor();
+    await page.getByRole('link', { name: 'topic payments' }).click();
+    await page.getByText('Virtual host /, 3 partitions').waitFor();
+  });
+
+  it('make and change a topic, and ask for its name before records are lost', async () => {
+    const page = await visitors().enter(at('#/topics'));
+    const retention = async () => (await api('GET', 'topics/%2F/audit')).body.retention;
+    await press(page, 'Make topic…');
+    await page.getByLabel('Name', { exact: true }).fill('payments');
+    await press(page, 'Make topic');
+    await page.getByRole('alert').getByText('Topic payments exists already.').waitFor();
+    await page.getByLabel('Name', { exact: true }).fill('audit');
+    await press(page, 'Make topic');
+    await press(page, 'Add partitions…');
+    await page.getByLabel('Partitions in all').fill('25');
+    await press(page, 'Add partitions');
+    await page.getByText('Virtual host /, 25 partitions').waitFor();
+    await press(page, 'Next');
+    await row(page, 'Partitions', 'audit-24').waitFor();
+    await write('audit', 24, 2);
+    await page.getByText('2 records', { exact: true }).waitFor();
+    await press(page, 'Change retention…');
+    await page.getByLabel('Keep records for').fill('');
+    await press(page, 'Change retention');
+    await page.getByRole('definition').getByText('for ever').waitFor();
+    await press(page, 'Change retention…');
+    await page.getByLabel('Keep records for').fill('1.5');
+    await page.getByLabel('Most MiB').fill('512');
+    await press(page, 'Change retention');
+    await page.getByLabel('Type audit to confirm').fill('audit');
+    expect(await retention()).toMatchObject({ milliseconds: null, bytes: null });
+    await press(page, 'Shorten retention');
+    await page.getByRole('definition').getByText('36 hours, up to 512 MiB a partition').waitFor();
+    await press(page, 'Delete topic…');
+    await page.getByText('2 records are lost for good').waitFor();
+    await page.getByLabel('Type audit to confirm').fill('audit');
+    await press(page, 'Delete topic');
+    await page.getByRole('heading', { name: 'Topics' }).waitFor();
+    expect((await api('GET', 'topics/%2F/audit')).status).toBe(404);
+  });
+
+  it('delete an unused topic by one click, unless records have come while the page was paused', async () => {
+    for (const name of ['spare', 'late']) await makeTopic(name, 1);
+    const page = await visitors().enter(at('#/topics/%2F/spare'));
+    await press(page, 'Delete topic');
+    await page.getByText('Topic spare is deleted.').waitFor();
+    await row(page, 'Topics', 'late').getByRole('link').click();
+    await page.getByRole('heading', { name: 'There are no records' }).waitFor();
+    await press(page, 'Live');
+    await page.getByRole('button', { name: 'Paused' }).waitFor();
+    await write('late', 0, 1);
+    await expect.poll(async () => (await api('GET', 'topics/%2F/late')).body.records).toBe(1);
+    await press(page, 'Delete topic');
+    await page.getByText('1 record is lost for good').waitFor();
+  });
+
+  it('say that they load until their figures come', async () => {
+    const page = await visitors().enter(at('#/queues'));
+    let release = () => {};
+    const held = new Promise<void>((resolve) => (release = resolve));
+    await page.route('**/ui/live?*', (request) => held.then(() => request.continue()));
+    for (const hash of ['#/topics', '#/topics/%2F/payments', '#/queues/%2F/jobs']) {
+      await page.goto(at(hash));
+      await page.getByText('Loading…').waitFor();
+    }
+    release();
+    await page.locator('#cause').waitFor();
+    await page.locator('.loading').waitFor({ state: 'detached' });
+  });
+
+  it('fit on every screen', async () => {
+    const page = await visitors().enter(at('#/'));
+    for (const width of [1440, 1024, 920, 768, 390, 320]) {
+      await page.setViewportSize({ width, height: 800 });
+      for (const [hash, table] of [
+        ['#/topics', 'Topics'],
+        ['#/topics/%2F/payments', 'Messages'],
+      ] as const) {
+        await page.goto(at(hash));
+        await page.getByRole('table', { name: table }).waitFor();
+        const tooWide = () => page.locator('html').evaluate((element) => element.scrollWidth - element.clientWidth);
+        expect(await tooWide(), `${hash} at ${width}`).toBeLessThanOrEqual(0);
+      }
+    }
+  });
+
+  it.skipIf(process.env.WARREN_SCREENSHOTS === undefined)(
+    'name the group that is too slow',
+    { timeout: 2 * trafficMilliseconds },
+    async () => {
+      await makeTopic('orders', 6);
+      await joinGroup('shipping', 'orders', { eachMessage: async () => {} });
+      await joinGroup('reports', 'orders', { autoCommitInterval: 500, eachMessage: () => pause(15) });
+      const channel = await amqpChannel('search');
+      for (let partition = 0; partition < 6; partition++)
+        await channel.consume(`orders-${partition}`, (record) => channel.ack(record!));
+      const begun = performance.now();
+      for (let next = 1_000; performance.now() - begun < trafficMilliseconds; await pause(100))
+        await producer.send({ topic: 'orders', messages: Array.from({ length: 12 }, () => order(next++)) });
+      const page = await visitors().enter(at('#/topics/%2F/orders'));
+      await page.getByRole('heading', { name: /^reports is .* records behind$/ }).waitFor();
+      await page.screenshot({ path: fileURLToPath(new URL('../../node/docs/images/topic.png', import.meta.url)) });
+    },
+  );
+});
