@@ -17,8 +17,10 @@ export function topicRoutes(context: Context): Route[] {
   const { cluster, options, turns } = context;
   const { metadata } = cluster;
   const groups = new GroupQuestions(cluster, options.askMilliseconds);
-  const listed = async ({ query }: ApiRequest, vhosts: readonly string[]) =>
-    ok(await list(topicsIn(metadata, vhosts), topicKind(context), query, options, turns));
+  const listed = async ({ query }: ApiRequest, vhosts: readonly string[]) => {
+    const pages = context.queuePages.of(`topics ${JSON.stringify(vhosts)}`);
+    return ok(await list(topicsIn(metadata, vhosts), topicKind(context), query, options, turns, pages));
+  };
   return [
     route('GET', 'topics', 'all [topics](topics.md), with their retention and size', (request) =>
       listed(request, [...metadata.vhosts()].filter(visibleVhosts(metadata.access, request.principal))),

@@ -17,13 +17,21 @@ type Statuses = readonly (StreamStatus | undefined)[];
 const streamsAtOnce = 100;
 
 export function topicKind(context: Context): Kind<TopicState> {
-  const { statistics, turns } = context;
+  const { cluster, statistics, turns } = context;
+  const { metadata } = cluster;
+  /** A sorted list may be some seconds old, and its rows must not be. */
+  const present = (topic: TopicState): TopicState => {
+    const found = metadata.topics.find(topic.vhost, topic.name);
+    return found?.isPartitioned === topic.isPartitioned ? found : topic;
+  };
   return {
     nameOf: ({ name }) => name,
-    describe: describeDeclared,
+    isThere: (topic) => present(topic).partitions.some(({ stream }) => metadata.queueByUid(stream.uid) !== undefined),
+    describe: (topic) => describeDeclared(present(topic)),
     more: {
       fields: new Set(['retention', ...Object.keys(sampled)]),
-      async describe(topics) {
+      async describe(listed) {
+        const topics = listed.map(present);
         await statistics.objects();
         const statuses = await statusesOf(context, topics);
         const rows: Description[] = [];
