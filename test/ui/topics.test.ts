@@ -10,7 +10,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { useCluster } from '../processes/support.ts';
-import { hasNoBrowser, useBrowser } from './browser.ts';
+import { hasNoBrowser, signIn, useBrowser } from './browser.ts';
 
 const trafficMilliseconds = 300_000;
 const kafkaPorts = await freePorts(3);
@@ -171,6 +171,33 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await expect.poll(async () => (await api('GET', 'topics/%2F/late')).body.records).toBe(1);
     await press(page, 'Delete topic');
     await page.getByText('1 record is lost for good').waitFor();
+  });
+
+  it('keep the rows of a list in their places until the user sorts again', async () => {
+    for (const name of ['rank-a', 'rank-b']) await makeTopic(name, 1);
+    const page = await visitors().enter(at('#/topics?name=rank&sort=partitions'));
+    const names = () => page.getByRole('table', { name: 'Topics' }).getByRole('link').allTextContents();
+    await expect.poll(names).toEqual(['rank-a', 'rank-b']);
+    await makeTopic('rank-a', 2);
+    await row(page, 'Topics', 'rank-a 2').waitFor();
+    expect(await names()).toEqual(['rank-a', 'rank-b']);
+    await press(page, 'Order has changed: sort again');
+    await expect.poll(names).toEqual(['rank-b', 'rank-a']);
+  });
+
+  it('show a user only the topics of virtual hosts with a permission', async () => {
+    await api('PUT', 'vhosts/shop');
+    await api('PUT', 'users/ada', { password: 'a long password', tags: 'management' });
+    for (const user of ['ada', 'guest'])
+      await api('PUT', `permissions/shop/${user}`, { configure: '.*', write: '.*', read: '.*' });
+    await api('PUT', 'topics/shop/carts', {});
+    const page = await visitors().open(at('#/topics'));
+    await signIn(page, 'ada', 'a long password');
+    await row(page, 'Topics', 'carts').waitFor();
+    await page.getByText('1 to 1 of 1', { exact: true }).waitFor();
+    await page.goto(at('#/topics/%2F/payments'));
+    await page.getByRole('alert').waitFor();
+    expect(await page.getByRole('table').count()).toBe(0);
   });
 
   it('say that they load until their figures come', async () => {

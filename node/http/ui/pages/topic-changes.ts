@@ -81,7 +81,7 @@ export function changeRetention(topic: Topic): void {
     button: 'Change retention',
     run: async (values) => {
       const after = readForm(values as RetentionForm, before);
-      if (!keepsLess(after, before) || topic.records === 0) return apply(after);
+      if (!keepsLess(after, before)) return apply(after);
       ask({
         title: `Shorten the retention of ${shown}?`,
         text: `New: ${retentionText(after)}. Records beyond that are lost for good, also those that nobody has read.`,
