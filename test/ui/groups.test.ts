@@ -26,7 +26,7 @@ describe.skipIf(hasNoBrowser)('the pages of consumer groups', () => {
     const page = await visitors().enter(`${cluster().nodes[0]!.http}/#/groups`);
     const row = page.getByRole('table', { name: 'Consumer groups' }).getByRole('row', { name: 'billing' });
     await row.getByText('Empty').waitFor();
-    await row.getByRole('link').click();
+    await row.getByRole('link', { name: 'billing' }).click();
     await page.getByText('Empty, no members, up to date').waitFor();
     await page.getByRole('button', { name: 'Move offsets…' }).click();
     await page.getByLabel('Continue at').fill('soon');
