@@ -22,6 +22,8 @@ import { MemberRefusal, refusalText } from './machine/metadata/refusals.ts';
 import { lossesOf, type ZoneLoss } from './machine/metadata/zones.ts';
 import type { MemberState, MetadataCommand, MetadataView, NodeAddress } from './machine/metadata-types.ts';
 import type { WaitingMessage } from './machine/queue/fifo.ts';
+import type { Place } from './machine/queue/queue.ts';
+import type { WaitingPage } from './machine/queue/waiting-pages.ts';
 import type { ShardMachine, ShardTotals } from './machine/shard/shard.ts';
 import type { ConsumerGroups } from './machine/streams/consumer-groups.ts';
 import { StreamMachine } from './machine/streams/stream-machine.ts';
@@ -298,6 +300,8 @@ export interface Cluster extends Streams {
   entryTime(group: number, entryIndex: number, done: (stamp: number | null) => void): void;
   /** The first ready messages of a queue, by this node's replica. They stay in the queue. Null if there is no replica here. */
   waitingMessages(group: number, uid: number, max: number): readonly WaitingMessage[] | null;
+  /** The first `count` ready messages after a place in the log, by this node's replica. Null if that does not have the queue. */
+  waitingPage(group: number, uid: number, after: Place, count: number): WaitingPage | null;
   /** The payload of an entry, if it is in memory here. */
   payload(shard: number, entryIndex: number): Buffer | null;
   /**
@@ -575,6 +579,10 @@ class NodeCluster implements Cluster {
 
   waitingMessages(group: number, uid: number, max: number): readonly WaitingMessage[] | null {
     return this.#host.shards.get(group)?.waitingMessages(uid, max) ?? null;
+  }
+
+  waitingPage(group: number, uid: number, after: Place, count: number): WaitingPage | null {
+    return this.#host.shards.get(group)?.waitingPage(uid, after, count) ?? null;
   }
 
   payload(shard: number, entryIndex: number): Buffer | null {

@@ -73,6 +73,7 @@ export type {
   RoutingType,
 } from './machine/metadata-types.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
+export type { WaitingPage } from './machine/queue/waiting-pages.ts';
 export { isHeadersBinding } from './machine/routing.ts';
 export { streamBounds } from './machine/streams/bounds.ts';
 export {

@@ -34,7 +34,7 @@ export interface WaitingMessage {
   /** Index of the message's entry. */
   readonly index: number;
   readonly ordinal: number;
-  /** A consumer had the message and returned it. */
+  /** A consumer had the message and returned it: its next delivery has the redelivered flag. */
   readonly wasOut: boolean;
 }
 
@@ -118,11 +118,12 @@ export class Fifo {
     this.#pool.give(chunk);
   }
 
-  /** The ready messages, in order. Nothing is removed, and nothing may change during the iteration. */
-  *places(): Generator<WaitingMessage> {
+  /** The ready messages, in order. Nothing is removed, and nothing may change during the iteration. Chunks before entry `from` are left out. */
+  *places(from = 0): Generator<WaitingMessage> {
     let start = this.#start;
     for (let chunk = this.#head; chunk !== null; chunk = chunk.next) {
       if (chunk !== this.#head) start = chunk.start;
+      if (chunk.base + chunk.words[chunk.end - wordsPerMessage]! < from) continue;
       for (let w = start; w < chunk.end; w += wordsPerMessage)
         yield { index: chunk.base + chunk.words[w]!, ordinal: chunk.words[w + 1]!, wasOut: false };
     }

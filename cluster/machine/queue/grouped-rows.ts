@@ -279,8 +279,15 @@ export class GroupedRows {
   }
 
   /** All rows with this mark, in order. Nothing may change during the iteration. */
-  *marked(mark: Mark): Generator<number> {
-    for (const { number, marks, capacity, counts } of this.#order) {
+  *marked(mark: Mark, from = 0): Generator<number> {
+    // Begins with the last chunk that has a marked row before entry `from`.
+    const first = this.#order.findLastIndex(
+      ({ number, marks, capacity, counts }) =>
+        from > 0 &&
+        counts[mark]! > 0 &&
+        this.index(number * rowsPerChunk + nextMarked(marks, mark, capacity, 0)) < from,
+    );
+    for (const { number, marks, capacity, counts } of this.#order.slice(Math.max(0, first))) {
       let row = -1;
       for (let left = counts[mark]!; left > 0; left--) {
         row = nextMarked(marks, mark, capacity, row + 1);

@@ -23,7 +23,7 @@ import type { WaitingMessage } from './fifo.ts';
 import { Field, GroupRecords } from './group-records.ts';
 import { GroupedRows, isDelayedWord, isOutWord, Mark, nowhere } from './grouped-rows.ts';
 import { Schedule } from './schedule.ts';
-import { hasOwnLife } from './standing.ts';
+import { hasOwnLife, redeliveredBit } from './standing.ts';
 
 /** An owner of messages of a group: a consumer, or a single receive without one. */
 export interface Holder {
@@ -290,11 +290,15 @@ export class MessageGroups<H extends Holder> {
 
   // -- all messages --
 
-  /** The ready messages, in order. Nothing may change during the iteration. */
-  *places(): Generator<WaitingMessage> {
+  /** The ready messages, in order. Nothing may change during the iteration. Chunks before entry `from` are left out. */
+  *places(from = 0): Generator<WaitingMessage> {
     const rows = this.#rows;
-    for (const place of rows.marked(Mark.ready)) {
-      yield { index: rows.index(place), ordinal: rows.ordinal(place), wasOut: rows.hasReturned(place) };
+    for (const place of rows.marked(Mark.ready, from)) {
+      yield {
+        index: rows.index(place),
+        ordinal: rows.ordinal(place),
+        wasOut: (rows.history(place) & redeliveredBit) !== 0,
+      };
     }
   }
 

@@ -593,9 +593,10 @@ export class Queue {
 }
 
 /** A message's place in the log. */
-interface Place {
+export interface Place {
   readonly index: number;
   readonly ordinal: number;
 }
 
-const isEarlier = (a: Place, b: Place): boolean => (a.index === b.index ? a.ordinal < b.ordinal : a.index < b.index);
+export const isEarlier = (a: Place, b: Place): boolean =>
+  a.index === b.index ? a.ordinal < b.ordinal : a.index < b.index;

@@ -103,6 +103,11 @@ export class Ranks {
     }
   }
 
+  /** The lists that hold the messages, for reading. */
+  lists(): (Fifo | Returned)[] {
+    return this.#ranks.flatMap(({ fifo, returned }) => [returned, fifo]);
+  }
+
   /** Drops messages with a priority above `priority`; the others stay. */
   dropAbove(priority: number, debt: Debt): void {
     while (this.#ranks.length > 0 && this.highest > priority) {

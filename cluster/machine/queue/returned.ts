@@ -10,6 +10,7 @@ import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { ChunkImage, type Rows, type Sections, type WriteRows, writtenAtOnceMax } from '../images.ts';
 import type { LiveCounts } from '../messages/live.ts';
 import type { WaitingMessage } from './fifo.ts';
+import { redeliveredBit } from './standing.ts';
 
 /** Words per message: index low, index high << 16 | ordinal, bytes, history, standing. */
 const wordsPerMessage = 5;
@@ -137,12 +138,14 @@ export class Returned {
     chunk.end -= wordsPerMessage;
   }
 
-  /** The messages, in order. Nothing is removed, and nothing may change during the iteration. */
-  *places(): Generator<WaitingMessage> {
-    for (const { words, start, end } of this.#chunks)
+  /** The messages, in order. Nothing is removed, and nothing may change during the iteration. Chunks before entry `from` are left out. */
+  *places(from = 0): Generator<WaitingMessage> {
+    const first = this.#chunkFor(from >>> 0, (Math.floor(from / 0x1_0000_0000) << 16) >>> 0);
+    for (const { words, start, end } of this.#chunks.slice(first))
       for (let w = start; w < end; w += wordsPerMessage) {
         const high = words[w + 1]!;
-        yield { index: words[w]! + (high >>> 16) * 0x1_0000_0000, ordinal: high & 0xffff, wasOut: true };
+        const wasOut = (words[w + 3]! & redeliveredBit) !== 0;
+        yield { index: words[w]! + (high >>> 16) * 0x1_0000_0000, ordinal: high & 0xffff, wasOut };
       }
   }
 

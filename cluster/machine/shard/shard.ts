@@ -49,13 +49,14 @@ import { PipeTable } from '../pipes.ts';
 import type { StoreBounds } from '../queue/bounds.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
 import type { WaitingMessage } from '../queue/fifo.ts';
-import type { Consumer, Queue } from '../queue/queue.ts';
+import type { Consumer, Place, Queue } from '../queue/queue.ts';
 import type { Redrive, RedriveStatus } from '../queue/redrive.ts';
 import { StoreReferences } from '../queue/references.ts';
 import { restoreStore, StoreSnapshot } from '../queue/snapshot.ts';
 import { QueueStore } from '../queue/store.ts';
 import type { QueueTotals } from '../queue/totals.ts';
 import { validateQueues } from '../queue/validate.ts';
+import { type WaitingPage, waitingPage } from '../queue/waiting-pages.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
@@ -225,6 +226,12 @@ export class ShardMachine implements Machine {
       found.push(message);
     }
     return found;
+  }
+
+  /** The first `count` ready messages after a place in the log. Null if there is no such queue. */
+  waitingPage(uid: number, after: Place, count: number): WaitingPage | null {
+    const queue = this.#store.queues.get(uid);
+    return queue === undefined ? null : waitingPage(queue, after, count);
   }
 
   /** The earlier parts of a message, in order; empty for a message without parts. */

@@ -3,7 +3,8 @@
 import { expect, it } from 'vitest';
 import { ChunkPool, Fifo } from '../../../cluster/machine/queue/fifo.ts';
 import { Queue } from '../../../cluster/machine/queue/queue.ts';
-import { standingOf } from '../../../cluster/machine/queue/standing.ts';
+import { returnedHistory, standingOf } from '../../../cluster/machine/queue/standing.ts';
+import { waitingPage } from '../../../cluster/machine/queue/waiting-pages.ts';
 import { testSeeds } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 
@@ -37,8 +38,10 @@ it.each(['{}', '{"x-max-priority":5}', '{"x-queue-type":"quorum"}'])('tells the 
       }
       if (out.length === 0 || random(3) > 0) continue;
       const [[back, ordinal, standing]] = out.splice(random(out.length), 1) as [(typeof out)[0]];
-      queue.giveBack(back, ordinal, 10, 1, standing);
-      wereOut.add(`${back} ${ordinal}`);
+      // A released message has no history.
+      const history = random(2) === 0 ? 0 : returnedHistory(0, true);
+      queue.giveBack(back, ordinal, 10, history, standing);
+      if (history > 0) wereOut.add(`${back} ${ordinal}`);
     }
     const ready = queue.ready;
     const told = [...queue.waitingMessages()];
@@ -57,4 +60,31 @@ it('lists messages that one list took over from another', () => {
   first.shift();
   const expected = Array.from({ length: 100 }, (_, at) => at + 1).filter((index) => index !== 1 && index !== 41);
   expect([...first.places()].map(({ index }) => index)).toEqual(expected);
+});
+
+it('pages have each ready message once, by its place, whatever its priority or group', () => {
+  for (const seed of testSeeds(5)) {
+    const random = randomFrom(seed);
+    const queue = new Queue(
+      { uid: 1, vhost: '/', name: 'q', autoDelete: false },
+      '{"x-max-priority":3}',
+      new ChunkPool(),
+      0,
+    );
+    const places: Place[] = [];
+    for (let index = 1; index < 10_000; index++)
+      for (let ordinal = 0, count = 1 + random(5); ordinal < count; ordinal++) {
+        const kind = random(3);
+        if (kind === 0) queue.giveBack(index, ordinal, 10, 1, standingOf(random(2)));
+        else queue.push(index, ordinal, 10, random(4), kind === 1 ? 0 : 1 + random(50));
+        places.push([index, ordinal]);
+      }
+    const paged: Place[] = [];
+    for (let after = { index: 0, ordinal: 0 }; paged.length < places.length; ) {
+      const { messages } = waitingPage(queue, after, 1 + random(900));
+      paged.push(...messages.map(({ index, ordinal }): Place => [index, ordinal]));
+      after = messages.at(-1)!;
+    }
+    expect(paged.join(' ')).toBe(places.join(' '));
+  }
 });

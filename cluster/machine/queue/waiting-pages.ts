@@ -1,0 +1,39 @@
+// Lists the ready messages of a queue page by page, by their places in the log. Changes nothing. PURE.
+//
+// A place stays the same while other messages come, go and return. So the pages have every message that is ready all the time, and none twice.
+
+import type { WaitingMessage } from './fifo.ts';
+import { isEarlier, type Place, type Queue } from './queue.ts';
+
+export interface WaitingPage {
+  /** By ascending places. */
+  readonly messages: readonly WaitingMessage[];
+  /** Counts of the whole queue. Leased and delayed messages are on no page. */
+  readonly ready: number;
+  readonly leased: number;
+  readonly delayed: number;
+}
+
+/** Returns the first `count` ready messages after a place. */
+export function waitingPage(queue: Queue, after: Place, count: number): WaitingPage {
+  const { fifo, returned, ranks, groups, delays, ready, unsettled } = queue;
+  const messages: WaitingMessage[] = [];
+  /** No message after this one belongs on the page. */
+  let last: Place | undefined;
+  const cut = () => {
+    messages.sort((a, b) => a.index - b.index || a.ordinal - b.ordinal).splice(count);
+    last = messages.at(-1);
+  };
+  const add = (places: Iterable<WaitingMessage>, isSorted: boolean) => {
+    for (const message of places) {
+      if (last !== undefined && isEarlier(last, message)) {
+        if (isSorted) return;
+      } else if (isEarlier(after, message) && messages.push(message) > 2 * count) cut();
+    }
+  };
+  for (const list of [fifo, returned, groups, ...(ranks?.lists() ?? [])]) add(list?.places(after.index) ?? [], true);
+  // Delayed messages are in the order in which they became due.
+  add(delays?.merge([]) ?? [], false);
+  cut();
+  return { messages, ready, leased: unsettled, delayed: delays?.waiting ?? 0 };
+}
