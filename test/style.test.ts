@@ -152,7 +152,7 @@ const zones: readonly Zone[] = [
   // The part of the broker that every door may import.
   {
     name: 'api',
-    files: /^node\/broker\/((topics\/)?([a-z]+-)?api|names)\.ts$/,
+    files: /^node\/broker\/(((topics|search)\/)?([a-z]+-)?api|names)\.ts$/,
     imports: ['api'],
     types: ['message', 'errors', 'cluster/index'],
     modules: 'none',

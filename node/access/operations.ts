@@ -80,8 +80,8 @@ export const operations = {
     who: 'user',
     on: { queue: 'read' },
     requests: {
-      messages: ['GET queues/:vhost/:queue/messages'],
-      cli: ['get'],
+      messages: ['GET queues/:vhost/:queue/messages', 'GET queues/:vhost/:queue/find', 'GET topics/:vhost/:topic/find'],
+      cli: ['get', 'find'],
     },
   }),
   'delete waiting messages': change({
@@ -97,9 +97,9 @@ export const operations = {
     who: 'user',
     on: { queue: 'read', target: 'write' },
     requests: {
-      api: ['POST queues/:vhost/:queue/move', 'POST queues/:vhost/:queue/redrive'],
+      api: ['POST queues/:vhost/:queue/move', 'POST queues/:vhost/:queue/replay', 'POST queues/:vhost/:queue/redrive'],
       sqs: ['StartMessageMoveTask'],
-      cli: ['redrive start'],
+      cli: ['redrive start', 'replay'],
     },
   }),
   'stop moving messages': change({

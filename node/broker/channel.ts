@@ -3,6 +3,7 @@
 // State owned: this channel's consumers. `delivering.ts` holds the leases that wait for the socket, `windows.ts` decides how many messages each
 // consumer is leased.
 
+import type { MessageView, MessageViews } from '../../cluster/index.ts';
 import {
   ConsumeFlag,
   isStream,
@@ -53,6 +54,9 @@ import { peek } from './peek.ts';
 import { delayRefusal, isPostponed, newMessage, routeTo, targetsOf } from './publishing.ts';
 import { cancelRedrive, redriveQueue } from './redrive.ts';
 import { declareReplyQueue } from './replies.ts';
+import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
+import { readyOf } from './search/queues.ts';
+import { search } from './search/search.ts';
 import { StreamReaders } from './streams/readers.ts';
 import { streamRefusal } from './streams/refusals.ts';
 import type { RouteTally } from './tallies.ts';
@@ -158,11 +162,38 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
       const refused = streamRefusal(this.broker.cluster.metadata, queue, 'looking at waiting messages');
       if (refused !== null) return reply({ ok: false, error: refused });
-      peek(this.broker.cluster, queue, count, bytesMax).then(
-        (value) => reply({ ok: true, value }),
-        (error: BrokerError) => reply({ ok: false, error }),
-      );
+      replyWith(peek(this.broker.cluster, queue, count, bytesMax), reply);
     });
+  }
+  search(request: SearchRequest, reply: Reply<SearchResult>): void {
+    this.#whenFresh(reply, () => replyWith(search(this.session, request), reply));
+  }
+  prepareMove(name: string, ids: readonly MessageId[], done: Reply<readonly MessageId[]>): void {
+    const reply = noted(this.session, 'moveMessages', name, done, { messages: ids.length });
+    this.#whenFresh(reply, () => {
+      const queue = topology.queueFor(this.session, 'move messages to other queues', name);
+      if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
+      const { cluster } = this.broker;
+      const refused =
+        this.session.rights.refusal('move messages to other queues', 'target', '') ??
+        streamRefusal(cluster.metadata, queue, 'a replay');
+      if (refused !== null) return reply({ ok: false, error: refused });
+      replyWith(readyOf(cluster, queue, ids), reply);
+    });
+  }
+  release(leases: readonly Pick<Got, 'consumer' | 'leaseOrdinal'>[], reply: Reply<void>): void {
+    const { consumers, cluster } = this.broker;
+    const done = () => reply({ ok: true, value: undefined });
+    let shard: number | null = null;
+    for (const { consumer: number, leaseOrdinal } of leases) {
+      const consumer = consumers.get(number);
+      if (consumer === undefined) continue; // its queue was deleted
+      consumer.outstanding--;
+      shard = consumer.shard;
+      cluster.pipe(shard).settle(SettleOperation.release, 0, number, leaseOrdinal, 1);
+    }
+    if (shard === null) done();
+    else cluster.pipe(shard).whenUpToDate(this.session, done);
   }
   bind(binding: Binding, reply: Reply<void>): void {
     this.#whenKnown(this.#notedBinding('bind', binding, reply), (answer) =>
@@ -473,13 +504,22 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     });
   }
 
-  get(name: string, noAck: boolean, done: Reply<Got | null>): void {
+  get(name: string, noAck: boolean, done: Reply<Got | null>, only?: Pick<ReadonlySet<string>, 'has'>): void {
     // People read by the management API, programs by their protocols.
-    const reply = this.session.info.protocol === 'HTTP' ? noted(this.session, 'readMessages', name, done) : done;
-    this.#whenReturned(reply, (retry) => this.#get(name, noAck, reply, retry));
+    const reply =
+      this.session.info.protocol === 'HTTP' && only === undefined
+        ? noted(this.session, 'readMessages', name, done)
+        : done;
+    this.#whenReturned(reply, (retry) => this.#get(name, noAck, reply, retry, only));
   }
 
-  #get(name: string, noAck: boolean, reply: Reply<Got | null>, retry: (queue: QueueRecord) => void): void {
+  #get(
+    name: string,
+    noAck: boolean,
+    reply: Reply<Got | null>,
+    retry: (queue: QueueRecord) => void,
+    only?: Pick<ReadonlySet<string>, 'has'>,
+  ): void {
     const queue = topology.queueFor(this.session, 'receive messages', name);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
     let getter = this.#getters.get(queue.uid);
@@ -498,7 +538,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       if (result?.code === ResultCode.returning) return retry(queue);
       if (result?.code === ResultCode.empty) {
         if (this.#deadLetters?.mayBeInFlight)
-          return this.#deadLetters.whenDelivered(() => this.get(name, noAck, reply));
+          return this.#deadLetters.whenDelivered(() => this.get(name, noAck, reply, only));
         this.broker.tallies.got(queue.uid, null);
         return reply({ ok: true, value: null });
       }
@@ -514,14 +554,14 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       const isWanted = () => !this.#closed;
       if (!isWanted()) return;
       getter.unseen = leaseOrdinal;
-      this.broker.cluster.readMessages(queue.shard, entryIndex, [ordinal], isWanted, ([found]) => {
+      const take = ([found]: MessageViews) => {
         if (!isWanted()) return;
         getter.unseen = 0;
         // The queue was deleted after the lease was granted.
         if (found === null || found === undefined) return reply({ ok: true, value: null });
         const message = shownMessage(found);
         getter.outstanding++;
-        this.broker.tallies.got(queue.uid, { noAck, redelivered });
+        if (found !== emptyMessage) this.broker.tallies.got(queue.uid, { noAck, redelivered });
         if (noAck) {
           // No client will acknowledge the message.
           getter.tally.acknowledged--;
@@ -533,6 +573,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         reply({
           ok: true,
           value: {
+            place: { index: entryIndex, ordinal },
             consumer: number,
             leaseOrdinal,
             message,
@@ -542,7 +583,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
             remaining,
           },
         });
-      });
+      };
+      if (only?.has(`${entryIndex} ${ordinal}`) === false) take([emptyMessage]);
+      else this.broker.cluster.readMessages(queue.shard, entryIndex, [ordinal], isWanted, take);
     });
   }
 
@@ -797,4 +840,21 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#consumers.delete(consumer);
     this.broker.consumers.delete(consumer.number);
   }
+}
+
+const emptyMessage: MessageView = {
+  payload: Buffer.alloc(0),
+  flags: 0,
+  keyStart: 0,
+  propertiesStart: 0,
+  bodyStart: 0,
+  bodyEnd: 0,
+  before: [],
+};
+
+function replyWith<T>(result: Promise<T>, reply: Reply<T>): void {
+  result.then(
+    (value) => reply({ ok: true, value }),
+    (error: BrokerError) => reply({ ok: false, error }),
+  );
 }

@@ -12,6 +12,7 @@ import { shownMessage } from './hidden-headers.ts';
 import { unavailable } from './topology.ts';
 
 const question = 'waiting messages';
+export const pageQuestion = 'page of waiting messages';
 const answerMilliseconds = 2000;
 const readMilliseconds = 5000;
 export const peekedMax = 1000;
@@ -28,6 +29,11 @@ export function answerPeeks(cluster: Cluster): void {
     const { group, uid, count } = Object(body) as Readonly<Record<string, unknown>>;
     return cluster.waitingMessages(Number(group), Number(uid), Math.min(peekedMax, Number(count)));
   });
+  cluster.answer(pageQuestion, (body) => {
+    const { group, uid, index, ordinal, count } = Object(body) as Readonly<Record<string, unknown>>;
+    const after = { index: Number(index), ordinal: Number(ordinal) };
+    return cluster.waitingPage(Number(group), Number(uid), after, Math.min(peekedMax, Number(count) || 0));
+  });
 }
 
 /** Rejects with a `BrokerError`. */
@@ -39,7 +45,9 @@ export async function peek(
 ): Promise<readonly Peeked[]> {
   const found: Peeked[] = [];
   let bytes = 0;
-  for (const { index, ordinal, wasOut } of await placesOf(cluster, queue, count)) {
+  const places = await askReplicas(cluster, queue, question, { count });
+  if (places === null) throw unavailable(queue);
+  for (const { index, ordinal, wasOut } of places as readonly Waiting[]) {
     const message = await read(cluster, queue, index, ordinal);
     // The message has been consumed since.
     if (message === null) continue;
@@ -50,20 +58,25 @@ export async function peek(
   return found;
 }
 
-/** The leader knows best. Without a leader, another replica's messages are still worth showing. */
-async function placesOf(cluster: Cluster, queue: QueueRecord, count: number): Promise<readonly Waiting[]> {
+/** The leader knows best. Without a leader, another replica's messages are still worth showing. Null: no replica answers. */
+export async function askReplicas(
+  cluster: Cluster,
+  queue: QueueRecord,
+  name: string,
+  wanted: object,
+): Promise<object | null> {
   const { shard, uid, home } = queue;
-  const body = { group: shard, uid, count };
+  const body = { group: shard, uid, ...wanted };
   const placement = cluster.status().placements.find(({ group }) => group === shard);
   const leader = home?.node ?? placement?.leader ?? 0;
   for (const nodes of [[leader], placement?.voters ?? []]) {
     const asked = nodes.filter((node) => node !== 0);
     if (asked.length === 0) continue;
-    const { answers } = await cluster.ask(question, body, { milliseconds: answerMilliseconds, nodes: asked });
-    const known = answers.find(({ value }) => Array.isArray(value));
-    if (known !== undefined) return known.value as readonly Waiting[];
+    const { answers } = await cluster.ask(name, body, { milliseconds: answerMilliseconds, nodes: asked });
+    const known = answers.find(({ value }) => typeof value === 'object' && value !== null);
+    if (known !== undefined) return known.value as object;
   }
-  throw unavailable(queue);
+  return null;
 }
 
 function read(cluster: Cluster, queue: QueueRecord, index: number, ordinal: number): Promise<Peeked['message'] | null> {

@@ -497,6 +497,48 @@ export const commands: Readonly<Record<string, Command>> = {
     examples: [['purge orders', '']],
     load: async () => (await import('./commands/queues.ts')).purge,
   },
+  find: {
+    group: 'messages',
+    about: 'finds messages in a topic or a queue',
+    asksNode: true,
+    actions: {
+      '': {
+        words: 'NAME [TEXT]',
+        about: 'shows the messages that have TEXT in their body, and meet all flags. They stay as they are',
+        flags: {
+          vhost,
+          key: { value: 'KEY', about: 'the whole key of a record, or routing key' },
+          header: { value: 'NAME[=VALUE]', about: 'a header that the message has' },
+          since: { value: 'TIME', about: 'from this time on, or an age such as 2h' },
+          until: { value: 'TIME', about: 'before this time' },
+          count: { value: 'N', about: 'stops at this many matches; default: 20' },
+          queue: { about: 'NAME is a queue, even if a topic has this name too' },
+        },
+      },
+    },
+    notes: [
+      'Exit code 1: nothing was found. With --json each match is a line, and the last line tells how far the search got.',
+    ],
+    examples: [
+      ['find orders 4711 --since 2h', ''],
+      ['find failed-orders --header tenant=acme', ''],
+    ],
+    load: async () => (await import('./commands/find.ts')).find,
+  },
+  replay: {
+    group: 'messages',
+    about: 'moves chosen dead letters back to where they died',
+    asksNode: true,
+    actions: {
+      '': {
+        words: 'QUEUE ID...',
+        about: 'moves the messages with these ids, which warren find shows. All others stay',
+        flags: { vhost, to: { value: 'QUEUE', about: 'another queue for all of them' } },
+      },
+    },
+    examples: [['replay failed-orders 12-345-0 12-377-4', '']],
+    load: async () => (await import('./commands/find.ts')).replay,
+  },
   redrive: {
     group: 'messages',
     about: 'moves dead letters back to where they died',

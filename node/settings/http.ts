@@ -103,6 +103,15 @@ export const httpSettings = {
     64 * MiB,
     'routing keys and properties of the messages that warren migrate stores with one request',
   ),
+  'http.find.milliseconds': integer(250, 1, 10_000, 'time after which a step of a search for messages ends'),
+  'http.find.messages.max': integer(100_000, 1, 10_000_000, 'messages that one step of a search looks at'),
+  'http.find.bytes.max': bytes(1 * MiB, 1 * KiB, 64 * MiB, 'size of the matches at which a step of a search ends'),
+  'http.replay.passed.max': integer(
+    100_000,
+    0,
+    1_000_000,
+    'messages that a replay may hold, to reach the chosen ones behind them',
+  ),
   'http.columns.max': integer(100, 1, 10_000, 'largest number of fields that one request may select with columns'),
   'http.turn.milliseconds': integer(
     2,

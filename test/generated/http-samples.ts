@@ -104,6 +104,7 @@ const fieldValues: Fields = {
   ...{ hashing_algorithm: 'rabbit_password_hashing_sha256', description: 'text', default_queue_type: 'quorum' },
   ...{ only: 'queue', lengths_age: 60, user: guest.user, event: 'setUser', vhost: '/', object: 'jobs', limit: 5 },
   ...{ since: '2020-01-01T00:00Z', until: '2999-01-01T00:00Z', family: 'queue_metrics', queue: ['^w.*k'] },
+  ...{ text: 'text', key: 'key', header: 'a=1', cursor: '0_0_0_0_0_0_0_0_0_0_0__', ids: ['1-1-0'] },
   ...{ path: ['/api/queues?page=1'], page: 'http://127.0.0.1/' },
 };
 const listQuery = { page: 1, page_size: 9, name: '.', use_regex: true, sort: 'name', columns: 'name,arguments.a' };

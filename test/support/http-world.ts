@@ -10,6 +10,7 @@ import { Changes } from '../../node/access/changes.ts';
 import { Entrance } from '../../node/access/entrance.ts';
 import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
+import { answerPeeks } from '../../node/broker/peek.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
 import { queueCounts } from '../../node/broker/tallies.ts';
 import { guardSessions } from '../../node/bulkhead/guarded-broker.ts';
@@ -22,7 +23,9 @@ import { SqsDoor } from '../../node/http/sqs/door.ts';
 import { isSqsRequest } from '../../node/http/sqs/protocol.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
+import { createRecordFormat } from '../../node/records/keyed.ts';
 import { quietLog } from '../node/amqp/harness.ts';
+import { testLimits } from './batches.ts';
 import { createBroker } from './broker-client.ts';
 import { strictBulkhead, unexpected } from './bulkhead.ts';
 import { MemoryCluster } from './memory-cluster.ts';
@@ -40,6 +43,10 @@ const options = {
   valueBytesMax: 1024,
   valuesMax: 100_000,
   depthMax: 100,
+  findMilliseconds: 10_000,
+  findMessagesMax: 700,
+  findBytesMax: 1024 * 1024,
+  replayPassedMax: 1500,
   headerValuesMax: 100,
   recordPropertiesBytesMax: 64 * 1024,
   patternSizeMax: 1000,
@@ -100,7 +107,7 @@ export class HttpWorld {
   private constructor(nodes: number, seed: number, speed: number) {
     this.#speed = speed;
     this.cluster = new MemoryCluster(nodes, seed);
-    this.cluster.properties = { readHeaders, withDeath };
+    this.cluster.properties = { readHeaders, withDeath, recordFormat: createRecordFormat(testLimits) };
   }
 
   /** Sends a request. `path`: below /api/queues/%2F/. Strings and buffers are sent as they are, other bodies as JSON. */
@@ -166,6 +173,7 @@ export class HttpWorld {
   async #serve(node: number, publishLimits: PublishLimits): Promise<void> {
     const row = this.cluster.node(node);
     this.brokers.push(createBroker(row, this.cluster));
+    answerPeeks(row.cluster);
     const broker = guardSessions(this.brokers.at(-1)!, strictBulkhead(), 'http');
     const publishers = new SharedClients(broker, row.cluster, this.cluster.clock, {
       waitMilliseconds: 2000,

@@ -40,6 +40,12 @@ export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits
   readonly bodyBytesMax: number;
   /** The most properties that an answer shows of one record from Kafka. */
   readonly recordPropertiesBytesMax: number;
+  /** A step of a search ends after this time, after this many messages, or at matches of this size together. */
+  readonly findMilliseconds: number;
+  readonly findMessagesMax: number;
+  readonly findBytesMax: number;
+  /** Messages that a replay may hold to reach the chosen ones. */
+  readonly replayPassedMax: number;
   /** Values in the headers of one message that a request's body publishes. */
   readonly headerValuesMax: number;
   /** The broker's limit for the arguments of a queue, exchange or binding. */

@@ -27,6 +27,7 @@ import { DefinitionsFile, type DefinitionsFileOptions } from './definitions-file
 import { drainRoutes } from './drain-routes.ts';
 import { answerOf } from './error-answers.ts';
 import { exchangeRoutes } from './exchange-routes.ts';
+import { findRoutes } from './find-routes.ts';
 import { groupRoutes } from './group-routes.ts';
 import { healthRoutes } from './health-routes.ts';
 import { Rows } from './lists.ts';
@@ -58,6 +59,7 @@ export function managementRoutes(context: Context, more: readonly Route[] = []):
     queueRoutes,
     streamRoutes,
     topicRoutes,
+    findRoutes,
     groupRoutes,
     exchangeRoutes,
     bindingRoutes,

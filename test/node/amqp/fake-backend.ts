@@ -255,6 +255,15 @@ export class FakeChannel implements BrokerChannel {
     }
     this.backend.answer(reply, ok({ messages: queue?.ready.length ?? 0 }));
   }
+  search(): never {
+    throw new Error('the front-end searches and replays nothing');
+  }
+  prepareMove(): never {
+    return this.search();
+  }
+  release(): never {
+    return this.search();
+  }
   peekQueue(name: string, _count: number, _bytesMax: number, reply: Reply<readonly Peeked[]>): void {
     this.#record('peekQueue', name);
     this.backend.answer(reply, ok([]));
@@ -373,6 +382,7 @@ export class FakeChannel implements BrokerChannel {
     const { timeoutMilliseconds } = this.backend;
     const remaining = queue.ready.length;
     const got = {
+      place: { index: 1, ordinal: 0 },
       consumer: number,
       leaseOrdinal: 1,
       message,

@@ -1,0 +1,45 @@
+// Does one step of a search. Each step checks the rights again. Stateless.
+
+import { isStream, type QueueRecord } from '../../../cluster/index.ts';
+import { BrokerError } from '../../errors.ts';
+import { note } from '../auditing.ts';
+import type { SessionContext } from '../context.ts';
+import { noTopic } from '../topics/changes.ts';
+import { queueFor } from '../topology.ts';
+import type { SearchRequest, SearchResult } from './api.ts';
+import { searchQueue } from './queues.ts';
+import { Step } from './step.ts';
+import { searchStreams } from './streams.ts';
+
+/** Rejects with a `BrokerError`. */
+export async function search(session: SessionContext, request: SearchRequest): Promise<SearchResult> {
+  const { kind, name, from } = request;
+  const queues = (kind === 'queue' ? [name] : streamsOf(session, name)).map((each) => readableQueue(session, each));
+  if (from.uid !== 0 && from.uid !== queues[from.partition]?.uid)
+    throw new BrokerError(
+      'precondition-failed',
+      `the cursor is of another ${kind}, or ${kind} '${name}' was deleted since: search again without a cursor`,
+    );
+  note(session, { event: 'readMessages', object: name, result: 'ok', isFrequent: true });
+  const step = new Step(session, request);
+  const first = queues[0]!;
+  const isDone = await (isStream(session.broker.cluster.metadata, first.shard)
+    ? searchStreams(step, queues)
+    : searchQueue(step, first));
+  return { matches: step.matches, position: step.position, isDone };
+}
+
+function readableQueue(session: SessionContext, name: string): QueueRecord {
+  const queue = queueFor(session, 'look at waiting messages', name);
+  if (queue instanceof BrokerError) throw queue;
+  return queue;
+}
+
+function streamsOf({ rights, broker, vhost }: SessionContext, name: string): string[] {
+  const topic =
+    rights.refusal('look at waiting messages', 'queue', name) ??
+    broker.topics.find(vhost, name) ??
+    noTopic(vhost, name);
+  if (topic instanceof BrokerError) throw topic;
+  return topic.partitions.map(({ stream }) => stream);
+}
