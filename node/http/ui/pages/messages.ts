@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { byteSize, count, type Known, timeOfDay } from './format.ts';
 import { html } from './html.ts';
 import { hexDump, indentJson } from './payload.ts';
-import { Table } from './table.ts';
+import { type Column, Table } from './table.ts';
 
 export interface Message {
   readonly payload: string;
@@ -49,7 +49,14 @@ const contentOf = (message: Message, mode: Mode): string => {
   return mode === 'JSON' ? indentJson(message.payload) : message.payload;
 };
 
-export function Messages({ messages }: { messages: readonly Message[] }) {
+interface Props {
+  readonly messages: readonly Message[];
+  readonly label?: string;
+  /** Columns that say where each message is, instead of the offset and time of a record. */
+  readonly leading?: readonly Column<never>[];
+}
+
+export function Messages({ messages, label = 'Messages', leading }: Props) {
   const [open, setOpen] = useState(0);
   const [chosen, setChosen] = useState<Mode | null>(null);
   const message = messages[Math.min(open, messages.length - 1)];
@@ -73,7 +80,7 @@ export function Messages({ messages }: { messages: readonly Message[] }) {
     },
   ];
   const columns = [
-    ...(message.offset === undefined ? [] : places),
+    ...(leading ?? (message.offset === undefined ? [] : places)),
     {
       title: 'Routing key',
       kind: 'mono',
@@ -90,7 +97,7 @@ export function Messages({ messages }: { messages: readonly Message[] }) {
       cell: (row: Message) => (row.payload_encoding === 'base64' ? 'binary' : row.payload.slice(0, 200)),
     },
   ];
-  return html`<${Table} label="Messages" columns=${columns} rows=${messages} keyOf=${(row: Message) => `${messages.indexOf(row)}`} rowClass=${(row: Message) => (row === message ? 'on' : '')} />
+  return html`<${Table} label=${label} columns=${columns} rows=${messages} keyOf=${(row: Message) => `${messages.indexOf(row)}`} rowClass=${(row: Message) => (row === message ? 'on' : '')} />
     <div class="view"><div class="head"><div class="seg" role="group" aria-label="Show as">${modes.map(
       (candidate) =>
         html`<button aria-pressed=${candidate === mode} disabled=${!canBe(candidate)} onClick=${() => setChosen(candidate)}>${candidate}</button>`,

@@ -4,6 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { diagnose, type Step } from './causes.ts';
 import { ask, doNow } from './dialogs.ts';
 import { growthOf, outRateOf, queueKey, rateOf, remember } from './figures.ts';
+import { Find } from './find.ts';
 import { byteSize, count, counted, dash, duration, type Known, rate } from './format.ts';
 import { html } from './html.ts';
 import { useLive } from './live.ts';
@@ -47,7 +48,8 @@ export function QueuePage({ route }: { route: Route }) {
     <div class="main-rail"><div class="stack">
       <${Traffic} route=${route} name=${queueKey(queue)} at=${answer.at} stats=${queue.message_stats} totals=${queue} levelsTitle="Messages" />
       <${Consumers} queue=${queue} />
-      <${Look} path=${path} queue=${queue} /></div>
+      <${Look} path=${path} queue=${queue} />
+      <${Find} vhost=${vhost} name=${name} kind="queue" /></div>
       <div class="stack rail">
         <div class="panel"><h2>Bindings</h2><${Bindings} bindings=${bindings} /></div>
         <${Settings} queue=${queue} />

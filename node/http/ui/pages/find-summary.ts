@@ -1,0 +1,24 @@
+// The answer to a step of a search, and the words for how far the search got. Pure.
+
+export interface Progress {
+  /** Null: the search has reached its end. */
+  readonly cursor: string | null;
+  readonly searched: number;
+  readonly total: number;
+  readonly not_searched: { readonly leased: number; readonly delayed: number; readonly unreadable: number };
+}
+
+const number = (value: number): string => value.toLocaleString('en-US');
+
+/** Never says that there is no match, unless the search has reached its end. */
+export function summaryOf({ cursor, searched, total, not_searched: left }: Progress, matches: number): string {
+  const found = `${matches === 0 ? 'No' : number(matches)} ${matches > 1 ? 'matches' : 'match'}`;
+  const all = `${number(total)} ${total === 1 ? 'message' : 'messages'}`;
+  const omitted = [
+    left.leased > 0 && `${number(left.leased)} with consumers`,
+    left.delayed > 0 && `${number(left.delayed)} delayed`,
+    left.unreadable > 0 && `${number(left.unreadable)} unreadable`,
+  ].filter(Boolean);
+  const extent = cursor === null ? `${found} in ${all}.` : `${found} so far: ${number(searched)} of ${all} searched.`;
+  return omitted.length === 0 ? extent : `${extent} Not searched: ${omitted.join(', ')}.`;
+}

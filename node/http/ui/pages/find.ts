@@ -1,0 +1,146 @@
+// Finds messages in a topic or a queue, step by step, and replays chosen ones.
+//
+// State owned: the search. A search stops when the page asks for no further step.
+
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { ask } from './dialogs.ts';
+import { type Progress, summaryOf } from './find-summary.ts';
+import { count, counted, dash, timeOfDay } from './format.ts';
+import { html } from './html.ts';
+import { type Message, Messages } from './messages.ts';
+import { apiPath, ask as get, post } from './requests.ts';
+
+interface Props {
+  readonly vhost: string;
+  readonly name: string;
+  readonly kind: 'topic' | 'queue';
+}
+
+/** A message of a queue has an `id`, a record has a `partition`. */
+interface Match extends Message {
+  readonly id?: string;
+  readonly partition?: number;
+}
+
+interface Search {
+  readonly query: string;
+  readonly matches: readonly Match[];
+  /** Matches that were replayed, and are no longer shown. */
+  readonly replayed: number;
+  /** Null before the first answer. */
+  readonly progress: Progress | null;
+  readonly isRunning: boolean;
+  readonly problem: string | null;
+}
+
+/** A search pauses at this many further matches. */
+const matchesAtOnce = 50;
+const shownBytes = 65_536;
+const fields = [
+  ['text', 'Text in the body'],
+  ['key', 'Key'],
+  ['header', 'Header: name=value'],
+  ['since', 'Since: time, or 2h'],
+  ['until', 'Until'],
+] as const;
+
+/** The key drops the search when the page changes to another topic or queue. */
+export const Find = (props: Props) => html`<${Finder} key=${JSON.stringify(props)} ...${props} />`;
+
+function Finder({ vhost, name, kind }: Props) {
+  const path = apiPath(`${kind}s`, vhost, name);
+  const [search, setSearch] = useState<Search | null>(null);
+  const [chosen, setChosen] = useState<readonly string[]>([]);
+  /** Counts starts and stops. An answer to an earlier run is dropped. */
+  const runs = useRef(0);
+  useEffect(() => () => void runs.current++, []);
+  const change = (changes: (now: Search) => Partial<Search>) => setSearch((now) => now && { ...now, ...changes(now) });
+  const stop = (problem: string | null = null) => {
+    runs.current++;
+    change(() => ({ isRunning: false, problem }));
+  };
+  const run = async (query: string, from: string) => {
+    const own = ++runs.current;
+    change(() => ({ isRunning: true, problem: null }));
+    try {
+      for (let cursor: string | null = from, left = matchesAtOnce; cursor !== null && left > 0; ) {
+        const step: Progress & { matches: Match[] } = await get(
+          `${path}/find?${query}&count=${left}&truncate=${shownBytes}&cursor=${cursor}`,
+        );
+        if (runs.current !== own) return;
+        change(({ matches }) => ({ matches: [...matches, ...step.matches], progress: step }));
+        cursor = step.cursor;
+        left -= step.matches.length;
+      }
+      stop();
+    } catch (error) {
+      if (runs.current === own) stop((error as Error).message);
+    }
+  };
+  const begin = (event: Event) => {
+    event.preventDefault();
+    const values = new FormData(event.target as HTMLFormElement);
+    const query = `${new URLSearchParams(fields.map(([field]) => [field, `${values.get(field)}`]))}`;
+    setSearch({ query, matches: [], replayed: 0, progress: null, isRunning: true, problem: null });
+    setChosen([]);
+    void run(query, '');
+  };
+  const replayed = (ids: readonly string[]) => {
+    setChosen((now) => now.filter((id) => !ids.includes(id)));
+    change((now) => ({
+      matches: now.matches.filter(({ id = '' }) => !ids.includes(id)),
+      replayed: now.replayed + ids.length,
+    }));
+  };
+  const toggle = (id: string) =>
+    setChosen((now) => (now.includes(id) ? now.filter((other) => other !== id) : [...now, id]));
+  const { matches = [], progress = null, isRunning = false, problem = null } = search ?? {};
+  const hasIds = matches[0]?.id !== undefined;
+  const choice = {
+    title: 'Replay',
+    cell: ({ id = '' }: Match) =>
+      html`<input type="checkbox" aria-label=${`Choose message ${id}`} checked=${chosen.includes(id)} onChange=${() => toggle(id)} />`,
+  };
+  return html`<div class="panel"><h2>Find a message</h2>
+    <div class="pad stack"><form class="tools" role="search" aria-label="Find a message" onSubmit=${begin}>
+      ${fields.map(([field, label]) => html`<input type="search" name=${field} aria-label=${label} placeholder=${label} spellcheck=${false} />`)}
+      <button class="btn first">Find</button></form>
+    ${problem !== null && html`<p class="error" role="alert">${problem}</p>`}
+    ${
+      search !== null &&
+      html`<div class="tools">${isRunning && html`<progress aria-label="Searched" max=${progress?.total || 1} value=${progress?.searched ?? 0} />`}
+        <span role="status">${progress !== null && summaryOf(progress, matches.length + search.replayed)}</span>
+        ${isRunning && html`<button class="btn small" onClick=${() => stop()}>Stop</button>`}
+        ${!isRunning && progress?.cursor && html`<button class="btn small" onClick=${() => run(search.query, progress.cursor!)}>Continue</button>`}
+        ${hasIds && html`<button class="btn small" disabled=${chosen.length === 0} onClick=${() => replay(path, chosen, replayed)}>Replay ${counted(chosen.length, 'message')}…</button>`}</div>`
+    }</div>
+    <${Messages} label="Matches" messages=${matches} leading=${hasIds ? [choice, timeColumn] : recordColumns} /></div>`;
+}
+
+const timeColumn = {
+  title: 'Time',
+  kind: 'w2',
+  cell: ({ time }: Match) =>
+    typeof time === 'number' ? `${new Date(time).toLocaleDateString('en-GB')} ${timeOfDay(time)}` : dash,
+};
+const recordColumns = [
+  { title: 'Partition', kind: 'n', cell: ({ partition }: Match) => `${partition}` },
+  { title: 'Offset', kind: 'n', cell: ({ offset }: Match) => count(offset) },
+  timeColumn,
+];
+
+function replay(path: string, ids: readonly string[], replayed: (ids: readonly string[]) => void): void {
+  ask({
+    title: `Replay ${counted(ids.length, 'message')}?`,
+    text: 'Dead letters go back to the queues that they died in. All other messages stay.',
+    fields: [{ name: 'to', label: 'To another queue', optional: true }],
+    button: 'Replay messages',
+    run: async ({ to }) => {
+      const { moved, not_moved: left } = await post(`${path}/replay`, { ids, to: to || null });
+      replayed(moved);
+      const done = `${counted(moved.length, 'message')} replayed.`;
+      if (left.length === 0) return done;
+      throw new Error(`${done} ${count(left.length)} not moved, the first because ${left[0].reason}.`);
+    },
+  });
+}
