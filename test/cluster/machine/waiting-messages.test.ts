@@ -39,7 +39,7 @@ it.each(['{}', '{"x-max-priority":5}', '{"x-queue-type":"quorum"}'])('tells the 
       if (out.length === 0 || random(3) > 0) continue;
       const [[back, ordinal, standing]] = out.splice(random(out.length), 1) as [(typeof out)[0]];
       // A released message has no history.
-      const history = random(2) === 0 ? 0 : returnedHistory(0, true);
+      const history = random(2) === 0 && !wereOut.has(`${back} ${ordinal}`) ? 0 : returnedHistory(0, true);
       queue.giveBack(back, ordinal, 10, history, standing);
       if (history > 0) wereOut.add(`${back} ${ordinal}`);
     }
