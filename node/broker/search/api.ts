@@ -48,7 +48,7 @@ export interface SearchRequest {
   /** The most properties of one record from Kafka. */
   readonly propertiesBytesMax: number;
   /** Other clients are served between two turns. */
-  readonly turns: { readonly isOver: boolean; next(): Promise<void> };
+  readonly turns: { readonly isOver: boolean; next(): PromiseLike<void> };
 }
 
 /** Names a message of a queue for as long as it stays there. */
