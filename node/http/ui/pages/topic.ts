@@ -2,6 +2,7 @@
 
 import { Chart, type Points } from './chart.ts';
 import { historyOf, queueKey, rateOf, remember } from './figures.ts';
+import { Find } from './find.ts';
 import { byteSize, count, counted, dash, duration, rate } from './format.ts';
 import { html } from './html.ts';
 import { useLast, useLive } from './live.ts';
@@ -44,6 +45,7 @@ export function TopicPage({ route }: { route: Route }) {
     <${Charts} topic=${topic} at=${answer.at} />
     <${TopicReaders} topic=${topic} />
     ${stream && html`<${Records} key=${stream.name} route=${route} stream=${stream} title=${topic.plain ? 'Records' : `Records of partition ${partition}`} />`}
+    <${Find} vhost=${vhost} name=${topic.name} kind="topic" />
     <div class="main-rail"><${Partitions} topic=${topic} chosen=${partition} first=${first} />
       <div class="stack rail"><${Settings} topic=${topic} />
         <div class="panel pad stack"><b>Cannot be undone</b>
