@@ -132,4 +132,11 @@ export const seeds: Readonly<Record<string, number>> = {
   'compaction-drops-the-latest-value': 1,
   'deleted-key-comes-back': 2,
   'reader-stops-at-a-gap': 13,
+  'topic-takes-a-stream': 13,
+  'late-deletion-goes-by-name': 13,
+  'new-partition-misses-the-settings': 13,
+  'conversion-takes-the-shorter-age': 13,
+  'snapshot-drops-the-settings-of-topics': 15,
+  'search-takes-times-as-ascending': 2,
+  'new-leader-ignores-the-hold': 13,
 };
