@@ -294,6 +294,7 @@ class Parts implements NodeParts {
       findMilliseconds: settings['http.find.milliseconds'],
       findMessagesMax: settings['http.find.messages.max'],
       findBytesMax: settings['http.find.bytes.max'],
+      importPartitionsMax: settings['http.import.partitions.max'],
       replayPassedMax: settings['http.replay.passed.max'],
       headerValuesMax: settings['http.headers.values.max'],
       columnsMax: settings['http.columns.max'],

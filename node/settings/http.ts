@@ -106,6 +106,12 @@ export const httpSettings = {
   'http.find.milliseconds': integer(250, 1, 10_000, 'time after which a step of a search for messages ends'),
   'http.find.messages.max': integer(100_000, 1, 10_000_000, 'messages that one step of a search looks at'),
   'http.find.bytes.max': bytes(1 * MiB, 1 * KiB, 64 * MiB, 'size of the matches at which a step of a search ends'),
+  'http.import.partitions.max': integer(
+    200_000,
+    1,
+    10_000_000,
+    'partitions of all topics in one import of definitions',
+  ),
   'http.replay.passed.max': integer(
     100_000,
     0,

@@ -47,6 +47,7 @@ const options = {
   findMessagesMax: 700,
   findBytesMax: 1024 * 1024,
   replayPassedMax: 1500,
+  importPartitionsMax: 2500,
   headerValuesMax: 100,
   recordPropertiesBytesMax: 64 * 1024,
   patternSizeMax: 1000,

@@ -15,7 +15,15 @@ import type { Policies } from './policies.ts';
 import { cluster, RecordTable } from './records.ts';
 import type { TableRecords } from './tenants.ts';
 import { noTerms, retentionIn, retentionOf, withRetention } from './topic-limits.ts';
-import { boundPartitions, defaultsOf, orderOf, settingsComponent, settingsIn } from './topic-parts.ts';
+import {
+  boundPartitions,
+  defaultsOf,
+  orderOf,
+  reconcile,
+  type StreamLimitsFound,
+  settingsComponent,
+  settingsIn,
+} from './topic-parts.ts';
 import type { PartitionRecord, Retention, TopicRecord, TopicSettings, TopicState, TopicsView } from './topic-types.ts';
 import type { Topology } from './topology.ts';
 import type { Arguments } from './topology-types.ts';
@@ -101,6 +109,12 @@ export class TopicTable implements TopicsView {
       this.#irregular = { hash, ids: found.map(({ id }) => id) };
     }
     return this.#irregular.ids.slice(0, count).flatMap((id) => this.withId(id) ?? []);
+  }
+
+  reconciled(topic: TopicState): TopicState {
+    if (this.hasRecords) return topic;
+    const streams = topic.partitions.map(({ uid }) => this.limitsFound(this.#context.topology.queueEvenIfGone(uid)!));
+    return { ...topic, settings: reconcile(topic, streams).settings };
   }
 
   retention(uid: number): Retention | undefined {
@@ -212,6 +226,11 @@ export class TopicTable implements TopicsView {
   /** The settings that a topic had before there were records. */
   parameterSettings({ record }: Vhost, name: string): TopicSettings {
     return settingsIn(this.#context.parameters.parameter(record.name, settingsComponent, name)?.value);
+  }
+
+  /** The limits that a stream had before there were records. */
+  limitsFound(queue: QueueNode): StreamLimitsFound {
+    return { declared: queue.record.arguments, applied: retentionIn(this.#context.topology.baseArguments(queue)) };
   }
 
   /** `table` with the limits that the stream's group applies. */

@@ -88,6 +88,8 @@ export interface TopicsView {
   all(vhost: string): Iterable<TopicState>;
   /** Up to `count` topics that have a gap in their partitions, or `adjusted` settings. */
   irregular(count: number): TopicState[];
+  /** Without records, settings may allow less than the streams keep: returns the topic with those that the conversion would give it. */
+  reconciled(topic: TopicState): TopicState;
   /** The limits that the stream's group applies. Undefined: there is no such stream. */
   retention(uid: number): Retention | undefined;
 }

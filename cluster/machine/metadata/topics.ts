@@ -18,7 +18,7 @@ import { type Binding, bindingsOf, type ExchangeNode, live, type QueueNode, type
 import type { GroupRows } from './group-rows.ts';
 import { Refusal } from './refusals.ts';
 import type { Outcome } from './tenants.ts';
-import { isSameRetention, retentionIn, retentionOf, settingsBytes, topicBounds } from './topic-limits.ts';
+import { isSameRetention, retentionOf, settingsBytes, topicBounds } from './topic-limits.ts';
 import {
   boundPartitions,
   defaultsOf,
@@ -314,10 +314,7 @@ export class Topics implements TopologyWatcher {
     // The parameter of a hidden plain topic belonged to the topic that hides it.
     const hiding = isPartitioned ? undefined : vhost.exchanges.get(name);
     const isHidden = hiding !== undefined && this.table.hasPartition(this.table.topicOf(hiding)?.id ?? 0, 0);
-    const found = streams.map((queue) => ({
-      declared: queue.record.arguments,
-      applied: retentionIn(this.#context.topology.baseArguments(queue)),
-    }));
+    const found = streams.map((queue) => this.table.limitsFound(queue));
     const shown = isHidden ? {} : this.table.parameterSettings(vhost, name);
     const { settings, adjusted, hasDrifted } = reconcile({ settings: shown, defaults }, found);
     this.table.put({ id, name, isPartitioned, settings, defaults, ...(hasDrifted ? { adjusted } : {}) });

@@ -26,7 +26,7 @@ type Stages = readonly (readonly MetadataCommand[])[];
 /** Arguments of the declarations that share a log entry, as JSON. Every node applies an entry in one turn. */
 const stageBytes = 128 * 1024;
 
-/** Does what the metadata would do with the command. `topic`: the one that the command changes; null for `createTopic`. */
+/** Does what the metadata would do with the command. `topic`: the one that the command changes, reconciled; null for `createTopic`. */
 export function changeByParts(
   cluster: Cluster,
   command: TopicCommand,

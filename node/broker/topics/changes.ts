@@ -165,7 +165,7 @@ function planOf(session: SessionContext, change: TopicChange): Plan | BrokerErro
     return planCreation(session, change);
   if (topic === undefined || (isPlain && topic.isPartitioned)) return noTopic(vhost, name);
   const streams = topic.partitions.map(({ stream }) => stream.name);
-  return rightsRefusal(session, streams) ?? planChange(session, change, topic);
+  return rightsRefusal(session, streams) ?? planChange(session, change, metadata.topics.reconciled(topic));
 }
 
 function planChange(
@@ -295,7 +295,13 @@ export const queueInTheWay = (vhost: string, topic: string, stream: string): Bro
 function additionRefusal(session: SessionContext, topic: string, partitions: Partitions): BrokerError | null {
   const { broker, vhost } = session;
   const streams = partitions.map(([, key]) => partitionName(topic, key));
-  const taken = streams.find((stream) => broker.cluster.metadata.queue(vhost, stream) !== undefined);
+  const { metadata } = broker.cluster;
+  // Without records a super stream is declared in stages, so its streams may be those of an equal declaration that is under way, or was interrupted.
+  const exchange = metadata.topics.hasRecords ? undefined : metadata.exchange(vhost, topic);
+  const isBegun =
+    exchange !== undefined &&
+    exchangeDifference(exchange, topicExchange(topic, { settings: {}, defaults: null })) === null;
+  const taken = isBegun ? undefined : streams.find((stream) => metadata.queue(vhost, stream) !== undefined);
   return rightsRefusal(session, streams) ?? (taken === undefined ? null : queueInTheWay(vhost, topic, taken));
 }
 

@@ -46,6 +46,8 @@ export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits
   readonly findBytesMax: number;
   /** Messages that a replay may hold to reach the chosen ones. */
   readonly replayPassedMax: number;
+  /** Partitions of all topics in one import. */
+  readonly importPartitionsMax: number;
   /** Values in the headers of one message that a request's body publishes. */
   readonly headerValuesMax: number;
   /** The broker's limit for the arguments of a queue, exchange or binding. */

@@ -36,6 +36,8 @@ import {
 
 const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
 
+type Limits = Pick<ManagementOptions, 'argumentsBytesMax' | 'importPartitionsMax'>;
+
 export class TopicPlan {
   /** Topics in one piece, which come before exchanges and queues. */
   readonly declarations: Item<TopicChange>[] = [];
@@ -43,13 +45,14 @@ export class TopicPlan {
   readonly streams = new Map<string, Item<{ readonly name: string }>>();
   count = 0;
   readonly #metadata: MetadataView;
-  readonly #options: Pick<ManagementOptions, 'argumentsBytesMax'>;
+  readonly #options: Limits;
   readonly #configurations: Item<Extract<TopicChange, { readonly kind: 'configure' }>>[] = [];
   /** What streams of other topics are declared with, by virtual host and name. */
   readonly #declared = new Map<string, Arguments>();
   readonly #inOnePiece = new Set<string>();
+  #partitions = 0;
 
-  constructor(metadata: MetadataView, options: Pick<ManagementOptions, 'argumentsBytesMax'>) {
+  constructor(metadata: MetadataView, options: Limits) {
     this.#metadata = metadata;
     this.#options = options;
   }
@@ -110,6 +113,12 @@ export class TopicPlan {
     throwIfAny(invalidTopic(metadata, this.#options, vhost, wanted));
     if (this.#inOnePiece.has(keyOf(vhost, name))) throw badRequest(`topic '${name}' is defined twice`);
     const streams = keysOf(wanted).map((key) => partitionName(name, key));
+    const { importPartitionsMax } = this.#options;
+    this.#partitions += streams.length;
+    if (this.#partitions > importPartitionsMax)
+      throw badRequest(
+        `the topics have more than ${importPartitionsMax} partitions (http.import.partitions.max): import them in parts`,
+      );
     const isTaken = (stream: string) => {
       const uid = metadata.queue(vhost, stream)?.uid;
       return uid === undefined ? this.makes(vhost, 'queue', stream) : metadata.topics.partitionOf(uid)?.topic !== name;
@@ -130,6 +139,7 @@ export class TopicPlan {
     if (!Array.isArray(streams) || streams.length === 0 || !streams.every(isObject))
       throw badRequest(`${what}.streams must be a list of objects with name and arguments`);
     throwIfAny(invalidSettings(settings));
+    const hasStreams = streams.some((stream) => this.#metadata.queue(vhost, `${stream.name}`) !== undefined);
     for (const [at, stream] of streams.entries()) {
       const place = `${what}.streams[${at}]`;
       const declared = {
@@ -141,12 +151,19 @@ export class TopicPlan {
       };
       this.#declared.set(keyOf(vhost, shortText(stream.name, `${place}.name`)), declaredOf(declared));
     }
-    this.#configure(vhost, what, name, settings, streams[0]!.name === name);
+    this.#configure(vhost, what, name, settings, streams[0]!.name === name, hasStreams);
   }
 
-  #configure(vhost: string, what: string, name: string, changes: TopicSettings, isPlain: boolean): void {
+  #configure(
+    vhost: string,
+    what: string,
+    name: string,
+    changes: TopicSettings,
+    isPlain: boolean,
+    hasStreams = false,
+  ): void {
     const existing = isPlain ? this.#metadata.queue(vhost, name) : this.#metadata.topics.find(vhost, name);
-    const replacesAll = existing === undefined;
+    const replacesAll = existing === undefined && !hasStreams;
     if (!replacesAll && Object.keys(changes).length === 0) return;
     this.#configurations.push({ vhost, what, wanted: { kind: 'configure', name, changes, replacesAll, isPlain } });
   }

@@ -6,9 +6,11 @@
 // The section `queues` has the streams with their settings as arguments. This section has the arguments that they were declared with.
 
 import {
+  kafkaDefaults,
   type MetadataView,
   type QueueRecord,
   retentionOf,
+  settingsOf,
   type TopicSettings,
   type TopicState,
   topicBounds,
@@ -22,7 +24,7 @@ import { argumentsAsJson, asNumber, badRequest, type Description, isObject, shor
 const partitionsUsual = 3;
 
 export function* topicsIn(metadata: MetadataView, vhosts: Iterable<string>): Generator<TopicState> {
-  for (const vhost of vhosts) yield* metadata.topics.all(vhost);
+  for (const vhost of vhosts) for (const topic of metadata.topics.all(vhost)) yield metadata.topics.reconciled(topic);
 }
 
 const isInOnePiece = ({ partitions }: TopicState): boolean =>
@@ -43,7 +45,7 @@ export function topicDefinition(topic: TopicState): Description {
       name: stream.name,
       arguments: argumentsAsJson(declared(stream)),
     }));
-    return { ...head, streams };
+    return { name, settings: { ...unusualDefaults(topic), ...head.settings }, streams };
   }
   const keys = partitions.map(({ stream }) => keyOf(name, stream.name));
   return {
@@ -52,6 +54,15 @@ export function topicDefinition(topic: TopicState): Description {
     arguments: argumentsAsJson(partitions[0]!.stream.arguments),
     ...(defaults === null ? {} : { defaults }),
   };
+}
+
+/** A topic that its bindings assemble gets Kafka's defaults from its exchange, so other defaults become settings. */
+function unusualDefaults({ isPartitioned, defaults }: TopicState): TopicSettings {
+  if (!isPartitioned || defaults === null) return {};
+  const [own, usual] = [defaults, kafkaDefaults].map((one) =>
+    settingsOf(retentionOf({ settings: {}, defaults: one }, {})),
+  );
+  return Object.fromEntries(Object.entries(own!).filter(([name, value]) => value !== usual![name]));
 }
 
 /** Returns a stream with the arguments that keep records as its topic does without policies. */

@@ -95,6 +95,7 @@ async function putTopic(context: Context, request: ApiRequest, vhost: string, na
   if (unknown !== undefined) throw badRequest(`there is no field ${unknown}: partitions, settings and if are possible`);
   if (condition !== undefined && condition !== 'absent' && condition !== 'present')
     throw badRequest('if must be absent or present');
+  if (/[\r\n]/.test(name)) throw badRequest('the name of a topic cannot have a line break');
   const count = readPartitions({ partitions: partitions ?? 1 }) as number;
   const changes = readChanges(settings, 'settings');
   const change = (one: TopicChange) => changeTopic(context, request, vhost, one);

@@ -139,6 +139,7 @@ async function serve(): Promise<void> {
       findMessagesMax: 700,
       findBytesMax: 1024 * 1024,
       replayPassedMax: 1500,
+      importPartitionsMax: 2500,
       headerValuesMax: 100,
       recordPropertiesBytesMax: 1000,
       patternSizeMax: 1000,

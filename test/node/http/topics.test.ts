@@ -11,6 +11,8 @@ import { HttpWorld } from '../../support/http-world.ts';
 const day = 24 * 3600 * 1000;
 const forEver = { 'retention.ms': '-1' };
 const stream = (more: object = {}) => ({ durable: true, arguments: { 'x-queue-type': 'stream', ...more } });
+const named = (name: string) => (one: { name: string }) => one.name === name;
+const bothKeepAll = { streams: [0, 1].map(() => ({ retention: { milliseconds: null } })) };
 
 describe.each([
   ['with records', 14],
@@ -76,6 +78,7 @@ describe.each([
       "retention.ms must be a whole number from -1, and not '7d'",
     ],
     ['an unknown setting', 'new', { settings: { retention: 1 } }, "there is no topic setting 'retention'"],
+    ['a line break in the name', 'a%0Ab', {}, 'line break'],
     ['an unknown field', 'new', { partition: 1 }, 'there is no field partition'],
     ['the name of an exchange', 'direct', {}, 'needs the name of an exchange that exists'],
     ['the name of a stream for a partition', 'taken', { partitions: 2 }, "needs the name 'taken-1' for a partition"],
@@ -102,6 +105,13 @@ describe.each([
     await api('DELETE', 'queues/%2F/race-1');
     expect((await declare()).headers.get('x-added-partitions')).toBe('1');
     expect((await topic('race')).partitions).toBe(3);
+  });
+
+  it.runIf(!hasRecords)('a declaration finishes one that has made its streams, and not bound them', async () => {
+    await api('PUT', 'exchanges/%2F/begun', { type: 'direct', durable: true, arguments: { 'x-super-stream': true } });
+    await api('PUT', 'queues/%2F/begun-0', stream());
+    expect((await api('PUT', 'stream/super-streams/%2F/begun', { partitions: 2 })).status).toBe(201);
+    expect((await topic('begun')).partitions).toBe(2);
   });
 
   it('the parameter of a topic is its settings', async () => {
@@ -179,6 +189,47 @@ describe.each([
     const topics = [{ name: 'kept', partitions: 2, settings: { 'retention.bytes': 5 } }];
     expect((await api('POST', 'definitions/%2F', { topics })).status).toBe(200);
     expect(await topic('kept')).toMatchObject({ partitions: 2, settings: { ...forEver, 'retention.bytes': '5' } });
+  });
+
+  it.runIf(!hasRecords)('settings that have drifted shorten nothing at a change, or in an export', async () => {
+    await byKafka('drifted', 1, forEver);
+    const value = { 'retention.ms': '2000' };
+    await administer({ kind: 'setParameter', vhost: '/', component: 'kafka', name: 'drifted', value });
+    const { topics, queues } = (await api('GET', 'definitions/%2F')).body;
+    expect(topics.find(named('drifted')).settings).toEqual(forEver);
+    expect(queues.find(named('drifted-0')).arguments).not.toHaveProperty('x-max-age');
+    await api('PUT', 'topics/%2F/drifted', { partitions: 2 });
+    expect(await topic('drifted')).toMatchObject(bothKeepAll);
+    await api('PUT', 'topics/%2F/drifted', { settings: { 'max.message.bytes': 2000 } });
+    expect(await topic('drifted')).toMatchObject(bothKeepAll);
+  });
+
+  it('an export restores the defaults of a topic with a gap', async () => {
+    await change({ kind: 'create', name: 'holed', partitions: 3, settings: {}, isOfKafka: true, defaults: forEver });
+    await api('DELETE', 'queues/%2F/holed-1');
+    const exported = (await api('GET', 'definitions/%2F')).body;
+    await api('DELETE', 'topics/%2F/holed');
+    expect((await api('POST', 'definitions/%2F', exported)).status).toBeLessThan(300);
+    expect(await topic('holed')).toMatchObject(bothKeepAll);
+  });
+
+  it.runIf(hasRecords)('an old file does not shorten the retention of streams that it assembles again', async () => {
+    await api('PUT', 'exchanges/%2F/sp', { type: 'direct', durable: true, arguments: { 'x-super-stream': true } });
+    await api('PUT', 'queues/%2F/sp-0', stream({ 'x-max-age': '1h' }));
+    await api('POST', 'bindings/%2F/e/sp/q/sp-0', { routing_key: '0', arguments: { 'x-stream-partition-order': 0 } });
+    await api('PUT', 'topics/%2F/sp', { settings: { 'max.message.bytes': 2000 } });
+    const exported = (await api('GET', 'definitions/%2F')).body;
+    await api('PUT', 'topics/%2F/sp', { settings: forEver });
+    await api('DELETE', 'exchanges/%2F/sp');
+    await api('POST', 'definitions/%2F', exported);
+    expect(await topic('sp')).toMatchObject({ plain: false, retention: { milliseconds: null } });
+  });
+
+  it('an import with too many partitions is refused before it changes anything', async () => {
+    const topics = ['a', 'b', 'c'].map((name) => ({ name: `many-${name}`, partitions: 1000 }));
+    const { status, body } = await api('POST', 'definitions/%2F', { topics });
+    expect([status, body.reason]).toEqual([400, expect.stringContaining('http.import.partitions.max')]);
+    expect((await api('GET', 'topics/%2F/many-a')).status).toBe(404);
   });
 
   it('a user needs configure on a stream to bind it as a partition', async () => {
