@@ -139,6 +139,9 @@ export class TopicPlan {
     if (!Array.isArray(streams) || streams.length === 0 || !streams.every(isObject))
       throw badRequest(`${what}.streams must be a list of objects with name and arguments`);
     throwIfAny(invalidSettings(settings));
+    const isPlain = streams[0]!.name === name;
+    const owner = isPlain ? this.#metadata.topics.partitionOf(this.#metadata.queue(vhost, name)?.uid ?? 0) : undefined;
+    if (owner !== undefined) throw new Unsupported(`stream '${name}' is a partition of topic '${owner.topic}'`);
     const hasStreams = streams.some((stream) => this.#metadata.queue(vhost, `${stream.name}`) !== undefined);
     for (const [at, stream] of streams.entries()) {
       const place = `${what}.streams[${at}]`;
@@ -151,7 +154,7 @@ export class TopicPlan {
       };
       this.#declared.set(keyOf(vhost, shortText(stream.name, `${place}.name`)), declaredOf(declared));
     }
-    this.#configure(vhost, what, name, settings, streams[0]!.name === name, hasStreams);
+    this.#configure(vhost, what, name, settings, isPlain, hasStreams);
   }
 
   #configure(

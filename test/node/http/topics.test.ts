@@ -225,6 +225,20 @@ describe.each([
     expect(await topic('sp')).toMatchObject({ plain: false, retention: { milliseconds: null } });
   });
 
+  it.runIf(hasRecords)('an import names a stream that has become a partition, before it changes anything', async () => {
+    await api('PUT', 'queues/%2F/later-0', stream());
+    await api('PUT', 'topics/%2F/later-0', { settings: forEver });
+    const exported = (await api('GET', 'definitions/%2F')).body;
+    await api('PUT', 'stream/super-streams/%2F/later', { 'binding-keys': 'a' });
+    await api('PUT', 'topics/%2F/later', { settings: forEver });
+    await api('POST', 'bindings/%2F/e/later/q/later-0', {
+      routing_key: '0',
+      arguments: { 'x-stream-partition-order': 1 },
+    });
+    const { status, body } = await api('POST', 'definitions/%2F', exported);
+    expect([status, body.reason]).toEqual([400, expect.stringContaining("is a partition of topic 'later'")]);
+  });
+
   it('an import with too many partitions is refused before it changes anything', async () => {
     const topics = ['a', 'b', 'c'].map((name) => ({ name: `many-${name}`, partitions: 1000 }));
     const { status, body } = await api('POST', 'definitions/%2F', { topics });
