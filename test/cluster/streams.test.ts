@@ -151,6 +151,8 @@ describe('readers', () => {
     await started(4, 2);
     const stream = await declare(1, 's');
     await publish(1, stream, 0, 3);
+    // The new groups are spread over the nodes first: a replica that moves calls its readers without reason.
+    await cluster.clock.run(20_000);
     const heard: number[] = [];
     for (const { node, cluster: warren } of cluster.nodes)
       warren.awaitStream(stream.group, stream.uid, 3, () => void heard.push(node));
