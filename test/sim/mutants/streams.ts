@@ -86,8 +86,8 @@ const rows: readonly Row[] = [
     pitfall: 'streams',
     mistake: 'a snapshot has the groups without their offsets',
     file: 'cluster/machine/streams/consumer-groups.ts',
-    find: 'offsets.set(reader.u32(), { offset: reader.u64(), note: reader.text() });',
-    replace: '[reader.u32(), reader.u64(), reader.text()];',
+    find: 'offsets.set(stream, { offset, note, epoch: hasDetails ? reader.i32() : -1 });',
+    replace: 'if (hasDetails) reader.i32();',
     besides: ['kill'],
   },
   {

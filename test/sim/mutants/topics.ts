@@ -16,7 +16,7 @@ const rows: readonly Row[] = [
     also: [
       {
         file: 'node/broker/topics/changes.ts',
-        find: 'broker.cluster.metadata.queue(vhost, stream) !== undefined',
+        find: 'metadata.queue(vhost, stream) !== undefined',
         replace: 'false',
       },
     ],
