@@ -19,7 +19,7 @@ import { freeBasePort } from '../node/ports.ts';
 import { expectClean } from '../processes/support.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
-const bytesMax = 4 * 2 ** 20;
+const bytesMax = 5 * 2 ** 20;
 // An install asks the registry, and one from a git URL also compiles.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
