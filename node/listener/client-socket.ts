@@ -309,7 +309,12 @@ export class ClientSocket implements SocketHost {
 
   #handshakeTimedOut(): void {
     if (this.#connection.handshakeTimedOut?.() === true) return;
-    this.#host.log.warn({ remoteAddress: this.remoteAddress, life: this.#connection.stage }, 'handshake took too long');
+    // A connection that has closed has logged its own reason.
+    if (this.#connection.life !== 'closed')
+      this.#host.log.warn(
+        { remoteAddress: this.remoteAddress, life: this.#connection.stage },
+        'handshake took too long',
+      );
     this.destroy();
   }
 
