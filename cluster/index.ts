@@ -48,10 +48,12 @@ export {
   followedSettings,
   isSameRetention,
   kafkaDefaults,
+  noTerms,
   retentionOf,
   settingsBytes,
   settingsOf,
   topicBounds,
+  withChanges,
   withRetention,
 } from './machine/metadata/topic-limits.ts';
 export { orderArgument, settingsComponent, settingsIn } from './machine/metadata/topic-parts.ts';

@@ -20,7 +20,7 @@ export interface IncomingMessage {
   readonly properties: Readonly<Record<string, unknown>>;
   /** Place of a record in its stream; absent for messages of queues. */
   readonly offset?: number;
-  /** Of a record that was read by the name of its topic. */
+  /** The partition is known if the record was read by the name of its topic. */
   readonly partition?: number;
 }
 

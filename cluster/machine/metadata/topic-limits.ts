@@ -78,6 +78,12 @@ export function retentionOf(
   };
 }
 
+/** Returns settings after changes, in which null removes a setting. */
+export const withChanges = (settings: TopicSettings, changes: Readonly<Record<string, string | null>>): TopicSettings =>
+  Object.fromEntries(
+    Object.entries({ ...settings, ...changes }).filter((entry): entry is [string, string] => entry[1] !== null),
+  );
+
 function choose(own: number | undefined, usual: number, byPolicy: number | undefined, byOperator = never): number {
   return Math.min(own === undefined ? (byPolicy ?? usual) : Math.min(own, byPolicy ?? never), byOperator);
 }

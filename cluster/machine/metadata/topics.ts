@@ -18,7 +18,7 @@ import { type Binding, bindingsOf, type ExchangeNode, live, type QueueNode, type
 import type { GroupRows } from './group-rows.ts';
 import { Refusal } from './refusals.ts';
 import type { Outcome } from './tenants.ts';
-import { isSameRetention, retentionOf, settingsBytes, topicBounds } from './topic-limits.ts';
+import { isSameRetention, retentionOf, settingsBytes, topicBounds, withChanges } from './topic-limits.ts';
 import {
   boundPartitions,
   defaultsOf,
@@ -171,8 +171,7 @@ export class Topics implements TopologyWatcher {
 
   #configure(topic: TopicState, { changes, replacesAll }: CommandOf<'configureTopic'>, rows: GroupRows): Outcome {
     const { id, name, isPartitioned, defaults, partitions } = topic;
-    const merged = Object.entries({ ...(replacesAll ? {} : topic.settings), ...changes });
-    const settings = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== null));
+    const settings = withChanges(replacesAll ? {} : topic.settings, changes);
     if (settingsBytes(settings) > topicBounds.settingsBytes) return refusedFor(Refusal.settingsTooLarge);
     const isNew = this.table.record(id) === undefined && Object.keys(settings).length > 0;
     if (isNew && this.table.count >= topicBounds.topics) return refusedFor(Refusal.tooManyTopics);

@@ -57,7 +57,7 @@ export interface StoredGroup {
   readonly version: number;
   readonly generation: number;
   readonly members: string | null;
-  /** Of a group without members: that of its last ones. Otherwise '', because `members` has it. */
+  /** The protocol type that an empty group keeps from its last members. It is '' while `members` has the type. */
   readonly protocolType: string;
   readonly changedAt: number;
   /** By the uid of the stream. */

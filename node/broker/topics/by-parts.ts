@@ -16,6 +16,7 @@ import {
   type TopicState,
   type TopicTerms,
   topicExchange,
+  withChanges,
   withRetention,
 } from '../../../cluster/index.ts';
 
@@ -61,8 +62,7 @@ function stagesOf(cluster: Cluster, command: TopicCommand, topic: TopicState | n
     case 'growTopic':
       return additions(cluster, topic!, command);
     case 'configureTopic': {
-      const merged = Object.entries({ ...(command.replacesAll ? {} : topic!.settings), ...command.changes });
-      const settings = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== null));
+      const settings = withChanges(command.replacesAll ? {} : topic!.settings, command.changes);
       const configure = ({ uid, stream }: (typeof partitions)[number]): MetadataCommand => ({
         kind: 'configureQueue',
         uid,

@@ -7,6 +7,7 @@ import {
   exchangeDifference,
   kafkaDefaults,
   type MetadataView,
+  noTerms,
   partitionBinding,
   partitionName,
   Refusal,
@@ -19,6 +20,7 @@ import {
   type TopicTerms,
   topicBounds,
   topicExchange,
+  withChanges,
   withRetention,
 } from '../../../cluster/index.ts';
 import { BrokerError, type ErrorCode } from '../../errors.ts';
@@ -31,6 +33,7 @@ import { metadataUnavailable } from '../unavailable.ts';
 import type { NewTopic, TopicChange, TopicChanged } from './api.ts';
 import { changeByParts } from './by-parts.ts';
 import { settingProblem } from './settings.ts';
+import { partitionsBeforeGap } from './table.ts';
 
 type ChangeOf<K extends TopicChange['kind']> = Extract<TopicChange, { readonly kind: K }>;
 type Partitions = readonly (readonly [number: number, key: string])[];
@@ -266,10 +269,7 @@ export function invalidSettings(
     const problem = value === null ? null : settingProblem(name, value);
     if (problem !== null) return new BrokerError('invalid-setting', problem);
   }
-  const after = Object.entries({ ...before, ...changes }).filter(
-    (entry): entry is [string, string] => entry[1] !== null,
-  );
-  const isLarge = settingsBytes(Object.fromEntries(after)) > topicBounds.settingsBytes;
+  const isLarge = settingsBytes(withChanges(before, changes)) > topicBounds.settingsBytes;
   return isLarge ? new BrokerError('invalid-setting', refusalText(Refusal.settingsTooLarge)) : null;
 }
 
@@ -298,9 +298,7 @@ function additionRefusal(session: SessionContext, topic: string, partitions: Par
   const { metadata } = broker.cluster;
   // Without records a super stream is declared in stages, so its streams may be those of an equal declaration that is under way, or was interrupted.
   const exchange = metadata.topics.hasRecords ? undefined : metadata.exchange(vhost, topic);
-  const isBegun =
-    exchange !== undefined &&
-    exchangeDifference(exchange, topicExchange(topic, { settings: {}, defaults: null })) === null;
+  const isBegun = exchange !== undefined && exchangeDifference(exchange, topicExchange(topic, noTerms)) === null;
   const taken = isBegun ? undefined : streams.find((stream) => metadata.queue(vhost, stream) !== undefined);
   return rightsRefusal(session, streams) ?? (taken === undefined ? null : queueInTheWay(vhost, topic, taken));
 }
@@ -328,10 +326,10 @@ function planDeclaration(session: SessionContext, wanted: NewTopic, topic: Topic
 }
 
 function planGrowth(session: SessionContext, { count }: ChangeOf<'grow'>, topic: TopicState): Plan | BrokerError {
-  const { name, isPartitioned, partitions } = topic;
+  const { name, isPartitioned } = topic;
   const refuse = (text: string) => new BrokerError('invalid-partitions', text);
   if (!isPartitioned) return refuse(`'${name}' is a single stream. Make a topic with partitions, and copy the records`);
-  const present = partitions.filter(({ number }, at) => number === at).length;
+  const present = partitionsBeforeGap(topic).length;
   if (count <= present || count > topicBounds.partitions)
     return refuse(
       `topic '${name}' has ${present} partitions: it can get up to ${topicBounds.partitions}, and not ${count}`,

@@ -86,7 +86,7 @@ export class TopicTable {
     if (cached !== undefined) return cached;
     const topic = this.#cluster.metadata.topics.find(vhost, name);
     // A deleted partition ends the topic there, because the others must keep their numbers.
-    const partitions = topic?.partitions.filter(({ number }, at) => number === at) ?? [];
+    const partitions = partitionsBeforeGap(topic);
     // Names that do not exist are not kept: clients could ask for any number of them.
     if (partitions.length > 0) known.set(name, { ...topic!, partitions });
     return known.get(name);
@@ -105,3 +105,7 @@ export class TopicTable {
     return { number, stream, uid, group: shard, leader, replicas, inSync };
   }
 }
+
+/** Clients see a topic's partitions up to the first missing one. */
+export const partitionsBeforeGap = (topic: TopicState | undefined): TopicState['partitions'] =>
+  topic?.partitions.filter(({ number }, at) => number === at) ?? [];

@@ -4,6 +4,7 @@ import { orderArgument, type QueueRecord, type StreamStart, topicBounds } from '
 import type { Arguments, ReadRecord } from '../../broker/api.ts';
 import type { BrokerTopics } from '../../broker/topics/api.ts';
 import { noTopic } from '../../broker/topics/changes.ts';
+import { partitionsBeforeGap } from '../../broker/topics/table.ts';
 import { BrokerError } from '../../errors.ts';
 import { epochOf } from '../../quantities.ts';
 import type { Context } from './context.ts';
@@ -44,7 +45,7 @@ function describePlaces(
   vhost: string,
   name: string,
 ): Description {
-  const partitions = metadata.topics.find(vhost, name)?.partitions.filter(({ number }, at) => number === at) ?? [];
+  const partitions = partitionsBeforeGap(metadata.topics.find(vhost, name));
   if (partitions.length === 0 || topics.placeOf(partitions[0]!.uid) === null) throw noTopic(vhost, name);
   const keyOf = (stream: string, number: number) =>
     [...metadata.bindingsTo(vhost, 'queue', stream)].find(

@@ -14,6 +14,7 @@ import {
   type TopicSettings,
   type TopicState,
   topicBounds,
+  withChanges,
   withRetention,
 } from '../../../cluster/index.ts';
 import type { NewTopic } from '../../broker/topics/api.ts';
@@ -93,7 +94,4 @@ export function readChanges(given: unknown, what: string): Readonly<Record<strin
   return Object.fromEntries(Object.entries(given).map(read));
 }
 
-export const readSettings = (given: unknown, what: string): TopicSettings =>
-  Object.fromEntries(
-    Object.entries(readChanges(given, what)).filter((entry): entry is [string, string] => entry[1] !== null),
-  );
+export const readSettings = (given: unknown, what: string): TopicSettings => withChanges({}, readChanges(given, what));

@@ -4,6 +4,7 @@ import { type MetadataView, type ParameterRecord, settingsComponent, type TopicS
 import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
 import { noTopic } from '../../broker/topics/changes.ts';
 import { GroupQuestions } from '../../broker/topics/group-questions.ts';
+import { partitionsBeforeGap } from '../../broker/topics/table.ts';
 import type { Context, Requester } from './context.ts';
 import { list } from './lists.ts';
 import type { ApiRequest } from './requests.ts';
@@ -107,7 +108,7 @@ async function putTopic(context: Context, request: ApiRequest, vhost: string, na
     isOfKafka: false,
   } as const;
   const topic = context.cluster.metadata.topics.find(context.vhost(vhost), name);
-  const present = topic?.partitions.filter(({ number }, at) => number === at).length ?? 0;
+  const present = partitionsBeforeGap(topic).length;
   const configure = { kind: 'configure', name, changes } as const;
   let changed: TopicChanged = { isNew: false, added: 0 };
   if (condition === 'absent' || (topic === undefined && condition !== 'present')) changed = await change(wanted);

@@ -57,7 +57,7 @@ export interface Queue {
   readonly arguments?: Readonly<Record<string, unknown>>;
   readonly policy?: Known<string>;
   readonly operator_policy?: Known<string>;
-  /** Of a stream: its topic, its number there, and the limits that apply. */
+  /** Only a stream has a topic, a partition number, and limits of retention. */
   readonly topic?: string;
   readonly partition?: number;
   readonly retention?: Retention;
@@ -124,10 +124,10 @@ export interface Topic extends ListedTopic {
 export interface TopicReader {
   readonly protocol: 'kafka' | 'amqp';
   readonly name: string;
-  /** Of a consumer group. */
+  /** Only a consumer group has a state and members. */
   readonly state?: string;
   readonly members?: number;
-  /** Of a reader by AMQP; null: it is not connected. */
+  /** Only a reader by AMQP has a connection, which is null while it is away. */
   readonly connection?: string | null;
   readonly client?: string | null;
   readonly lag: number | null;
