@@ -4,13 +4,12 @@
 //
 // The folders are released data: create them again only to add something.
 
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openConnection } from '../../chaos/client.ts';
-import type { LocalNode } from '../../chaos/local-cluster.ts';
 import { findCoordinator } from '../../node/kafka/messages/connecting.ts';
 import { joinGroup, offsetCommit, syncGroup } from '../../node/kafka/messages/groups.ts';
 import { produce } from '../../node/kafka/messages/records.ts';
@@ -19,7 +18,6 @@ import { writeBatch } from '../../node/records/batch.ts';
 import { buildReleased, streamsCommit } from '../processes/released.ts';
 import { rawBatch, rawRecord, unusualBatches, wrongBatches } from '../support/batches.ts';
 import { KafkaSpeaker, requestOf } from '../support/kafka-world.ts';
-import { listFiles, writeFolder } from './folders.ts';
 import {
   assignmentBytes,
   clientBatches,
@@ -32,6 +30,7 @@ import {
   producerBatches,
   readTo,
   silentReader,
+  stopAndKeep,
   thirteenthCommit,
   timedRecords,
   type Variant,
@@ -161,11 +160,6 @@ async function makeThirteenth(script: string): Promise<void> {
   await sleep(4_000);
   await stopAndKeep(node, folderOf('13'));
   await cluster.stop();
-}
-
-async function stopAndKeep(node: LocalNode, folder: string): Promise<void> {
-  await node.stop();
-  writeFolder(folder, new Map(listFiles(node.folder).map((path) => [relative(node.folder, path), readFileSync(path)])));
 }
 
 const build = mkdtempSync(join(tmpdir(), 'warren-release-'));

@@ -1,20 +1,24 @@
-// Creates the golden data folder of `topics-scene.ts`, by a real node of release 41482eb:
+// Creates the golden data folders of `topics-scene.ts`, by a real node of the commit that has closed their machine version:
 //
-//   npx tsc -b && node dist/test/golden/make-topics.js
+//   npx tsc -b && node dist/test/golden/make-topics.js 11     (or 14)
 //
-// The folder is released data: create it again only to add something.
+// The folders are released data: create them again only to add something.
 
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { findCoordinator } from '../../node/kafka/messages/connecting.ts';
+import { offsetCommit } from '../../node/kafka/messages/groups.ts';
+import { produce } from '../../node/kafka/messages/records.ts';
 import { createTopics, incrementalAlterConfigs } from '../../node/kafka/messages/topics.ts';
 import { buildReleased, streamsCommit } from '../processes/released.ts';
+import { rawBatch, rawRecord } from '../support/batches.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
-import { listFiles, writeFolder } from './folders.ts';
-import { createGoldenNode, type GoldenNode, madeAt } from './streams-scene.ts';
-import { askNode, topicsFolder } from './topics-scene.ts';
+import { type Files, readFolder } from './folders.ts';
+import { createGoldenNode, type GoldenNode, madeAt, startOn, stopAndKeep } from './streams-scene.ts';
+import { askNode, committed, convertedFolder, fourteenthCommit, recordTimes, topicsFolder } from './topics-scene.ts';
 
 async function makeTopics({ node, kafkaPort }: GoldenNode): Promise<void> {
   const client = new KafkaSpeaker(kafkaPort);
@@ -62,22 +66,55 @@ async function makeTopics({ node, kafkaPort }: GoldenNode): Promise<void> {
   await sleep(4_000);
 }
 
+async function addToConverted({ node, kafkaPort }: GoldenNode): Promise<void> {
+  const client = new KafkaSpeaker(kafkaPort);
+  const ask = (method: string, path: string, body?: object) => askNode(node, method, path, body);
+  const store = async (name: string, records: Buffer) => {
+    const topics = [{ name, partitions: [{ partition: 0, records }] }];
+    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
+    if (answer!.topics[0]!.partitions[0]!.error !== 0) throw new Error(`topic ${name} took no batch`);
+  };
+  while (((await ask('GET', 'upgrade')) as { readonly machine_version: number }).machine_version < 14) await sleep(100);
+  // A short retention lets the group close its ranges, so that they become segments.
+  await ask('PUT', 'topics/%2F/filler', { settings: { 'retention.ms': '1000' } });
+  await ask('PUT', 'topics/%2F/timed', { settings: { 'retention.ms': '-1' } });
+  await ask('PUT', 'topics/%2F/timed', { partitions: 2 });
+  for (const time of recordTimes) await store('timed', rawBatch(rawRecord({ value: `${time}` }), 1, { time }));
+  const group = { group: 'restarting', generation: -1, member: '', instance: null, retention: -1 };
+  await client.ask(findCoordinator, 0, { key: group.group, kind: 0, keys: [] });
+  await client.ask(offsetCommit, 8, { ...group, topics: [{ name: 'timed', partitions: committed }] });
+  await ask('PUT', 'global-parameters/upgrade_hold', { value: { hours: 48 } });
+  // Enough bytes for snapshots of the streams and of the metadata, which then hold all of this.
+  await store('filler', rawBatch(rawRecord({ value: 'x'.repeat(500_000) }), 1));
+  for (let left = 40; left > 0; left--) await ask('PUT', 'global-parameters/filler', { value: 'x'.repeat(4_000) });
+  await sleep(4_000);
+  await ask('DELETE', 'topics/%2F/filler');
+}
+
+/** Runs a node of `commit` on these files, and keeps its folder. */
+async function makeFolder(
+  folder: string,
+  commit: string,
+  files: Files,
+  fill: (golden: GoldenNode) => Promise<void>,
+): Promise<void> {
+  const script = buildReleased(build, commit);
+  const golden = await createGoldenNode('plain', madeAt + (files.size > 0 ? 600_000 : 0), {
+    node: process.execPath,
+    script,
+  });
+  await startOn(golden, files);
+  await fill(golden);
+  await stopAndKeep(golden.node, folder);
+  await golden.cluster.stop();
+}
+
 const build = mkdtempSync(join(tmpdir(), 'warren-release-'));
 try {
-  const golden = await createGoldenNode('plain', madeAt, {
-    node: process.execPath,
-    script: buildReleased(build, streamsCommit),
-  });
-  const { cluster, node } = golden;
-  node.start();
-  await cluster.waitHealthy();
-  await makeTopics(golden);
-  await node.stop();
-  writeFolder(
-    topicsFolder,
-    new Map(listFiles(node.folder).map((path) => [relative(node.folder, path), readFileSync(path)])),
-  );
-  await cluster.stop();
+  if (process.argv[2] === '11') await makeFolder(topicsFolder, streamsCommit, new Map(), makeTopics);
+  else if (process.argv[2] === '14')
+    await makeFolder(convertedFolder, fourteenthCommit, readFolder(topicsFolder), addToConverted);
+  else throw new Error('name the machine version of the folder: 11 or 14');
 } finally {
   rmSync(build, { recursive: true, force: true });
 }

@@ -2,7 +2,8 @@
 // `test/processes/golden-streams.test.ts` opens them. They also hold what that release accepted, and could not read again.
 // A further folder holds what machine versions 12 and 13 have added to the snapshots of streams.
 
-import { join } from 'node:path';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, type Program } from '../../chaos/local-cluster.ts';
 import { shimEnvironment, shimFlags } from '../../chaos/shim/send-orders.ts';
@@ -11,6 +12,7 @@ import { batches } from '../node/records/client-batches.ts';
 import { rawBatch, rawRecord, readBatch, splitBatches } from '../support/batches.ts';
 import type { KafkaSpeaker } from '../support/kafka-world.ts';
 import { root } from '../support/root.ts';
+import { type Files, listFiles, writeFolder } from './folders.ts';
 
 export const variants = ['plain', 'encrypted'] as const;
 export type Variant = (typeof variants)[number];
@@ -75,6 +77,22 @@ export async function createGoldenNode(variant: Variant, now: number, program?: 
     }),
   });
   return { cluster, node: cluster.nodes[0]!, kafkaPort, environment };
+}
+
+/** Starts the node on a copy of these files. */
+export async function startOn({ node, cluster }: GoldenNode, files: Files): Promise<void> {
+  for (const [name, bytes] of files) {
+    const path = join(node.folder, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, bytes);
+  }
+  node.start();
+  await cluster.waitHealthy();
+}
+
+export async function stopAndKeep(node: LocalNode, folder: string): Promise<void> {
+  await node.stop();
+  writeFolder(folder, new Map(listFiles(node.folder).map((path) => [relative(node.folder, path), readFileSync(path)])));
 }
 
 /** Returns the batches of a topic's first partition. */

@@ -1,7 +1,5 @@
 // Streams and consumer groups that earlier versions have stored open whole, also those that release 41482eb could not read again itself.
 
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import type { ConsumeMessage } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
@@ -23,6 +21,7 @@ import {
   producerBatches,
   readTo,
   silentReader,
+  startOn,
   timedRecords,
   type Variant,
   variants,
@@ -42,12 +41,8 @@ async function start(): Promise<void> {
 /** Starts a node on a copy of these files, an hour after they were written. */
 async function open(variant: Variant, files: Files): Promise<void> {
   golden = await createGoldenNode(variant, madeAt + 3_600_000);
-  for (const [name, bytes] of files) {
-    const path = join(golden.node.folder, name);
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, bytes);
-  }
-  await start();
+  await startOn(golden, files);
+  client = new KafkaSpeaker(golden.kafkaPort);
 }
 
 /** Reads by AMQP until a message has this body. */

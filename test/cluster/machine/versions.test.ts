@@ -217,7 +217,19 @@ describe('a closed version', () => {
   const eighth = { ...seventh, fillsFromOneGroup: true, postpones: true, movesMessages: true, fillsReserves: true };
   const twelfth = { ...eighth, hidesReserves: true, purgesRepeats: true };
   const thirteenth = { ...twelfth, commitsHeedRepeats: true };
-  const closed = [first, second, third, fourth, fifth, fifth, seventh, ...Array(4).fill(eighth), twelfth, thirteenth];
+  const closed = [
+    first,
+    second,
+    third,
+    fourth,
+    fifth,
+    fifth,
+    seventh,
+    ...Array(4).fill(eighth),
+    twelfth,
+    thirteenth,
+    thirteenth,
+  ];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
   const seventhMetadata = { ...sixthMetadata, delaysRetries: true };
@@ -228,6 +240,7 @@ describe('a closed version', () => {
     ...Array(5).fill(metadata),
     ...[sixthMetadata, seventhMetadata, eighthMetadata, ninthMetadata, tenthMetadata],
     ...Array(3).fill({ ...tenthMetadata, hasProcesses: true }),
+    { ...tenthMetadata, hasProcesses: true, hasTopics: true },
   ];
   /** The first version that lists its features (`since`). */
   const firstGated = 5;
