@@ -213,6 +213,14 @@ export class BatchBuilder {
   addGet(consumer: number, queue: number, flags: number): number {
     return this.#small(CommandKind.get, 12, flags, consumer, queue);
   }
+  addPick(consumer: number, queue: number, index: number, ordinal: number): number {
+    const at = this.#begin(CommandKind.pick, 24);
+    this.#bytes.writeUInt32LE(consumer, at + 4);
+    this.#bytes.writeUInt32LE(queue, at + 8);
+    this.#bytes.writeUInt32LE(ordinal, at + 12);
+    writeU64(this.#bytes, index, at + 16);
+    return this.#count - 1;
+  }
   addReceived(command: ReceivedCommand): number {
     const at = this.#begin(CommandKind.received, 32);
     const bytes = this.#bytes;

@@ -51,6 +51,8 @@ export const CommandKind = {
   trim: 22,
   /** From the group's own leader: replaces ranges of a compacted stream (`CompactionCommand` as JSON). Only in stream groups. */
   compaction: 23,
+  /** As `get`, for the ready message at a given place in the log, wherever it waits in its queue. Since machine version 15. */
+  pick: 24,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -232,6 +234,7 @@ const fixedBytes: Record<CommandKind, number> = {
   21: 12,
   22: 16,
   23: 8,
+  24: 24,
 };
 /** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;
@@ -350,6 +353,11 @@ export const readGet = (payload: Buffer, at: number) => ({
   flags: payload[at + 1]!,
   consumer: payload.readUInt32LE(at + 4),
   queue: payload.readUInt32LE(at + 8),
+});
+/** A `pick` begins like a `get`. */
+export const readPicked = (payload: Buffer, at: number) => ({
+  ordinal: payload.readUInt32LE(at + 12),
+  index: readU64(payload, at + 16),
 });
 export interface CommitCommand {
   readonly flags: number;

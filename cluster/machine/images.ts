@@ -2,7 +2,7 @@
 //
 // An image refers to the chunks of a structure instead of copying them. So it costs at most a few steps per chunk; for a fifo with millions of
 // messages, a few in all. The structure keeps the image valid: it never changes the part of a chunk that an image holds. (`leases.ts` and
-// `returned.ts` copy a shared chunk before writing; `fifo.ts` writes only after existing words, and its pool takes no chunk back during a snapshot.)
+// `returned.ts` copy a shared chunk before writing; `fifo.ts` writes only after existing words or to copies, and its pool takes no chunk back during a snapshot.)
 
 import type { ByteWriter } from './bytes.ts';
 

@@ -8,6 +8,7 @@
 import { type HeldView, isUpgradeHeld } from './metadata/upgrade-hold.ts';
 import {
   eighthStoreBounds,
+  fifteenthStoreBounds,
   fifthStoreBounds,
   fourthStoreBounds,
   type StoreBounds,
@@ -67,6 +68,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twelfthStoreBounds,
   thirteenthStoreBounds,
   thirteenthStoreBounds,
+  fifteenthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -94,6 +96,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eleventhMetadataRules,
   eleventhMetadataRules,
   eleventhMetadataRules,
+  fourteenthMetadataRules,
   fourteenthMetadataRules,
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
@@ -145,6 +148,8 @@ export const since = {
   groupDetails: 14,
   /** A node asks the coordinator of a consumer group for its offsets. */
   offsetQuestions: 14,
+  /** `CommandKind.pick`. */
+  picks: 15,
 } as const;
 export type Novelty = keyof typeof since;
 

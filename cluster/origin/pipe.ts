@@ -279,6 +279,9 @@ export class Pipe {
   get(source: Source, consumer: number, queue: number, flags: number, reply: CommandReply): void {
     this.#command(this.#laneOf(source), source, (builder) => builder.addGet(consumer, queue, flags), reply);
   }
+  pick(source: Source, consumer: number, queue: number, index: number, ordinal: number, reply: CommandReply): void {
+    this.#command(this.#laneOf(source), source, (builder) => builder.addPick(consumer, queue, index, ordinal), reply);
+  }
   /** Settles or extends a received message. */
   received(source: Source, command: ReceivedCommand, reply: CommandReply | null): void {
     this.#command(this.#laneOf(source), source, (builder) => builder.addReceived(command), reply);

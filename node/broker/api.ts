@@ -335,8 +335,6 @@ export interface Consuming {
   readonly replyTo?: string;
 }
 export interface Got {
-  /** Where the message is stored. */
-  readonly place: Pick<Place, 'index' | 'ordinal'>;
   readonly consumer: number;
   readonly leaseOrdinal: number;
   readonly message: StoredMessage;
@@ -387,10 +385,16 @@ export interface BrokerChannel {
   peekQueue(name: string, count: number, bytesMax: number, reply: Reply<readonly Peeked[]>): void;
   /** Does one step of a search in a queue or a topic. The messages stay as they are. */
   search(request: SearchRequest, reply: Reply<SearchResult>): void;
-  /** Replies with those of the messages that are ready in the queue. The user must have the rights to move them, and the audit log gets an entry. */
-  prepareMove(name: string, ids: readonly MessageId[], reply: Reply<readonly MessageId[]>): void;
-  /** Returns messages that were got from one queue, as if never delivered. Replies when they are back, or the result is unknown. */
-  release(leases: readonly Pick<Got, 'consumer' | 'leaseOrdinal'>[], reply: Reply<void>): void;
+  /**
+   * Shows `see` each of the messages that is ready in the queue, and replies after the last one. The user must have the rights to move them, and the
+   * audit log gets an entry.
+   */
+  prepareMove(
+    name: string,
+    ids: readonly MessageId[],
+    see: (id: MessageId, message: StoredMessage) => void,
+    reply: Reply<void>,
+  ): void;
   changeTopic(change: TopicChange, reply: Reply<TopicChanged>): void;
   bind(binding: Binding, reply: Reply<void>): void;
   unbind(binding: Binding, reply: Reply<void>): void;
@@ -417,11 +421,8 @@ export interface BrokerChannel {
   consume(request: ConsumeRequest, reply: Reply<Consuming>): void;
   /** Deliveries end with the reply. Unsettled messages stay with the consumer until they are settled or the channel ends. */
   cancel(consumer: number, reply: Reply<void>): void;
-  /**
-   * `only`: for a client that passes over messages, the places of those that it wants, as `INDEX ORDINAL`. Any other comes with an empty `message`.
-   * The audit log gets no entry.
-   */
-  get(queue: string, noAck: boolean, reply: Reply<Got | null>, only?: Pick<ReadonlySet<string>, 'has'>): void;
+  /** `chosen`: a message that `prepareMove` has shown, instead of the first one. Its return counts as no failed delivery. */
+  get(queue: string, noAck: boolean, reply: Reply<Got | null>, chosen?: MessageId): void;
   /**
    * Settles leases [first, first + count) of a consumer. `reject` counts as a failed delivery and returns the message; `discard` removes it for good.
    */

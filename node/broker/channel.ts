@@ -3,10 +3,11 @@
 // State owned: this channel's consumers. `delivering.ts` holds the leases that wait for the socket, `windows.ts` decides how many messages each
 // consumer is leased.
 
-import type { MessageView, MessageViews } from '../../cluster/index.ts';
 import {
+  type CommandReply,
   ConsumeFlag,
   isStream,
+  type MessageViews,
   type NewLease,
   type QueueRecord,
   RemoveFlag,
@@ -36,6 +37,7 @@ import type {
   QueueState,
   Reply,
   Settlement,
+  StoredMessage,
   Traits,
 } from './api.ts';
 import { noted } from './auditing.ts';
@@ -55,7 +57,7 @@ import { delayRefusal, isPostponed, newMessage, routeTo, targetsOf } from './pub
 import { cancelRedrive, redriveQueue } from './redrive.ts';
 import { declareReplyQueue } from './replies.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
-import { readyOf } from './search/queues.ts';
+import { readChosen } from './search/queues.ts';
 import { search } from './search/search.ts';
 import { StreamReaders } from './streams/readers.ts';
 import { streamRefusal } from './streams/refusals.ts';
@@ -168,7 +170,12 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   search(request: SearchRequest, reply: Reply<SearchResult>): void {
     this.#whenFresh(reply, () => replyWith(search(this.session, request), reply));
   }
-  prepareMove(name: string, ids: readonly MessageId[], done: Reply<readonly MessageId[]>): void {
+  prepareMove(
+    name: string,
+    ids: readonly MessageId[],
+    see: (id: MessageId, message: StoredMessage) => void,
+    done: Reply<void>,
+  ): void {
     const reply = noted(this.session, 'moveMessages', name, done, { messages: ids.length });
     this.#whenFresh(reply, () => {
       const queue = topology.queueFor(this.session, 'move messages to other queues', name);
@@ -178,22 +185,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         this.session.rights.refusal('move messages to other queues', 'target', '') ??
         streamRefusal(cluster.metadata, queue, 'a replay');
       if (refused !== null) return reply({ ok: false, error: refused });
-      replyWith(readyOf(cluster, queue, ids), reply);
+      replyWith(readChosen(cluster, queue, ids, see), reply);
     });
-  }
-  release(leases: readonly Pick<Got, 'consumer' | 'leaseOrdinal'>[], reply: Reply<void>): void {
-    const { consumers, cluster } = this.broker;
-    const done = () => reply({ ok: true, value: undefined });
-    let shard: number | null = null;
-    for (const { consumer: number, leaseOrdinal } of leases) {
-      const consumer = consumers.get(number);
-      if (consumer === undefined) continue; // its queue was deleted
-      consumer.outstanding--;
-      shard = consumer.shard;
-      cluster.pipe(shard).settle(SettleOperation.release, 0, number, leaseOrdinal, 1);
-    }
-    if (shard === null) done();
-    else cluster.pipe(shard).whenUpToDate(this.session, done);
   }
   bind(binding: Binding, reply: Reply<void>): void {
     this.#whenKnown(this.#notedBinding('bind', binding, reply), (answer) =>
@@ -504,13 +497,13 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     });
   }
 
-  get(name: string, noAck: boolean, done: Reply<Got | null>, only?: Pick<ReadonlySet<string>, 'has'>): void {
+  get(name: string, noAck: boolean, done: Reply<Got | null>, chosen?: MessageId): void {
     // People read by the management API, programs by their protocols.
     const reply =
-      this.session.info.protocol === 'HTTP' && only === undefined
+      this.session.info.protocol === 'HTTP' && chosen === undefined
         ? noted(this.session, 'readMessages', name, done)
         : done;
-    this.#whenReturned(reply, (retry) => this.#get(name, noAck, reply, retry, only));
+    this.#whenReturned(reply, (retry) => this.#get(name, noAck, reply, retry, chosen));
   }
 
   #get(
@@ -518,7 +511,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     noAck: boolean,
     reply: Reply<Got | null>,
     retry: (queue: QueueRecord) => void,
-    only?: Pick<ReadonlySet<string>, 'has'>,
+    chosen?: MessageId,
   ): void {
     const queue = topology.queueFor(this.session, 'receive messages', name);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
@@ -533,12 +526,12 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     getter.polling = true;
     this.#got = null;
     // Takes a lease even without acknowledgement, so that the message can be read again if this node's replica skipped it.
-    this.broker.cluster.pipe(queue.shard).get(this.session, number, queue.uid, 0, (result) => {
+    const answer: CommandReply = (result) => {
       getter.polling = false;
       if (result?.code === ResultCode.returning) return retry(queue);
       if (result?.code === ResultCode.empty) {
         if (this.#deadLetters?.mayBeInFlight)
-          return this.#deadLetters.whenDelivered(() => this.get(name, noAck, reply, only));
+          return this.#deadLetters.whenDelivered(() => this.get(name, noAck, reply, chosen));
         this.broker.tallies.got(queue.uid, null);
         return reply({ ok: true, value: null });
       }
@@ -561,7 +554,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         if (found === null || found === undefined) return reply({ ok: true, value: null });
         const message = shownMessage(found);
         getter.outstanding++;
-        if (found !== emptyMessage) this.broker.tallies.got(queue.uid, { noAck, redelivered });
+        this.broker.tallies.got(queue.uid, { noAck, redelivered });
         if (noAck) {
           // No client will acknowledge the message.
           getter.tally.acknowledged--;
@@ -573,7 +566,6 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         reply({
           ok: true,
           value: {
-            place: { index: entryIndex, ordinal },
             consumer: number,
             leaseOrdinal,
             message,
@@ -584,9 +576,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
           },
         });
       };
-      if (only?.has(`${entryIndex} ${ordinal}`) === false) take([emptyMessage]);
-      else this.broker.cluster.readMessages(queue.shard, entryIndex, [ordinal], isWanted, take);
-    });
+      this.broker.cluster.readMessages(queue.shard, entryIndex, [ordinal], isWanted, take);
+    };
+    const pipe = this.broker.cluster.pipe(queue.shard);
+    if (chosen === undefined) pipe.get(this.session, number, queue.uid, 0, answer);
+    else pipe.pick(this.session, number, queue.uid, chosen.index, chosen.ordinal, answer);
   }
 
   settle(settlement: Settlement, number: number, first: number, count: number): void {
@@ -841,16 +835,6 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.broker.consumers.delete(consumer.number);
   }
 }
-
-const emptyMessage: MessageView = {
-  payload: Buffer.alloc(0),
-  flags: 0,
-  keyStart: 0,
-  propertiesStart: 0,
-  bodyStart: 0,
-  bodyEnd: 0,
-  before: [],
-};
 
 function replyWith<T>(result: Promise<T>, reply: Reply<T>): void {
   result.then(

@@ -41,12 +41,8 @@ const movedTogetherMax = 100;
 /** Maximum of the messages' bodies that one commit moves, if these are more than one message. */
 const movedBytesMax = 256 * 1024;
 
-/** Maximum of messages that a move of chosen ones gets or releases at a time, and of their bodies. */
-const passedTogetherMax = 2000;
-const passedBytesMax = 4 * 1024 * 1024;
-
-/** What became of a chosen message. `not reached`: it was ready, but the move did not get it. */
-export type ChosenOutcome = 'moved' | 'not ready' | 'no target' | 'not reached';
+/** What became of a chosen message. `not taken`: it was ready, but its queue did not give it. */
+export type ChosenOutcome = 'moved' | 'not ready' | 'no target' | 'not taken';
 
 /** A message that this client holds, and its publish to another queue. */
 interface Moving {
@@ -57,8 +53,6 @@ interface Moving {
 
 /** Channels that get messages at the same time; their calls of one turn share a log entry. */
 const gettersMax = 32;
-/** Channels that get messages at the same time, if most of these are passed over and not read. */
-const passersMax = 500;
 
 /** What became of a publish. */
 export interface Published {
@@ -284,19 +278,15 @@ export class RequestClient {
   }
 
   /** Gets messages like `get`, and leaves it to the caller to settle them. */
-  async #take(queue: string, count: number, bytesMax: number, only?: ReadonlyMap<string, MessageId>): Promise<Got[]> {
+  async #take(queue: string, count: number, bytesMax: number): Promise<Got[]> {
     const got: Got[] = [];
-    // Either way no more than `gettersMax` messages are read at a time.
-    const getters = only !== undefined && only.size <= gettersMax ? passersMax : gettersMax;
     let [bytes, remaining] = [0, 1];
     while (got.length < count && bytes < bytesMax) {
       // Asks for as many messages as are likely to be there, and to fit.
       const fitting = got.length === 0 ? 1 : ((bytesMax - bytes) * got.length) / Math.max(1, bytes);
-      const wanted = Math.max(1, Math.floor(Math.min(count - got.length, remaining, fitting, getters)));
+      const wanted = Math.max(1, Math.floor(Math.min(count - got.length, remaining, fitting, gettersMax)));
       const next = await Promise.all(
-        this.#gettersFor(wanted).map((getter) =>
-          this.#answer<Got | null>((reply) => getter.get(queue, false, reply, only)),
-        ),
+        this.#gettersFor(wanted).map((getter) => this.#answer<Got | null>((reply) => getter.get(queue, false, reply))),
       );
       for (const one of next) {
         if (one === null) continue;
@@ -348,50 +338,28 @@ export class RequestClient {
     return moved;
   }
 
-  /**
-   * Moves the chosen messages as `move` does. A queue gives only its first message, so this holds the messages before them, at most `passedMax`, and
-   * then returns those as if never delivered.
-   */
+  /** Moves the chosen messages as `move` does, oldest first. It holds one at a time, and touches no other. */
   async moveChosen(
     queue: string,
     ids: readonly MessageId[],
-    passedMax: number,
     targetOf: (message: StoredMessage) => string | null,
   ): Promise<ReadonlyMap<MessageId, ChosenOutcome>> {
-    const keyOf = ({ index, ordinal }: Got['place']) => `${index} ${ordinal}`;
-    const ready = await this.ask<readonly MessageId[]>((channel, reply) => channel.prepareMove(queue, ids, reply));
-    const wanted = new Map(ready.map((id) => [keyOf(id), id]));
-    const outcomes = new Map(
-      ids.map((id): [MessageId, ChosenOutcome] => [id, wanted.has(keyOf(id)) ? 'not reached' : 'not ready']),
-    );
-    const held = new Map<string, Pick<Got, 'consumer' | 'leaseOrdinal'>>();
+    const outcomes = new Map(ids.map((id): [MessageId, ChosenOutcome] => [id, 'not ready']));
+    const targets = new Map<MessageId, string>();
+    const see = (id: MessageId, message: StoredMessage) => {
+      const target = targetOf(message);
+      if (target === null || target === queue) outcomes.set(id, 'no target');
+      else targets.set(id, target);
+    };
+    const sorted = ids.toSorted((a, b) => a.index - b.index || a.ordinal - b.ordinal);
+    await this.ask<void>((channel, reply) => channel.prepareMove(queue, sorted, see, reply));
     let moved = 0;
-    try {
-      while (wanted.size > 0 && held.size <= passedMax) {
-        const count = Math.min(Math.max(wanted.size, held.size), passedTogetherMax, passedMax + 1 - held.size);
-        const taken = await this.#take(queue, count, passedBytesMax, wanted);
-        if (taken.length === 0) break;
-        for (const { place, consumer, leaseOrdinal } of taken) held.set(keyOf(place), { consumer, leaseOrdinal });
-        for (const got of taken) {
-          const key = keyOf(got.place);
-          const id = wanted.get(key);
-          if (id === undefined) continue;
-          wanted.delete(key);
-          const target = targetOf(got.message);
-          if (target === null || target === queue) {
-            outcomes.set(id, 'no target');
-            continue;
-          }
-          const isMoved = await this.#moveAlone(this.#movingTo(target, got), moved);
-          held.delete(key);
-          outcomes.set(id, isMoved ? 'moved' : 'not ready');
-          if (isMoved) moved++;
-        }
-      }
-    } finally {
-      const leases = [...held.values()];
-      for (let at = 0; at < leases.length; at += passedTogetherMax)
-        await this.ask<void>((channel, reply) => channel.release(leases.slice(at, at + passedTogetherMax), reply));
+    for (const [id, target] of targets) {
+      const got = await this.ask<Got | null>((channel, reply) => channel.get(queue, false, reply, id));
+      // If the move fails, the message returns with the end of this client.
+      const isMoved = got !== null && (await this.#moveAlone(this.#movingTo(target, got), moved));
+      outcomes.set(id, isMoved ? 'moved' : 'not taken');
+      if (isMoved) moved++;
     }
     return outcomes;
   }

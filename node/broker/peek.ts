@@ -48,8 +48,7 @@ export async function peek(
   const places = await askReplicas(cluster, queue, question, { count });
   if (places === null) throw unavailable(queue);
   for (const { index, ordinal, wasOut } of places as readonly Waiting[]) {
-    const message = await read(cluster, queue, index, ordinal);
-    // The message has been consumed since.
+    const message = await readWaiting(cluster, queue, index, ordinal);
     if (message === null) continue;
     found.push({ message, redelivered: wasOut });
     bytes += bodyBytesOf(message);
@@ -79,7 +78,13 @@ export async function askReplicas(
   return null;
 }
 
-function read(cluster: Cluster, queue: QueueRecord, index: number, ordinal: number): Promise<Peeked['message'] | null> {
+/** Null: the message has been consumed. */
+export function readWaiting(
+  cluster: Cluster,
+  queue: QueueRecord,
+  index: number,
+  ordinal: number,
+): Promise<Peeked['message'] | null> {
   const { vhost, name, shard } = queue;
   return new Promise((resolve, reject) => {
     let isWanted = true;

@@ -295,7 +295,6 @@ class Parts implements NodeParts {
       findMessagesMax: settings['http.find.messages.max'],
       findBytesMax: settings['http.find.bytes.max'],
       importPartitionsMax: settings['http.import.partitions.max'],
-      replayPassedMax: settings['http.replay.passed.max'],
       headerValuesMax: settings['http.headers.values.max'],
       columnsMax: settings['http.columns.max'],
       turnMilliseconds: settings['http.turn.milliseconds'],

@@ -112,12 +112,6 @@ export const httpSettings = {
     10_000_000,
     'partitions of all topics in one import of definitions',
   ),
-  'http.replay.passed.max': integer(
-    100_000,
-    0,
-    1_000_000,
-    'messages that a replay may hold, to reach the chosen ones behind them',
-  ),
   'http.columns.max': integer(100, 1, 10_000, 'largest number of fields that one request may select with columns'),
   'http.turn.milliseconds': integer(
     2,

@@ -105,6 +105,6 @@ describe.each([
     const request = { group: 'restarting', topics: null, groups: [], isStable: false };
     const offsets = async () => (await client.ask(offsetFetch, 7, request))!.topics;
     await expect.poll(offsets).toMatchObject([{ name: 'timed', partitions: committed }]);
-    expect(await get('upgrade')).toMatchObject({ machine_version: 14, hold: { hours: 48 } });
+    expect(await get('upgrade')).toMatchObject({ state: 'held', machine_version: 14, hold: { hours: 48 } });
   });
 });

@@ -46,7 +46,6 @@ const options = {
   findMilliseconds: 10_000,
   findMessagesMax: 700,
   findBytesMax: 1024 * 1024,
-  replayPassedMax: 1500,
   importPartitionsMax: 2500,
   headerValuesMax: 100,
   recordPropertiesBytesMax: 64 * 1024,

@@ -42,6 +42,8 @@ export interface StoreBounds {
   readonly purgesRepeats?: boolean;
   /** A transaction fails if a queue has no room for its deduplication ids, and its repeats need no room. Absent: it succeeds without the former, and fails for the latter. */
   readonly commitsHeedRepeats?: boolean;
+  /** A message can be leased from the middle of its queue: `CommandKind.pick`. */
+  readonly picks?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -74,3 +76,4 @@ export const eighthStoreBounds: StoreBounds = {
 };
 export const twelfthStoreBounds: StoreBounds = { ...eighthStoreBounds, hidesReserves: true, purgesRepeats: true };
 export const thirteenthStoreBounds: StoreBounds = { ...twelfthStoreBounds, commitsHeedRepeats: true };
+export const fifteenthStoreBounds: StoreBounds = { ...thirteenthStoreBounds, picks: true };

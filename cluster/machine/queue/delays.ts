@@ -25,6 +25,9 @@ interface Run {
 /** With more runs, each two neighbours become one. Messages then wait a little longer than their place demands, and never less. */
 const runsMax = 256;
 
+/** Due messages that one command searches, in about 10 ms. Part of machine version 15. */
+const searchedMax = 2 ** 22;
+
 /** Bounds a delay, which other nodes send, so that its sum with a stamp is exact. */
 const delayMax = 2 ** 50;
 
@@ -114,6 +117,29 @@ export class Delays {
     this.#fresh.shift();
     this.length--;
     if (--this.#runs[0]!.count === 0) this.#runs.shift();
+  }
+
+  /** Scans the due messages as `Schedule.scan` does, from entry `first` on: they are not sorted by their places. */
+  scanDue(first: number, see: (row: ScheduledRow) => number): void {
+    this.#fresh.scan(this.length, first, Number.POSITIVE_INFINITY, see);
+  }
+
+  /** Removes a due message, if it is among the first `searchedMax`. */
+  removeDue(index: number, ordinal: number): ScheduledRow | null {
+    const found: (readonly [ScheduledRow, before: number])[] = [];
+    this.#fresh.scan(Math.min(this.length, searchedMax), index, index, (row, before) => {
+      if (row.ordinal === ordinal) found.push([row, before]);
+      return found.length === 0 ? index : -1;
+    });
+    if (found.length === 0) return null;
+    const [row, before] = found[0]!;
+    this.#fresh.remove(row.time, index, ordinal);
+    this.totalBytes -= row.value;
+    this.length--;
+    let covered = 0;
+    const at = this.#runs.findIndex(({ count }) => (covered += count) > before);
+    if (--this.#runs[at]!.count === 0) this.#runs.splice(at, 1);
+    return row;
   }
 
   /** The due messages and those of the queue's fifo, in the order of delivery. */

@@ -5,7 +5,7 @@
 // few arrays, because the garbage collector visits each of them. Empty chunks go to a pool shared by all queues of a shard.
 //
 // Words are written only after existing ones, and the start and successor of a chunk do not change once it is not the last. So an image consists of
-// the first and the last chunk, however many are between. While images exist, the pool takes no chunk back.
+// the first and the last chunk, however many are between. While images exist, the pool takes no chunk back. A removal from the middle works on copies.
 
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { type Image, type Rows, rowsPerStep, type Sections, type WriteRows, writtenAtOnceMax } from '../images.ts';
@@ -118,6 +118,33 @@ export class Fifo {
     this.#pool.give(chunk);
   }
 
+  /** Removes a message wherever it is, and returns its bytes; -1 if it is not here. Takes a step for each chunk before it, and copies its own. */
+  remove(index: number, ordinal: number): number {
+    const before: Chunk[] = [];
+    let chunk = this.#head;
+    for (; chunk !== null && compare(chunk, chunk.end - wordsPerMessage, index, ordinal) < 0; chunk = chunk.next)
+      before.push(chunk);
+    if (chunk === null) return -1;
+    const start = chunk === this.#head ? this.#start : chunk.start;
+    let w = start;
+    while (compare(chunk, w, index, ordinal) < 0) w += wordsPerMessage;
+    if (compare(chunk, w, index, ordinal) > 0) return -1;
+    const bytes = chunk.words[w + 2]!;
+    this.length--;
+    this.totalBytes -= bytes;
+    const end = chunk.end - wordsPerMessage;
+    const rest =
+      end === start
+        ? []
+        : [{ ...chunk, words: chunk.words.slice().copyWithin(w, w + wordsPerMessage, chunk.end), end }];
+    const copies = [...before.map((one) => ({ ...one })), ...rest];
+    for (const [at, copy] of copies.entries()) copy.next = copies[at + 1] ?? chunk.next;
+    this.#head = copies[0] ?? chunk.next;
+    if (copies.length === 0) this.#start = chunk.next?.start ?? 0;
+    if (chunk.next === null) this.#tail = copies.at(-1) ?? null;
+    return bytes;
+  }
+
   /** The ready messages, in order. Nothing is removed, and nothing may change during the iteration. Chunks before entry `from` are left out. */
   *places(from = 0): Generator<WaitingMessage> {
     let start = this.#start;
@@ -186,6 +213,10 @@ export class Fifo {
     return chunk;
   }
 }
+
+/** Negative if the message at word `w` arrived before the given one, 0 if it is that one. */
+const compare = ({ base, words }: Chunk, w: number, index: number, ordinal: number): number =>
+  base + words[w]! - index || words[w + 1]! - ordinal;
 
 /** The messages from a place in the first chunk to the end that the last chunk had when the image was made. */
 class FifoImage implements Image {

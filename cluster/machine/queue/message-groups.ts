@@ -262,15 +262,32 @@ export class MessageGroups<H extends Holder> {
     const rows = this.#rows;
     const place = rows.find(index, ordinal);
     if (place === nowhere || !rows.has(Mark.ready, place) || !rows.hasReturned(place)) return null;
-    const found = { bytes: rows.bytes(place), history: rows.history(place), standing: rows.standing(place) };
-    if (!isTaken) return found;
-    const group = rows.group(place);
+    if (isTaken) this.#takeOut(place);
+    return this.#stateOf(place);
+  }
+
+  /** Takes out a ready message, wherever it is in its group; then `rejoin` must follow. Null if there is none, or if the group has others out. */
+  pick(index: number, ordinal: number): ReturnedMessage | null {
+    const rows = this.#rows;
+    const place = rows.find(index, ordinal);
+    if (place === nowhere || !rows.has(Mark.ready, place) || this.#records.get(rows.group(place), Field.out) > 0)
+      return null;
+    this.#takeOut(place);
+    return this.#stateOf(place);
+  }
+
+  #takeOut(place: number): void {
+    const group = this.#rows.group(place);
     const hold = this.#withdraw(group);
     this.#ceaseReady(place);
     this.#goOut(group, place, null);
     if (this.#next(group) === place) this.#records.set(group, Field.next, this.#firstNotOut(place) + 1);
     this.#offer(group, hold);
-    return found;
+  }
+
+  #stateOf(place: number): ReturnedMessage {
+    const rows = this.#rows;
+    return { bytes: rows.bytes(place), history: rows.history(place), standing: rows.standing(place) };
   }
 
   /** The consumer began to wait, or ceased to. */

@@ -448,8 +448,10 @@ export class Queue {
 
   /** Finds a message that was returned and is ready, and removes it if `isTaken`. Null if there is none. */
   findReturned(index: number, ordinal: number, isTaken: boolean): ReturnedMessage | null {
-    const grouped = this.groups?.findReturned(index, ordinal, isTaken) ?? null;
-    if (grouped !== null) return grouped;
+    return this.groups?.findReturned(index, ordinal, isTaken) ?? this.findUngroupedReturned(index, ordinal, isTaken);
+  }
+
+  findUngroupedReturned(index: number, ordinal: number, isTaken: boolean): ReturnedMessage | null {
     const found = this.returned?.find(index, ordinal) ?? null;
     if (found !== null && isTaken) this.returned!.remove(found);
     if (found !== null || this.ranks === null) return found;

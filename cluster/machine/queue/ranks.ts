@@ -10,6 +10,7 @@ import type { Sections } from '../images.ts';
 import type { LiveCounts } from '../messages/live.ts';
 import type { Debt } from './debt.ts';
 import { type ChunkPool, Fifo, type WaitingMessage } from './fifo.ts';
+import type { ReturnedMessage } from './message-groups.ts';
 import { type Found, Returned, writePurged } from './returned.ts';
 import { standingOf } from './standing.ts';
 
@@ -90,6 +91,18 @@ export class Ranks {
       this.#count(-1, -found.bytes);
       if (fifo.length + returned.length === 0) this.#ranks.splice(at, 1);
       return found;
+    }
+    return null;
+  }
+
+  /** Removes a message that was never delivered. Null if it is not here. */
+  removeNew(index: number, ordinal: number): ReturnedMessage | null {
+    for (const [at, { priority, fifo, returned }] of this.#ranks.entries()) {
+      const bytes = fifo.remove(index, ordinal);
+      if (bytes < 0) continue;
+      this.#count(-1, -bytes);
+      if (fifo.length + returned.length === 0) this.#ranks.splice(at, 1);
+      return { bytes, history: 0, standing: standingOf(priority) };
     }
     return null;
   }

@@ -1,8 +1,8 @@
 // Returned messages of one priority. They are served before messages that were never delivered, each at its original place: sorted by (entry index,
 // ordinal), in chunks of typed arrays. PURE.
 //
-// Messages are only taken from a queue's front, so a returned message always belongs before the fifo's head. Returning in ascending order, as a
-// consumer's leases do, appends; any other order moves up to half a chunk.
+// Messages are taken from a queue's front, so a returned message belongs before the fifo's head; only a picked one (`picking.ts`) gains places by that.
+// Returning in ascending order, as a consumer's leases do, appends; any other order moves up to half a chunk.
 //
 // Invariants: no chunk is empty. If an image holds a chunk (`shared`), only slots after its end at that time are written; other changes go to a copy.
 

@@ -201,6 +201,24 @@ export class Schedule {
     }
   }
 
+  /**
+   * Shows `see` those of the first `count` rows whose entry is from `first` to `last`, each with the number of rows before it. `see` returns the new
+   * `last`. Other rows cost a few nanoseconds each.
+   */
+  scan(count: number, first: number, last: number, see: (row: ScheduledRow, before: number) => number): void {
+    const step = this.#rowWords;
+    let before = 0;
+    let bound = last;
+    for (const chunk of this.#chunks) {
+      if (before === count || bound < first) return;
+      const { words, end } = chunk;
+      for (let at = chunk.start; at < end && before < count; at += step, before++) {
+        const index = words[at + 1]! + (words[at + 2]! >>> 16) * 0x1_0000_0000;
+        if (index >= first && index <= bound) bound = see(this.#rowAt(chunk, at), before);
+      }
+    }
+  }
+
   /** Writes the rows in order. The bytes do not depend on how they are spread over chunks. */
   capture(sections: Sections): void {
     sections.bytes.u32(this.length);

@@ -25,6 +25,7 @@ import {
   readJson,
   readLeaseMilliseconds,
   readPart,
+  readPicked,
   readQueueCommand,
   readReceived,
   readTransfer,
@@ -37,6 +38,7 @@ import { viewPublish } from '../message-view.ts';
 import type { Refusal } from '../messages/outbox.ts';
 import { dueTime } from '../queue/delays.ts';
 import { type Arrival, enqueueWithExtras } from '../queue/features.ts';
+import { pickMessage } from '../queue/picking.ts';
 import { type Consumer, ConsumerMode, type Queue } from '../queue/queue.ts';
 import { parseRedrive } from '../queue/redrive.ts';
 import { beginRedrive, cancelRedrive } from '../queue/redriving.ts';
@@ -69,6 +71,8 @@ export function applyNodeCommand(command: NodeCommand): ResultCode {
       return credit(command);
     case CommandKind.get:
       return get(command);
+    case CommandKind.pick:
+      return pick(command);
     case CommandKind.received:
       return received(command);
     case CommandKind.purge:
@@ -156,19 +160,43 @@ function credit(command: NodeCommand): ResultCode {
 }
 
 function get(command: NodeCommand): ResultCode {
-  const { store, header, payload, at, sink } = command;
+  const { store, payload, at } = command;
   const { flags, consumer: number, queue: uid } = readGet(payload, at);
   const queue = store.openQueue(uid);
   if (queue === undefined) return ResultCode.noQueue;
-  let consumer = consumerOf(command, number);
-  if (consumer !== undefined && (consumer.mode !== ConsumerMode.polled || consumer.queue !== queue))
-    return ResultCode.refused;
+  const consumer = consumerOf(command, number);
+  if (!mayPoll(consumer, queue)) return ResultCode.refused;
   store.touch(queue);
   store.expiry.noteUse(queue);
   if (queue.leaving !== null) return store.bounds.tellsReturning ? ResultCode.returning : ResultCode.empty;
   if (mustGetWait(store, queue)) return ResultCode.returning;
   if (!store.expiry.isFresh(queue) || queue.frontFor(consumer ?? null) === null) return ResultCode.empty;
-  consumer ??= store.consumers.attach(store.consumers.owner(header.id, header.incarnation, sink), queue, {
+  command.value = store.consumers.poll(consumer ?? attachPolled(command, queue, number), (flags & GetFlag.noAck) !== 0);
+  command.extra = queue.ready + queue.reserved;
+  return ResultCode.leased;
+}
+
+function pick(command: NodeCommand): ResultCode {
+  const { store, payload, at } = command;
+  if (!store.bounds.picks) return ResultCode.refused;
+  const { consumer: number, queue: uid } = readGet(payload, at);
+  const queue = store.openQueue(uid);
+  if (queue === undefined) return ResultCode.noQueue;
+  const consumer = consumerOf(command, number);
+  const place = readPicked(payload, at);
+  if (!mayPoll(consumer, queue) || place.ordinal > 0xffff || place.index >= command.index) return ResultCode.refused;
+  store.touch(queue);
+  store.expiry.noteUse(queue);
+  command.value = pickMessage(store, queue, place, () => consumer ?? attachPolled(command, queue, number));
+  command.extra = queue.ready + queue.reserved;
+  return command.value === 0 ? ResultCode.empty : ResultCode.leased;
+}
+
+const mayPoll = (consumer: Consumer | undefined, queue: Queue): boolean =>
+  consumer === undefined || (consumer.mode === ConsumerMode.polled && consumer.queue === queue);
+
+const attachPolled = ({ store, header, sink }: NodeCommand, queue: Queue, number: number): Consumer =>
+  store.consumers.attach(store.consumers.owner(header.id, header.incarnation, sink), queue, {
     number,
     mode: ConsumerMode.polled,
     priority: 0,
@@ -177,10 +205,6 @@ function get(command: NodeCommand): ResultCode {
     unsettledMax: 0,
     grantedTo: 0,
   });
-  command.value = store.consumers.poll(consumer, (flags & GetFlag.noAck) !== 0);
-  command.extra = queue.ready + queue.reserved;
-  return ResultCode.leased;
-}
 
 function purge(command: NodeCommand): ResultCode {
   const { queue: uid, flags } = readQueueCommand(command.payload, command.at);

@@ -1,9 +1,17 @@
 // Searches the ready messages of a queue, oldest first. Nothing is leased, so order, depth and delivery counts stay. Stateless.
 
-import type { Cluster, MessageViews, QueueRecord, WaitingPage } from '../../../cluster/index.ts';
+import {
+  type Cluster,
+  isInForce,
+  type MessageViews,
+  notYetInForce,
+  type QueueRecord,
+  type WaitingPage,
+} from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
+import type { StoredMessage } from '../api.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import { askReplicas, pageQuestion, peekedMax } from '../peek.ts';
+import { askReplicas, pageQuestion, peekedMax, readWaiting } from '../peek.ts';
 import { unavailable } from '../topology.ts';
 import type { MessageId } from './api.ts';
 import type { Step } from './step.ts';
@@ -26,17 +34,25 @@ export async function searchQueue(step: Step, queue: QueueRecord): Promise<boole
   }
 }
 
-/** Returns those of the messages that are ready in this queue. */
-export async function readyOf(cluster: Cluster, queue: QueueRecord, ids: readonly MessageId[]): Promise<MessageId[]> {
-  const ready: MessageId[] = [];
+/** Shows `see` each of the messages that is ready in this queue. Fails until the cluster can take a message from the middle of a queue. */
+export async function readChosen(
+  cluster: Cluster,
+  queue: QueueRecord,
+  ids: readonly MessageId[],
+  see: (id: MessageId, message: StoredMessage) => void,
+): Promise<void> {
+  const { metadata } = cluster;
+  if (!isInForce('picks', metadata.machineVersion))
+    throw new BrokerError('precondition-failed', notYetInForce('picks', 'a replay', metadata));
   for (const id of ids.filter(({ uid }) => uid === queue.uid)) {
     const { index, ordinal } = id;
     const [first] = (await pageOf(cluster, queue, { index, ordinal: ordinal - 1 }, 1)).messages;
-    if (first?.index === index && first.ordinal === ordinal) ready.push(id);
     // This node may be the one that answers, without a pause.
     await new Promise(setImmediate);
+    if (first?.index !== index || first.ordinal !== ordinal) continue;
+    const message = await readWaiting(cluster, queue, index, ordinal);
+    if (message !== null) see(id, message);
   }
-  return ready;
 }
 
 /** Resolves with true if the step is over. */

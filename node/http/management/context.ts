@@ -44,8 +44,6 @@ export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits
   readonly findMilliseconds: number;
   readonly findMessagesMax: number;
   readonly findBytesMax: number;
-  /** Messages that a replay may hold to reach the chosen ones. */
-  readonly replayPassedMax: number;
   /** Partitions of all topics in one import. */
   readonly importPartitionsMax: number;
   /** Values in the headers of one message that a request's body publishes. */

@@ -2,6 +2,7 @@
 //
 // Stateless: a request does one step of a search, and its answer has the cursor for the next one.
 
+import type { StoredMessage } from '../../broker/api.ts';
 import type { Criteria, Match, MessageId, Position, SearchResult } from '../../broker/search/api.ts';
 import { readTime, timesAllowed } from '../../quantities.ts';
 import type { Context } from './context.ts';
@@ -147,14 +148,16 @@ async function replay(context: Context, request: ApiRequest, vhost: string, path
   const { name } = context.queue(vhost, path);
   if (to !== null) context.queue(vhost, to);
   if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
-  const { replayPassedMax } = context.options;
-  const outcomes = await context.as(request, vhost, (client) =>
-    client.moveChosen(name, ids, replayPassedMax, (message) => to ?? deathOf(message)?.queue ?? null),
-  );
+  const targetOf = (message: StoredMessage) => {
+    const target = to ?? deathOf(message)?.queue;
+    return target !== undefined && context.cluster.metadata.queue(vhost, target) !== undefined ? target : null;
+  };
+  const outcomes = await context.as(request, vhost, (client) => client.moveChosen(name, ids, targetOf));
   const reasons = {
     'not ready': 'it is not ready in the queue: a consumer has it, or it has left',
-    'no target': 'it did not die in another queue: name a queue to move it to',
-    'not reached': `a consumer has taken it, or it waits behind its ordered group or more than ${replayPassedMax} messages (http.replay.passed.max)`,
+    'no target': 'it did not die in another queue that still exists: name a queue to move it to',
+    'not taken':
+      'a consumer has it or others of its ordered group, or it was delayed and very many such messages wait before it',
   };
   return ok({
     moved: ids.filter((id) => outcomes.get(id) === 'moved').map(idText),

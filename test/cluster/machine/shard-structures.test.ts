@@ -118,6 +118,38 @@ describe('fifo', () => {
     expect([one.length, one.index]).toEqual([1, 3]);
   });
 
+  it('gives up any message, while its images stay unchanged', () => {
+    const random = randomFrom(5);
+    const pool = new ChunkPool();
+    pool.imaged = true;
+    const fifo = new Fifo(pool);
+    const held: number[] = [];
+    const images: ReturnType<typeof image>[] = [];
+    for (let round = 0, next = 2; round < 400; round++) {
+      // Far indices begin chunks of their own.
+      for (let count = random(round % 50 === 0 ? 2_000 : 8); count > 0; count--) {
+        next += random(6) === 0 ? 2 ** 32 : 2;
+        fifo.push(next, 1, 7);
+        held.push(next);
+      }
+      for (let count = random(60); count > 0 && held.length > 0; count--) {
+        if (random(40) === 0) images.push(image(fifo));
+        const [index] = held.splice([0, held.length - 1, random(held.length)][random(3)]!, 1) as [number];
+        same(fifo.remove(index, 0) + fifo.remove(index + 1, 1), -2);
+        if (fifo.index === index && random(2) === 0) fifo.shift();
+        else same(fifo.remove(index, 1), 7);
+      }
+      same([...fifo.places()].map(({ index }) => index).join(), held.join());
+      same(fifo.totalBytes, 7 * held.length);
+    }
+    expect(images.length).toBeGreaterThan(100);
+    for (const { image, expected } of images) {
+      const writer = new ByteWriter(16);
+      image.write(writer, Number.POSITIVE_INFINITY);
+      expect(Buffer.concat(writer.pieces()).equals(expected)).toBe(true);
+    }
+  });
+
   it('images stay unchanged while everything is taken, absorbed and added, and can be read meanwhile', () => {
     const random = randomFrom(11);
     const pool = new ChunkPool();

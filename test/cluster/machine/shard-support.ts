@@ -101,6 +101,13 @@ export type FurtherCommand =
   | { readonly kind: 'refused'; readonly target: number; readonly row: number }
   | { readonly kind: 'redrive'; readonly request: RedriveRequest }
   | {
+      readonly kind: 'pick';
+      readonly consumer: number;
+      readonly queue: number;
+      readonly index: number;
+      readonly ordinal: number;
+    }
+  | {
       readonly kind: 'suspect';
       readonly node: number;
       readonly incarnation: number;
@@ -151,6 +158,9 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
       return;
     case 'redrive':
       builder.addRedrive(JSON.stringify(command.request));
+      return;
+    case 'pick':
+      builder.addPick(command.consumer, command.queue, command.index, command.ordinal);
       return;
     case 'refused':
       builder.addRefused(command.target, command.row);

@@ -261,9 +261,6 @@ export class FakeChannel implements BrokerChannel {
   prepareMove(): never {
     return this.search();
   }
-  release(): never {
-    return this.search();
-  }
   peekQueue(name: string, _count: number, _bytesMax: number, reply: Reply<readonly Peeked[]>): void {
     this.#record('peekQueue', name);
     this.backend.answer(reply, ok([]));
@@ -382,7 +379,6 @@ export class FakeChannel implements BrokerChannel {
     const { timeoutMilliseconds } = this.backend;
     const remaining = queue.ready.length;
     const got = {
-      place: { index: 1, ordinal: 0 },
       consumer: number,
       leaseOrdinal: 1,
       message,

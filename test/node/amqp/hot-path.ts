@@ -32,7 +32,6 @@ const channelBackend: BrokerChannel = {
   peekQueue: no,
   search: no,
   prepareMove: no,
-  release: no,
   bind: no,
   unbind: no,
   checkPublication: no,

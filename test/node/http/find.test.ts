@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { RequestClient } from '../../../node/broker/client.ts';
 import type { Topic } from '../../../node/broker/topics/api.ts';
 import type { OutgoingMessage } from '../../../node/message/outgoing.ts';
+import { bodyOf } from '../../../node/message/stored.ts';
 import { packed, writeBatch } from '../../../node/records/batch.ts';
 import { rawBatch } from '../../support/batches.ts';
 import { HttpWorld } from '../../support/http-world.ts';
@@ -214,14 +215,39 @@ describe('a replay', () => {
     await declare('plain');
     await declare('other');
     await fill('plain', 1502);
-    const ids = await idsOf('plain', '<0>', '<1>', '<1500>', '<1501>');
+    const ids = await idsOf('plain', '<0>', '<1>', '<1500>');
     const stays = (text: string) => ({ moved: [], not_moved: [{ reason: expect.stringContaining(text) }] });
     expect(await replay('plain', { ids: [ids[1]] })).toMatchObject(stays('did not die'));
-    expect(await replay('plain', { ids: [ids[3]], to: 'other' })).toMatchObject(stays('http.replay.passed.max'));
     expect(await replay('plain', { ids: [ids[2]], to: 'other' })).toMatchObject({ moved: [ids[2]] });
     await world.ask('POST', 'plain/receive', { count: 1, lease_seconds: 3600 });
     expect(await replay('plain', { ids: [ids[0]], to: 'other' })).toMatchObject(stays('a consumer has it'));
     expect(await bodiesOf('other')).toEqual(['<1500>']);
+  });
+
+  it('keeps the order of a queue whose consumer is at work', async () => {
+    await declare('ordered');
+    await declare('aside');
+    await fill('ordered', 600);
+    const ids = await idsOf('ordered', '<599>', '<598>');
+    const replaying = replay('ordered', { ids, to: 'aside' });
+    const got: string[] = [];
+    while (got.length < 100)
+      got.push(...(await client.get('ordered', 1, 1e6, 'accept')).map(({ message }) => `${bodyOf(message)}`));
+    expect(await replaying).toMatchObject({ moved: ids });
+    expect(got).toEqual(numbers(100).map((number) => `<${number}>`));
+    expect(await bodiesOf('aside')).toEqual(['<598>', '<599>']);
+  });
+
+  it('keeps a message whose target is full, also with a delivery limit of 0', async () => {
+    await declare('strict', { 'x-delivery-limit': 0 });
+    // A full queue of another shard makes a move wait instead.
+    const shardOf = (name: string) => world.brokers[0]!.cluster.metadata.queue('/', name)?.shard;
+    let to = 'full';
+    while (shardOf(to) !== shardOf('strict'))
+      await declare((to += 'x'), { 'x-max-length': 0, 'x-overflow': 'reject-publish' });
+    await fill('strict', 3);
+    expect((await replay('strict', { ids: await idsOf('strict', '<1>'), to })).reason).toContain('is full');
+    expect(await bodiesOf('strict')).toEqual(['<0>', '<1>', '<2>']);
   });
 
   it('moves a message once if two nodes are asked at the same time', async () => {

@@ -1,0 +1,40 @@
+// Leases a chosen message from the middle of its queue, and leaves all others where they are. Since machine version 15. PURE, without state.
+//
+// No client gets a picked message: its node moves it to another queue. So if it comes back, that counts as no failed delivery. It then has the place of a
+// returned message, before those that were never delivered.
+
+import type { ReturnedMessage } from './message-groups.ts';
+import type { Consumer, Place, Queue } from './queue.ts';
+import { reservedBit, standingOf } from './standing.ts';
+import type { QueueStore } from './store.ts';
+
+/** Returns the lease's ordinal; 0 if the message is not ready, or a consumer has others of its group. `consumerOf` is called only for a lease. */
+export function pickMessage(store: QueueStore, queue: Queue, place: Place, consumerOf: () => Consumer): number {
+  const found = take(store, queue, place);
+  if (found === null) return 0;
+  const { index, ordinal } = place;
+  const { bytes, history, standing } = found;
+  const consumer = consumerOf();
+  queue.groups?.rejoin(consumer, index, ordinal);
+  // The queue may have another first message now.
+  store.expiry.updateDue(queue);
+  store.markDirty(queue);
+  return store.assignment.lease(queue, consumer, index, ordinal, bytes, history | reservedBit, standing);
+}
+
+function take({ expiry }: QueueStore, queue: Queue, { index, ordinal }: Place): ReturnedMessage | null {
+  const usual = standingOf(queue.terms.rankUsual);
+  const bytes = queue.fifo.remove(index, ordinal);
+  if (bytes >= 0) return { bytes, history: 0, standing: usual };
+  const found =
+    queue.findUngroupedReturned(index, ordinal, true) ??
+    queue.ranks?.removeNew(index, ordinal) ??
+    queue.groups?.pick(index, ordinal) ??
+    null;
+  if (queue.ranks?.length === 0) queue.ranks = null;
+  if (found !== null) return found;
+  const row = queue.delays?.removeDue(index, ordinal) ?? null;
+  if (row === null) return null;
+  if (queue.delays!.isEmpty) queue.delays = null;
+  return { bytes: row.value, history: 0, standing: expiry.noteDue(queue, index, ordinal, row.time, usual) };
+}
