@@ -24,16 +24,18 @@ export function waitingPage(queue: Queue, after: Place, count: number): WaitingP
     messages.sort((a, b) => a.index - b.index || a.ordinal - b.ordinal).splice(count);
     last = messages.at(-1);
   };
-  const add = (places: Iterable<WaitingMessage>, isSorted: boolean) => {
-    for (const message of places) {
-      if (last !== undefined && isEarlier(last, message)) {
-        if (isSorted) return;
-      } else if (isEarlier(after, message) && messages.push(message) > 2 * count) cut();
-    }
+  /** False if the message is behind the page. */
+  const add = (message: WaitingMessage): boolean => {
+    if (last !== undefined && isEarlier(last, message)) return false;
+    if (isEarlier(after, message) && messages.push(message) > 2 * count) cut();
+    return true;
   };
-  for (const list of [fifo, returned, groups, ...(ranks?.lists() ?? [])]) add(list?.places(after.index) ?? [], true);
-  // Delayed messages are in the order in which they became due.
-  add(delays?.merge([]) ?? [], false);
+  for (const list of [fifo, returned, groups, ...(ranks?.lists() ?? [])])
+    for (const message of list?.places(after.index) ?? []) if (!add(message)) break;
+  delays?.scanDue(after.index, ({ index, ordinal }) => {
+    add({ index, ordinal, wasOut: false });
+    return last?.index ?? Number.POSITIVE_INFINITY;
+  });
   cut();
   return { messages, ready, leased: unsettled, delayed: delays?.waiting ?? 0 };
 }

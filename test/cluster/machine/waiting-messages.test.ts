@@ -88,3 +88,15 @@ it('pages have each ready message once, by its place, whatever its priority or g
     expect(paged.join(' ')).toBe(places.join(' '));
   }
 });
+
+it('pages have the delayed messages that are due, by their places', () => {
+  const queue = new Queue({ uid: 1, vhost: '/', name: 'q', autoDelete: false }, '{}', new ChunkPool(), 0);
+  const indices = Array.from({ length: 20_000 }, (_, at) => 1 + at);
+  const timeOf = (index: number) => index + (index % 7) * 2_000;
+  for (const index of indices) queue.delay(timeOf(index), index, 0, 10, queue.terms.rankUsual, 0);
+  queue.delays!.advance(20_001, 18_000);
+  const paged: number[] = [];
+  while (paged.length < queue.ready)
+    paged.push(...waitingPage(queue, { index: paged.at(-1) ?? 0, ordinal: 0 }, 500).messages.map(({ index }) => index));
+  expect(paged.join()).toBe(indices.filter((index) => timeOf(index) <= 18_000).join());
+});
