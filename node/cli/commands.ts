@@ -31,7 +31,7 @@ const offset: Flag = {
   about:
     'reads a stream from here on: an offset, first, last, next, -10 for the last ten, a time, or an age such as 1h',
 };
-const partition: Flag = { value: 'NUMBER', about: 'only this partition of a topic', short: 'p' };
+const partition: Flag = { value: 'NUMBER', about: 'only this partition of a topic' };
 const topicFlags: Flags = {
   vhost,
   partitions: { value: 'COUNT', about: 'how many partitions it has, up to 1000; a topic can only get more' },

@@ -78,6 +78,12 @@ test('records are published and read by the name of their topic, and by their ke
   expect((await following).sort()).toEqual(['0 6', '1 7']);
 });
 
+test('a plain topic is consumed from its first record, and -p is the password', async () => {
+  await warren('streams declare single');
+  await warren('publish single one -u guest -p guest');
+  expect(await said('consume single --until-empty -u guest -p guest')).toBe('one');
+});
+
 test('a name is that of a queue, if a queue and a topic share it', async () => {
   await warren('topics create both');
   await warren('queues declare both');

@@ -28,7 +28,7 @@ export const get: Programs = {
       return endOf(call, queue, taken.messages.length);
     }
     const offset = offsetOf(call);
-    const topic = await topicReaderOf(call, transport, offset, 0);
+    const topic = await topicReaderOf(call, transport, offset, 0, false);
     if (topic !== null) return printFrom(call, topic, count);
     const messages =
       offset === undefined
@@ -50,6 +50,7 @@ async function topicReaderOf(
   transport: HttpTransport,
   offset: string | undefined,
   waitSeconds: number,
+  isConsuming: boolean,
 ): Promise<TopicReader | null> {
   const {
     api,
@@ -61,7 +62,10 @@ async function topicReaderOf(
   const [key, chosen] = [given.text('key'), chosenPartition(call, topic)];
   if (topic === null && key !== undefined)
     throw new CommandError(`--key reads a topic, and there is none named '${name}' in virtual host '${vhost}'`);
-  if (topic === null || (topic.is_queue && key === undefined && chosen === undefined)) return null;
+  if (topic === null) return null;
+  // Without an offset a plain stream can be looked at like a queue, but not consumed.
+  const needsOffset = isConsuming && topic.partitions[0]!.stream === name && offset === undefined;
+  if (topic.is_queue && key === undefined && chosen === undefined && !needsOffset) return null;
   return new TopicReader(
     transport,
     chosen === undefined ? topic.partitions : [chosen],
@@ -102,7 +106,7 @@ export const consume: Programs = {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);
     const waitSeconds = given.has('until-empty') ? 0 : waitSecondsMax;
     const offset = offsetOf(call);
-    const topic = await topicReaderOf(call, transport, offset, waitSeconds);
+    const topic = await topicReaderOf(call, transport, offset, waitSeconds, true);
     const take =
       topic !== null
         ? async (size: number): Promise<Taken> => ({ messages: await topic.read(size), settle: async () => null })

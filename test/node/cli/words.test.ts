@@ -3,6 +3,8 @@
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import { pathOf } from '../../../node/cli/api.ts';
+import { commands } from '../../../node/cli/commands.ts';
+import { flagsOf } from '../../../node/cli/parse.ts';
 import { readPairs } from '../../../node/cli/values.ts';
 import { runLine } from '../../support/command-line.ts';
 
@@ -58,6 +60,15 @@ it('says so if the port is that of AMQP', async () => {
   const { code, errors } = await runLine('queues', { WARREN_CLI_HTTP: http });
   door.close();
   expect([code, errors]).toEqual([2, expect.stringContaining(`${http} is the AMQP port`)]);
+});
+
+it('gives a letter to one flag of a command at most', () => {
+  for (const [name, command] of Object.entries(commands)) {
+    const flags = Object.values(command.actions).flatMap((action) => Object.entries(flagsOf(command, action)));
+    const meanings = new Set(flags.flatMap(([flag, { short }]) => (short === undefined ? [] : `-${short} --${flag}`)));
+    const letters = [...meanings].map((meaning) => meaning.slice(0, 2));
+    expect(letters, name).toEqual([...new Set(letters)]);
+  }
 });
 
 it('makes no path with an empty name', () => {
