@@ -176,8 +176,8 @@ class Fetching {
     const { topics } = this.#client;
     const ask = () => new Promise<PartitionState | null>((resolve) => topics.state(wanted.place, resolve));
     const state = await ask();
-    if (state === null || !this.#isBeyond(wanted, state)) return state;
-    // A node that is named as the leader may be behind, as during an election. A client that hears `offsetOutOfRange` gives up its place.
+    if (state === null || wanted.request.offset <= state.next) return state;
+    // Any node may be behind, even one that is named as the leader. A client that hears `offsetOutOfRange` gives up its place.
     const isUpToDate = await new Promise<boolean>((resolve) => topics.whenUpToDate(wanted.place.group, resolve));
     return isUpToDate ? ask() : null;
   }
@@ -186,13 +186,8 @@ class Fetching {
     if (found === null || state === null) return ErrorCode.notLeader;
     // Clients stop at this error. With `offsetOutOfRange` they would jump to the first or the next record.
     if (isLost(found)) return ErrorCode.corruptMessage;
-    const isOutside = wanted.request.offset < state.first || this.#isBeyond(wanted, state);
+    const isOutside = wanted.request.offset < state.first || wanted.request.offset > state.next;
     return isOutside ? ErrorCode.offsetOutOfRange : ErrorCode.none;
-  }
-
-  /** A node that does not lead the partition may not have the end yet, and lets the client wait for it. */
-  #isBeyond({ request, place }: Wanted, { next }: PartitionState): boolean {
-    return request.offset > next && place.leader === this.#client.topics.node;
   }
 
   #wait(): Promise<void> {

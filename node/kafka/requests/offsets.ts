@@ -69,6 +69,9 @@ export const answerDeleteRecords: HandlerOf<typeof deleteRecords> = async (clien
       if (topic instanceof BrokerError) return { partition, first: -1, error: codeOf(topic) };
       const place = topic.partitions[partition];
       if (place === undefined) return { partition, first: -1, error: ErrorCode.unknownTopicOrPartition };
+      // The latest record of each key is all that such a topic has.
+      if (topic.settings['cleanup.policy']?.includes('delete') === false)
+        return { partition, first: -1, error: ErrorCode.policyViolation };
       return { partition, ...(await remove(place, offset)) };
     });
     return { name, partitions: await Promise.all(removed) };

@@ -212,6 +212,14 @@ describe('records', () => {
     expect([await at(now - 4_000), await at(now - 1_000), await at(now + 1_000_000)]).toEqual([1, 2, -1]);
   });
 
+  test('are not removed from a topic that is only compacted', async () => {
+    const client = world.connect();
+    await make(client, 'table', { settings: [{ name: 'cleanup.policy', value: 'compact' }] });
+    const topics = [{ name: 'table', partitions: [{ partition: 0, offset: -1 }] }];
+    const answer = await client.ask(deleteRecords, 2, { topics, timeout: 0 });
+    expect(answer!.topics[0]!.partitions).toMatchObject([{ error: ErrorCode.policyViolation }]);
+  });
+
   test('are removed before an offset, also inside of a batch', async () => {
     const client = world.connect();
     await make(client, 'short');
@@ -464,11 +472,11 @@ describe('bad input', () => {
     await make(client, 'strict');
     expect(await send(client, 'strict', bytes)).toEqual([error, -1]);
     expect(await send(client, 'strict', batch, 7)).toEqual([ErrorCode.unknownTopicOrPartition, -1]);
-    // Only the leader knows for sure that nothing is there.
+    // A consumer of an earlier topic of this name must not wait for its old offset, whichever node it asks.
     const errors = await Promise.all(
       [1, 2, 3].map(async (node) => (await read(world.connect(node), 'strict', 5)).error),
     );
-    expect(errors.sort()).toEqual([0, 0, ErrorCode.offsetOutOfRange]);
+    expect(errors).toEqual(Array(3).fill(ErrorCode.offsetOutOfRange));
   });
 
   const handshake = requestOf(saslHandshake, 1, { mechanism: 'PLAIN' }, 1);
