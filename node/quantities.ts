@@ -92,6 +92,8 @@ export function readTime(text: string, now: number): Reading {
   if (text.length > lengthMax) return null;
   if (text === 'now') return now;
   if (/^@?\d{10,13}$/.test(text)) return epochOf(Number(text.replace('@', '')));
+  // 3600 is meant as seconds rather than as a year.
+  if (/^(?!19[7-9]|20)\d{4}$/.test(text)) return readAge(text);
   const date = readIsoTime(text) ?? readWrittenTime(text);
   if (date !== null) return date;
   if (/^\d\d?[./]\d\d?[./]\d{2,4}\b/.test(text)) return 'its day and month can be mistaken: write it as 2030-01-31';

@@ -14,9 +14,9 @@ import { cutText, encodeShortString, encodeTable } from '../message/table.ts';
 import type { StoredMessage } from '../message/types.ts';
 import type { KafkaRecord } from './batch.ts';
 
-const keyHeader = 'x-kafka-key';
+export const keyHeader = 'x-kafka-key';
 const nullHeader = 'x-kafka-null';
-const timeHeader = 'timestamp_in_ms';
+export const timeHeader = 'timestamp_in_ms';
 /** Tells a reader what it does not get of a record. */
 export const problemHeader = 'x-kafka-problem';
 const ownHeaders: ReadonlySet<string> = new Set([keyHeader, nullHeader, timeHeader]);

@@ -90,6 +90,8 @@ describe('a time', () => {
       'no such time',
     ]),
     ['01/02/2026', 'day and month can be mistaken'],
+    ['3600', 'no unit'],
+    ['1800', 'no unit'],
     ['25.12.2026 10:00', 'day and month can be mistaken'],
     ['10:00', 'names no day'],
   ])('%s is refused: %s', (text, problem) => {

@@ -1,6 +1,6 @@
 // Does one step of a search. Each step checks the rights again. Stateless.
 
-import { isStream, type QueueRecord } from '../../../cluster/index.ts';
+import { isStream, type QueueRecord, type TopicState } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
 import { note } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
@@ -14,7 +14,8 @@ import { searchStreams } from './streams.ts';
 /** Rejects with a `BrokerError`. */
 export async function search(session: SessionContext, request: SearchRequest): Promise<SearchResult> {
   const { kind, name, from } = request;
-  const queues = (kind === 'queue' ? [name] : streamsOf(session, name)).map((each) => readableQueue(session, each));
+  const partitions = kind === 'queue' ? [{ number: 0, stream: { name } }] : partitionsOf(session, name);
+  const queues = partitions.map(({ stream }) => readableQueue(session, stream.name));
   if (from.uid !== 0 && from.uid !== queues[from.partition]?.uid)
     throw new BrokerError(
       'precondition-failed',
@@ -26,7 +27,12 @@ export async function search(session: SessionContext, request: SearchRequest): P
   const isDone = await (isStream(session.broker.cluster.metadata, first.shard)
     ? searchStreams(step, queues)
     : searchQueue(step, first));
-  return { matches: step.matches, position: step.position, isDone };
+  // A position counts the partitions that are there, and a topic may have a gap.
+  const matches = step.matches.map(({ where, ...match }) => ({
+    ...match,
+    where: 'partition' in where ? { ...where, partition: partitions[where.partition]!.number } : where,
+  }));
+  return { matches, position: step.position, isDone };
 }
 
 function readableQueue(session: SessionContext, name: string): QueueRecord {
@@ -35,11 +41,11 @@ function readableQueue(session: SessionContext, name: string): QueueRecord {
   return queue;
 }
 
-function streamsOf({ rights, broker, vhost }: SessionContext, name: string): string[] {
+function partitionsOf({ rights, broker, vhost }: SessionContext, name: string): TopicState['partitions'] {
   const topic =
     rights.refusal('look at waiting messages', 'queue', name) ??
-    broker.topics.find(vhost, name) ??
+    broker.cluster.metadata.topics.find(vhost, name) ??
     noTopic(vhost, name);
   if (topic instanceof BrokerError) throw topic;
-  return topic.partitions.map(({ stream }) => stream);
+  return topic.partitions;
 }

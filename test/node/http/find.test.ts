@@ -184,6 +184,11 @@ describe('a search in a topic', () => {
     await append(1, rawBatch(Buffer.from('no gzip'), 4, { codec: 'gzip' }), 4);
     expect(await findAll(path, 'text=none')).toMatchObject({ searched: 2005, not_searched: { unreadable: 4 } });
   });
+
+  it('finds the records behind a gap', async () => {
+    expect((await world.ask('DELETE', 'orders-0')).status).toBe(204);
+    expect((await findAll(path, 'text=<1999>')).matches).toMatchObject([{ partition: 2, offset: 0 }]);
+  });
 });
 
 describe('a replay', () => {
