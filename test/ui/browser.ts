@@ -67,7 +67,10 @@ export function useBrowser(): () => Visitors {
   });
   const open = async (url: string, { width = 1280, theme = 'light', visitor }: Visit = {}): Promise<Page> => {
     const viewport = { width, height: 800 };
-    const context = visitor ?? (await browser!.newContext({ viewport, colorScheme: theme, reducedMotion: 'reduce' }));
+    // Far from UTC, which the API takes for times without a zone.
+    const timezoneId = 'Asia/Kolkata';
+    const context =
+      visitor ?? (await browser!.newContext({ viewport, colorScheme: theme, reducedMotion: 'reduce', timezoneId }));
     contexts.add(context);
     const page = await context.newPage();
     page.on('console', (message) => {

@@ -28,6 +28,14 @@ describe.skipIf(hasNoBrowser)('the search on the page of a queue', () => {
     await page.getByRole('alert').getByText('has no unit').waitFor();
     await find('Since', '1h');
     await page.getByText('50 matches so far: 50 of 120 messages searched.').waitFor();
+    const shownTime = await page
+      .getByRole('cell', { name: /^\d{4}-\d\d-\d\d / })
+      .first()
+      .innerText();
+    await find('Since', '2026-02-30 10:00');
+    await page.getByRole('alert').getByText('no such time').waitFor();
+    await find('Since', shownTime);
+    await page.getByText('50 matches so far: 50 of 120 messages searched.').waitFor();
 
     // The next step gets no answer.
     await page.route('**/find?*', () => {}, { times: 1 });

@@ -127,7 +127,7 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await press(page, 'Make topic…');
     await page.getByLabel('Name', { exact: true }).fill('payments');
     await press(page, 'Make topic');
-    await page.getByRole('alert').getByText('Topic payments exists already.').waitFor();
+    await page.getByRole('alert').getByText("topic 'payments' in vhost '/' exists").waitFor();
     await page.getByLabel('Name', { exact: true }).fill('audit');
     await press(page, 'Make topic');
     await press(page, 'Add partitions…');

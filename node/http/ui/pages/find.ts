@@ -5,10 +5,11 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ask } from './dialogs.ts';
 import { type Progress, summaryOf } from './find-summary.ts';
-import { count, counted, dash, timeOfDay } from './format.ts';
+import { count, counted, dash } from './format.ts';
 import { html } from './html.ts';
 import { type Message, Messages } from './messages.ts';
 import { apiPath, ask as get, post } from './requests.ts';
+import { localTime, withZone } from './times.ts';
 
 interface Props {
   readonly vhost: string;
@@ -80,7 +81,9 @@ function Finder({ vhost, name, kind }: Props) {
   const begin = (event: Event) => {
     event.preventDefault();
     const values = new FormData(event.target as HTMLFormElement);
-    const query = `${new URLSearchParams(fields.map(([field]) => [field, `${values.get(field)}`]))}`;
+    const params = new URLSearchParams(fields.map(([field]) => [field, `${values.get(field)}`]));
+    for (const field of ['since', 'until']) params.set(field, withZone(params.get(field)!));
+    const query = `${params}`;
     setSearch({ query, matches: [], replayed: 0, progress: null, isRunning: true, problem: null });
     setChosen([]);
     void run(query, '');
@@ -120,8 +123,7 @@ function Finder({ vhost, name, kind }: Props) {
 const timeColumn = {
   title: 'Time',
   kind: 'w2',
-  cell: ({ time }: Match) =>
-    typeof time === 'number' ? `${new Date(time).toLocaleDateString('en-GB')} ${timeOfDay(time)}` : dash,
+  cell: ({ time }: Match) => (typeof time === 'number' ? localTime(time) : dash),
 };
 const recordColumns = [
   { title: 'Partition', kind: 'n', cell: ({ partition }: Match) => `${partition}` },

@@ -1,10 +1,11 @@
 // Shows messages as text, indented JSON, bytes or properties. The payload itself decides the first view, not its content type.
 
 import { useState } from 'preact/hooks';
-import { byteSize, count, type Known, timeOfDay } from './format.ts';
+import { byteSize, count, type Known } from './format.ts';
 import { html } from './html.ts';
 import { hexDump, indentJson } from './payload.ts';
 import { type Column, Table } from './table.ts';
+import { localTime } from './times.ts';
 
 export interface Message {
   readonly payload: string;
@@ -49,6 +50,12 @@ const contentOf = (message: Message, mode: Mode): string => {
   return mode === 'JSON' ? indentJson(message.payload) : message.payload;
 };
 
+/** The key of a record takes the place of its routing key. */
+function keyOf({ offset, properties, routing_key: routingKey }: Message): string {
+  const key = offset === undefined ? undefined : Object(properties.headers)['x-kafka-key'];
+  return key === undefined ? routingKey : typeof key === 'string' ? key : JSON.stringify(key);
+}
+
 interface Props {
   readonly messages: readonly Message[];
   readonly label?: string;
@@ -76,16 +83,16 @@ export function Messages({ messages, label = 'Messages', leading }: Props) {
     {
       title: 'Stored',
       kind: 'w2',
-      cell: ({ time = 0 }: Message) => `${new Date(time).toLocaleDateString('en-GB')} ${timeOfDay(time)}`,
+      cell: ({ time = 0 }: Message) => localTime(time),
     },
   ];
   const columns = [
     ...(leading ?? (message.offset === undefined ? [] : places)),
     {
-      title: 'Routing key',
+      title: message.offset === undefined ? 'Routing key' : 'Key or routing key',
       kind: 'mono',
       cell: (row: Message) => [
-        html`<button class="link" aria-expanded=${row === message} onClick=${() => show(row)}>${row.routing_key || '(none)'}</button>`,
+        html`<button class="link" aria-expanded=${row === message} onClick=${() => show(row)}>${keyOf(row) || '(none)'}</button>`,
         row.redelivered === true && html`<span class="tag">redelivered</span>`,
       ],
     },

@@ -5,26 +5,14 @@ import { html } from './html.ts';
 import { type Message, Messages } from './messages.ts';
 import { apiPath, ask as get } from './requests.ts';
 import { type Route, setQuery } from './router.ts';
+import { withZone } from './times.ts';
 import type { Queue } from './types.ts';
 
 const shownRecords = 10;
 const shownBytes = 65_536;
 
-/** People name times as their browser shows them: `2030-01-31 12:00`, or `12:00` for today. The API gets them with their zone. */
-function placeOf(text: string): string {
-  const match = /^(?:(\d{4}-\d\d-\d\d)(?:[ T]|$))?(\d\d:\d\d(?::\d\d)?)?$/.exec(text);
-  if (match === null || text === '') return text;
-  // Sweden writes dates as ISO 8601 does.
-  const [, day = new Date().toLocaleDateString('sv'), time = '00:00'] = match;
-  const at = new Date(`${day}T${time}`);
-  return Number.isNaN(at.getTime()) ? text : at.toISOString();
-}
-
-/** The key of a record takes the place of its routing key. */
-function withKey(record: Message): Message {
-  const key = (record.properties.headers as Readonly<Record<string, unknown>> | undefined)?.['x-kafka-key'];
-  return key === undefined ? record : { ...record, routing_key: typeof key === 'string' ? key : JSON.stringify(key) };
-}
+/** The table shows offsets with commas. */
+const placeOf = (text: string): string => (/^\d{1,3}(,\d{3})+$/.test(text) ? text.replaceAll(',', '') : withZone(text));
 
 /** Shows records from the place in the address on; without one the latest. */
 export function Records({ route, stream, title }: { route: Route; stream: Queue; title: string }) {
@@ -80,5 +68,5 @@ export function Records({ route, stream, title }: { route: Route; stream: Queue;
     ${problem !== null && html`<p class="pad error" role="alert">${problem}</p>`}
     ${records === null && problem === null && html`<p class="pad muted">Loading…</p>`}
     ${records?.length === 0 && html`<p class="pad muted">${asked === '' ? 'No records.' : 'There is no record from there on.'}</p>`}
-    ${records !== null && records.length > 0 && html`<${Messages} messages=${records.map(withKey)} />`}</div>`;
+    ${records !== null && records.length > 0 && html`<${Messages} messages=${records} />`}</div>`;
 }

@@ -3,7 +3,7 @@
 import { ask, doNow, type Field } from './dialogs.ts';
 import { counted } from './format.ts';
 import { visibleName } from './queue-rows.ts';
-import { apiPath, ask as get, put, RequestError, remove } from './requests.ts';
+import { apiPath, ask as get, put, remove } from './requests.ts';
 import {
   formOf,
   keepsLess,
@@ -50,26 +50,18 @@ export function makeTopic(vhost: string, vhosts: readonly string[]): void {
       const { vhost: of = '/', name = '', partitions } = values;
       const path = pathOf({ vhost: of, name });
       const settings = settingsFor(readForm(values as RetentionForm, usual), null);
-      // The request would change the retention of a topic that exists.
-      if (await exists(path)) throw new Error(`Topic ${visibleName(name)} exists already.`);
-      await put(path, { partitions: Number(partitions), settings });
+      await put(path, { partitions: Number(partitions), settings, if: 'absent' });
       go(linkTo('topics', of, name));
       return `Topic ${visibleName(name)} is made.`;
     },
   });
 }
 
-const exists = (path: string): Promise<boolean> =>
-  get(`${path}?streams_count=0`).then(
-    () => true,
-    (error) => (error instanceof RequestError && error.status === 404 ? false : Promise.reject(error)),
-  );
-
 export function changeRetention(topic: Topic): void {
   const { name, retention: before } = topic;
   const shown = visibleName(name);
   const apply = async (after: Retention) => {
-    await put(pathOf(topic), { settings: settingsFor(after, before) });
+    await put(pathOf(topic), { settings: settingsFor(after, before), if: 'present' });
     const { retention }: Topic = await get(`${pathOf(topic)}?streams_count=0`);
     const why = keepsLess(retention, after) ? ' A policy allows no more.' : '';
     return `Retention of ${shown}: ${retentionText(retention)}.${why}`;
@@ -103,7 +95,7 @@ export function addPartitions(topic: Topic): void {
     fields: [{ name: 'partitions', label: 'Partitions in all', type: 'number', value: `${topic.partitions + 1}` }],
     button: 'Add partitions',
     run: async ({ partitions }) => {
-      await put(pathOf(topic), { partitions: Number(partitions) });
+      await put(pathOf(topic), { partitions: Number(partitions), if: 'present' });
       return `Topic ${shown} has ${counted(Number(partitions), 'partition')}.`;
     },
   });
