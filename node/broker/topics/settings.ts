@@ -177,6 +177,7 @@ export function settingsShown(settings: TopicSettings, applied: Retention, repli
   const majority = `${Math.floor(replicas / 2) + 1}`;
   const shownValue = (name: string, own: string | undefined, usual: string): string => {
     if (name === 'min.insync.replicas') return own ?? majority;
+    if (name === 'max.message.bytes') return `${batchRulesOf(settings).bytesMax}`;
     if (name === 'cleanup.policy') {
       const compacts = own?.includes('compact') === (applied.compaction !== null);
       return compacts && (own!.includes('delete') || limits[name] === 'compact') ? own! : limits[name]!;

@@ -90,8 +90,16 @@ export class TopicPlan {
     isImported: (vhost: string, name: string) => boolean,
     leaveOut: (problem: string) => void,
   ): Item<TopicChange>[] {
-    return this.#configurations.filter(({ vhost, what, wanted: { name } }) => {
-      const isThere = this.#metadata.topics.find(vhost, name) !== undefined || isImported(vhost, name);
+    const { topics } = this.#metadata;
+    return this.#configurations.filter(({ vhost, what, wanted: { name, isPlain, changes } }) => {
+      const found = topics.find(vhost, name);
+      // Without records a name has one set of settings, and the topic in partitions owns it.
+      if (isPlain && !topics.hasRecords && (found?.isPartitioned || this.makes(vhost, 'exchange', name))) {
+        if (Object.keys(changes).length > 0)
+          leaveOut(`${what}: a topic hides stream '${name}', which can have no settings until the upgrade is finished`);
+        return false;
+      }
+      const isThere = found !== undefined || isImported(vhost, name);
       if (!isThere) leaveOut(`${what}: there is no topic '${name}' for these settings`);
       return isThere;
     });

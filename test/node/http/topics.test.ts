@@ -44,6 +44,24 @@ describe.each([
   const byKafka = (name: string, partitions: number, settings = {}) =>
     change({ kind: 'create', name, partitions, settings, isOfKafka: true });
 
+  it('shows the size of a batch that applies', async () => {
+    await api('PUT', 'topics/%2F/roomy', { settings: { 'max.message.bytes': 2 ** 30 } });
+    expect((await topic('roomy')).effective_settings['max.message.bytes']).toBe(`${2 ** 24 - 1024}`);
+    await api('DELETE', 'topics/%2F/roomy');
+  });
+
+  it('an import of a hidden stream with settings ends', async () => {
+    const topics = [
+      { vhost: '/', name: 'twin', settings: forEver, streams: [{ name: 'twin', arguments: {} }] },
+      { vhost: '/', name: 'twin', partitions: 1, settings: { 'retention.ms': `${day}` } },
+    ];
+    const queues = [{ vhost: '/', name: 'twin', ...stream() }];
+    const { status, body } = await api('POST', 'definitions', { topics, queues });
+    expect([status, (await topic('twin')).retention.milliseconds]).toEqual([200, day]);
+    expect(body.skipped).toEqual(hasRecords ? [] : [expect.stringContaining('until the upgrade is finished')]);
+    for (const path of ['topics', 'queues']) await api('DELETE', `${path}/%2F/twin`);
+  });
+
   it('a topic is made, grown, configured, listed and deleted', async () => {
     const made = await api('PUT', 'topics/%2F/orders', { partitions: 2, settings: { 'retention.ms': day } });
     expect([made.status, made.headers.get('x-added-partitions')]).toEqual([201, '2']);
