@@ -245,6 +245,7 @@ test('a consumer group is moved, shown and deleted', async () => {
     { topic: 'visits', partition: 0, before: null, offset: 0 },
     { topic: 'visits', partition: 1, before: null, offset: 0 },
   ]);
+  await expect.poll(async () => (await warren('audit')).out).toMatch(/resetGroup .*audit/);
   const shown = (await warren('streams show visits-0')).out;
   expect([/audit +\d +0 +Empty/.test(shown), shown.includes('no readers')], shown).toEqual([true, false]);
   const { out } = await warren('groups show audit');

@@ -177,8 +177,8 @@ export interface BrokerTopics {
   groupRefusal(name: string): BrokerError | null;
   /** The same question for lists, where a group that is left out is no refusal. */
   seesGroup(name: string): boolean;
-  /** The user has deleted this group: the audit log gets an entry. */
-  groupDeleted(name: string): void;
+  /** The user has changed this group: the audit log gets an entry. */
+  noteGroup(event: 'deleteGroup' | 'resetGroup', name: string): void;
   /**
    * Stores a checked batch of this many records. Batches of one session are stored in the order of the calls. Its bytes must never change. `reply` is called once, unless the session
    * ends.

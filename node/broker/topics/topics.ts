@@ -129,8 +129,8 @@ export class SessionTopics implements BrokerTopics {
   seesGroup(name: string): boolean {
     return this.#session.rights.has('read', 'queue', name);
   }
-  groupDeleted(name: string): void {
-    note(this.#session, { event: 'deleteGroup', object: name, result: 'ok' });
+  noteGroup(event: 'deleteGroup' | 'resetGroup', name: string): void {
+    note(this.#session, { event, object: name, result: 'ok' });
   }
 
   #refusal(name: string, use: TopicUse): BrokerError | null {

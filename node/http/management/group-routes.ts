@@ -54,7 +54,7 @@ export function groupRoutes(context: Context): Route[] {
           const refused = topics.groupRefusal(names.group);
           if (refused !== null) throw refused;
           checkOutcome(await groups.remove(names.vhost, names.group), names.group, names.vhost);
-          topics.groupDeleted(names.group);
+          topics.noteGroup('deleteGroup', names.group);
           return done;
         }),
     ),
@@ -228,6 +228,7 @@ async function moveGroup(
     const offsets = moves.map(({ place, offset }) => [place.uid, offset, ''] as const);
     if (isReader) await moveReader(context.cluster, name, moves);
     else checkOutcome(await groups.setOffsets(vhost, name, offsets), name, vhost);
+    topics.noteGroup('resetGroup', name);
     return rows;
   });
 }

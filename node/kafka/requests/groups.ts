@@ -174,7 +174,7 @@ export const answerDeleteGroups: HandlerOf<typeof deleteGroups> = async (client,
     if (found.group.phase !== 'Empty') return { group: name, error: ErrorCode.nonEmptyGroup };
     if (found.stored === undefined) return { group: name, error: ErrorCode.groupIdNotFound };
     const error = errorOf[await client.coordinator.drop(found, name, null)];
-    if (error === ErrorCode.none) client.topics.groupDeleted(name);
+    if (error === ErrorCode.none) client.topics.noteGroup('deleteGroup', name);
     return { group: name, error };
   });
   return { pause: noPause, groups: await removed };
