@@ -143,6 +143,8 @@ export class Api {
     const { user, flags = '--user and --password-file' } = this.#login;
     if (status === 401 && (reason === 'Login failed' || reason === undefined))
       return `${this.name} refuses the login of user '${user}': ${flags} name another one, or its right password`;
+    if (status === 404 && reason?.startsWith('the management API has no '))
+      return `${reason}: ${this.name} may run an earlier release than this command`;
     return detail ?? reason ?? reasons?.join('; ') ?? error ?? `${this.name} answers with status ${status}`;
   }
 

@@ -140,7 +140,7 @@ export async function showTopic({ api, words: [name = ''], vhost, isJson, printe
 
 /** Says what applies now, which a policy may have shortened. A user without the tag `management` can change a topic, and cannot look at it. */
 async function report(
-  { api, words: [name = ''], vhost, isJson, printer }: Call,
+  { api, words: [name = ''], vhost, given, isJson, printer }: Call,
   done: string,
   isNew: boolean,
 ): Promise<number> {
@@ -152,6 +152,8 @@ async function report(
       : `: it has ${countOf(partitions, 'partition')}, and keeps ${retentionText(retention)}`;
   if (isJson) printer.json({ topic: name, vhost, created: isNew, partitions, retention, settings });
   else printer.line(`topic '${name}' ${done}${state}`);
+  if ((given.has('max-age') || given.has('max-bytes')) && settings?.['cleanup.policy'] === 'compact')
+    printer.note('an age or a size has no effect on a topic that is only compacted: --cleanup compact,delete has both');
   return 0;
 }
 

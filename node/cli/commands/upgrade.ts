@@ -66,10 +66,12 @@ async function show({ api, isJson, printer }: Call, state: UpgradeState): Promis
   return 0;
 }
 
-function progressText({ state, older_nodes: older }: UpgradeState): string {
+function progressText({ state, older_nodes: older, machine_version: version }: UpgradeState): string {
   switch (state) {
     case 'none':
-      return 'no new features are pending: all that the nodes know are in force, and no node can return to a release without them';
+      return version === null
+        ? 'the upgrade has not begun: all nodes run an earlier release than this command'
+        : 'no upgrade is in progress: all features of this release are in force, and no node can return to a release without them';
     case 'replacing':
       return `the upgrade is in progress, and each node can return to the earlier release. Not replaced yet: ${older.join(', ')}`;
     case 'held':
