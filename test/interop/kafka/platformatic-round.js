@@ -44,6 +44,10 @@ const read = async (isDone, onMessage) => {
   }
   // Until it is closed, what was read is not committed.
   await closed;
+  // If the member is joining again just now, its own close ends that request, which it reports as an event.
+  consumer.on('error', (error) => {
+    if (!consumer.closed) throw error;
+  });
   // A member tries once to leave, and a restarted node may just have taken the group back.
   await consumer.close(true).catch((error) => {
     if (!error.findBy?.('apiId', 'NOT_COORDINATOR')) throw error;

@@ -9,11 +9,11 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, packageFolder } from '../../chaos/local-cluster.ts';
-import { uniqueName } from '../interop/brokers.ts';
-import { kafkaClients, kafkaRoundLines } from '../interop/kafka-clients.ts';
-import type { Command } from '../interop/programs.ts';
 import { buildReleased, isReleaseMissing, streamsCommit } from '../processes/released.ts';
 import { runLine } from '../support/command-line.ts';
+import { uniqueName } from './brokers.ts';
+import { kafkaClients, kafkaRoundLines } from './kafka-clients.ts';
+import type { Command } from './programs.ts';
 
 const clients = kafkaClients.filter(({ isAbsent }) => !isAbsent);
 
