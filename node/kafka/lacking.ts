@@ -3,6 +3,7 @@
 import type { Served } from './apis.ts';
 import { ErrorCode } from './errors.ts';
 import { type Api, noPause } from './messages/api.ts';
+import * as foreign from './messages/foreign.ts';
 import * as messages from './messages/lacking.ts';
 import { forPartitions } from './refusals.ts';
 
@@ -14,12 +15,10 @@ const refused = <Q, A>(api: Api<Q, A>, answer: (request: Q) => NoInfer<A>): [num
 const pause = noPause;
 const transactional = { error: ErrorCode.transactionalIdAuthorizationFailed };
 const unsupported = { error: ErrorCode.unsupportedVersion };
-const noList = () => ({
-  pause,
+const explained = {
   ...unsupported,
-  message: 'users and their limits are those of all protocols here: see "warren users --help"',
-  entries: [],
-});
+  message: 'Warren lacks this operation of Kafka. Users and their limits are set by "warren users" and "warren limits"',
+};
 
 export const lackingByKey: ReadonlyMap<number, Served> = new Map([
   refused(messages.offsetForLeaderEpoch, ({ topics }) => ({
@@ -28,9 +27,23 @@ export const lackingByKey: ReadonlyMap<number, Served> = new Map([
   })),
   refused(messages.addPartitionsToTxn, ({ topics }) => ({ pause, topics: forPartitions(topics, transactional) })),
   refused(messages.addOffsetsToTxn, () => ({ pause, ...transactional })),
-  refused(messages.endTxn, () => ({ pause, ...transactional })),
+  refused(messages.endTxn, () => ({ pause, ...transactional, producer: -1n, epoch: -1 })),
   refused(messages.txnOffsetCommit, ({ topics }) => ({ pause, topics: forPartitions(topics, transactional) })),
-  refused(messages.listTransactions, () => ({ pause, ...unsupported, unknownPhases: [], entries: [] })),
-  refused(messages.describeClientQuotas, noList),
-  refused(messages.describeUserScramCredentials, noList),
+  refused(foreign.writeTxnMarkers, ({ markers }) => ({
+    markers: markers.map(({ producer, topics }) => ({ producer, topics: forPartitions(topics, unsupported) })),
+  })),
+  ...Object.values(foreign.refusedWhole).map((api) => refused(api, () => explained)),
+  ...Object.values(foreign.refusedByName).map((api) =>
+    refused(api, (names) => ({ rows: names.map((name) => ({ name, ...explained })) })),
+  ),
+  refused(foreign.alterReplicaLogDirs, ({ folders }) => ({
+    topics: folders.flatMap(({ topics }) => forPartitions(topics, unsupported)),
+  })),
+  refused(foreign.alterClientQuotas, ({ entries }) => ({
+    entries: entries.map(({ entity }) => ({ entity, ...explained })),
+  })),
+  refused(foreign.alterUserScramCredentials, ({ removed, set }) => ({
+    users: [...removed, ...set].map(({ name }) => ({ name, ...explained })),
+  })),
+  refused(foreign.describeProducers, ({ topics }) => ({ topics: forPartitions(topics, explained) })),
 ]);

@@ -1,8 +1,9 @@
 // Warren and a real broker of Kafka get the same requests. Their answers are the same, but for ids, times, addresses, the texts of errors, and the differences
 // that the manual lists.
 
+import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { isDeepStrictEqual } from 'node:util';
+import { isDeepStrictEqual, promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { initProducerId } from '../../node/kafka/messages/records.ts';
@@ -80,6 +81,13 @@ describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classP
       const found = cases.flatMap(({ title }, at) => [...compare(ours[at], theirs[at], `${title} `)]);
       expect(found.filter((line) => !differences.some(([, pattern]) => pattern.test(line))).join('\n')).toBe('');
       expect(differences.filter(([, pattern]) => !found.some((line) => pattern.test(line)))).toEqual([]);
+    });
+
+    test("refuses each operation that it lacks with an error that Kafka's classes read", async () => {
+      const args = [...classPath, source('kafka-brokers/Lacking.java'), `${port}`];
+      const lines = (await promisify(execFile)('java', args)).stdout.trim().split('\n');
+      expect(lines.filter((line) => !/^\w+ \d+: (35|53)$/.test(line))).toEqual([]);
+      expect(lines).toEqual(expect.arrayContaining(['EndTxn 5: 53', 'DescribeProducers 0: 35']));
     });
   },
 );

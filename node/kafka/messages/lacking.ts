@@ -1,11 +1,10 @@
-// Messages of operations that Warren lacks, as far as a refusal needs them. PURE.
+// Messages of transactions and of leader epochs, which Warren lacks, as far as a refusal needs them. PURE.
 
 import { array, id64, int16, int32, int64, nullableText, since, struct, type Type, text } from '../wire/types.ts';
 import { api, noPause } from './api.ts';
 
 /** A request whose content does not matter. */
-const unread: Type<null> = { read: () => null, write: () => {} };
-const none = array(unread);
+export const unread: Type<null> = { read: () => null, write: () => {} };
 
 const outcome = { pause: int32, error: int16 };
 const producer = { producer: id64, epoch: int16 };
@@ -34,10 +33,16 @@ export const addPartitionsToTxn = api(
   outcomes,
 );
 export const addOffsetsToTxn = api(25, [0, 4], 3, unread, struct(outcome));
-export const endTxn = api(26, [0, 4], 3, unread, struct(outcome));
+export const endTxn = api(
+  26,
+  [0, 5],
+  3,
+  unread,
+  struct({ ...outcome, producer: since(5, id64, -1n), epoch: since(5, int16, -1) }),
+);
 export const txnOffsetCommit = api(
   28,
-  [0, 4],
+  [0, 5],
   3,
   struct({
     transactionalId: text,
@@ -50,8 +55,3 @@ export const txnOffsetCommit = api(
   }),
   outcomes,
 );
-export const listTransactions = api(66, [0, 1], 0, unread, struct({ ...outcome, unknownPhases: none, entries: none }));
-
-const refusedList = struct({ ...outcome, message: nullableText, entries: none });
-export const describeClientQuotas = api(48, [0, 1], 1, unread, refusedList);
-export const describeUserScramCredentials = api(50, [0, 0], 0, unread, refusedList);

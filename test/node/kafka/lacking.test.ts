@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { createAcls, deleteAcls } from '../../../node/kafka/messages/acls.ts';
+import { refusedByName, refusedWhole } from '../../../node/kafka/messages/foreign.ts';
 import * as lacking from '../../../node/kafka/messages/lacking.ts';
 import {
   alterPartitionReassignments,
@@ -77,7 +78,8 @@ test.each([0, 3])('the steps of a transaction are refused with 53 in version %i'
 test('other operations that are not announced are refused with 35', async () => {
   const topics = [{ name: 't', partitions: [{ partition: 0, current: -1, epoch: 0 }] }];
   expect(errorsOf(await client.ask(lacking.offsetForLeaderEpoch, 4, { replica: -1, topics }))).toEqual([[35]]);
-  expect(await client.ask(lacking.listTransactions, 0, null)).toMatchObject({ error: 35 });
-  for (const api of [lacking.describeClientQuotas, lacking.describeUserScramCredentials])
-    expect(await client.ask(api, 0, null)).toMatchObject({ error: 35 });
+  for (const api of Object.values(refusedWhole))
+    expect(await client.ask(api, api.versions[1], null)).toMatchObject({ error: 35 });
+  for (const api of Object.values(refusedByName))
+    expect((await client.ask(api, api.versions[1], ['a']))!.rows).toMatchObject([{ name: 'a', error: 35 }]);
 });
