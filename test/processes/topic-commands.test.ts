@@ -84,6 +84,12 @@ test('a plain topic is consumed from its first record, and -p is the password', 
   expect(await said('consume single --until-empty -u guest -p guest')).toBe('one');
 });
 
+test('the indents of a large file do not count for the size of an import', async () => {
+  const file = `{"topics": [\n${' '.repeat(17 * 2 ** 20)}{"vhost": "/", "name": "größe", "partitions": 1}]}`;
+  expect((await warren('definitions import -', file)).out).toContain('topics 1');
+  expect(await said('topics delete größe')).toContain('is deleted');
+});
+
 test('a name is that of a queue, if a queue and a topic share it', async () => {
   await warren('topics create both');
   await warren('queues declare both');

@@ -10,6 +10,7 @@ import type { Printer } from '../printer.ts';
 import { readFile } from '../secret.ts';
 
 const importMilliseconds = 600_000;
+const largeFileBytes = 1024 * 1024;
 
 const pathOfAll = (vhost: string | undefined) => pathOf('definitions', ...(vhost === undefined ? [] : [vhost]));
 
@@ -36,7 +37,7 @@ export const definitions: Programs = {
   },
 
   import: async ({ api, words: [file = '-'], given, isJson, printer, input }) => {
-    const body = file === '-' ? await buffer(input) : readFile('', file);
+    const body = withoutIndents(file === '-' ? await buffer(input) : readFile('', file));
     const path = pathOfAll(given.text('vhost'));
     const taken = await importDefinitions(await api(), path, body, given.has('skip-unsupported'));
     if (isJson) printer.json(taken);
@@ -44,6 +45,12 @@ export const definitions: Programs = {
     return 0;
   },
 };
+
+/** A third of an export is indents, which count for `http.body.bytes.max`. Small files and those in UTF-16 stay as they are, and all lines keep their numbers. */
+function withoutIndents(file: Buffer): Buffer {
+  if (file.length < largeFileBytes || file.includes(0)) return file;
+  return Buffer.from(file.toString('latin1').replace(/\n[ \t]+/g, '\n'), 'latin1');
+}
 
 /** The answer to an import. */
 export interface Imported {
