@@ -47,7 +47,7 @@ import { type OwnProcesses, processConditions } from './process-conditions.ts';
 import { ResourceWatch } from './resources.ts';
 import { Returning } from './returning.ts';
 import { findingOfFullStreams, findingOfProducers, findingsOfGaps } from './stream-findings.ts';
-import { findingsOfTopics } from './topic-findings.ts';
+import { TopicFindings } from './topic-findings.ts';
 import { TopicHistories, type TopicLine, topicHistoryQuestion } from './topic-histories.ts';
 import { upgradeConditions } from './upgrade.ts';
 
@@ -105,6 +105,7 @@ export class NodeStatistics {
   readonly depths: Depths;
   readonly #conditions = new Conditions();
   readonly #ofStreams = new Conditions();
+  readonly #ofTopics = new TopicFindings();
   readonly #returning: Returning;
   readonly groups: GroupWatch;
   readonly #sources: StatisticsSources;
@@ -208,7 +209,7 @@ export class NodeStatistics {
     const isRefusing = refused !== null && refused.at > now - this.#options.queueMilliseconds;
     const crowded = isRefusing ? findingOfProducers(queueOf(refused.uid)) : null;
     const ofStreams = [...[full, crowded].filter((one) => one !== null), ...findingsOfGaps(status, queueOf)];
-    this.#ofStreams.update([...ofStreams, ...findingsOfTopics(cluster.metadata.topics)], now);
+    this.#ofStreams.update([...ofStreams, ...this.#ofTopics.look(cluster.metadata)], now);
     return [...this.#returning.findings(now, queueOf), ...this.#ofStreams.all, ...this.groups.findings(now)];
   }
 

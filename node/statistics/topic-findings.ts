@@ -1,13 +1,53 @@
-// Findings about topics: partitions that Kafka's clients cannot see, and settings that an upgrade has had to reconcile. Pure.
+// Findings about topics: partitions that Kafka's clients cannot see, and settings of release 0.2 that differ from the limits of their streams.
+//
+// State owned: how far the search for those has got, until an upgrade has reconciled them.
 
-import type { TopicState, TopicsView } from '../../cluster/index.ts';
+import type { MetadataView, TopicState } from '../../cluster/index.ts';
 import type { Condition } from './conditions.ts';
 
 /** Topics with a finding. The others follow once these are dealt with. */
 const listedMax = 20;
 
-export const findingsOfTopics = (topics: TopicsView): Condition[] =>
-  topics.irregular(listedMax).flatMap((topic) => [gapOf(topic), adjustmentOf(topic)].filter((one) => one !== null));
+/** Partitions that one look compares with their settings, in a few milliseconds. */
+const comparedMax = 1_000;
+
+export class TopicFindings {
+  #unseen: Iterator<TopicState> | null = null;
+  #drifted: TopicState[] = [];
+
+  look(metadata: MetadataView): Condition[] {
+    const { topics } = metadata;
+    if (!topics.hasRecords) return this.#findDrifted(metadata).map(driftOf);
+    this.#unseen = null;
+    this.#drifted = [];
+    return topics
+      .irregular(listedMax)
+      .flatMap((topic) => [gapOf(topic), adjustmentOf(topic)].filter((one) => one !== null));
+  }
+
+  #findDrifted(metadata: MetadataView): TopicState[] {
+    const { topics } = metadata;
+    const candidates = [...this.#drifted];
+    this.#unseen ??= allTopics(metadata);
+    for (let compared = 0; compared < comparedMax; ) {
+      const { done, value } = this.#unseen.next();
+      if (done) {
+        this.#unseen = null;
+        break;
+      }
+      compared += value.partitions.length;
+      candidates.push(value);
+    }
+    const present = candidates.flatMap(({ vhost, name }) => topics.find(vhost, name) ?? []);
+    const byStream = new Map(present.map((topic) => [topic.partitions[0]!.uid, topic]));
+    this.#drifted = [...byStream.values()].filter((topic) => topics.hasDrifted(topic)).slice(0, listedMax);
+    return this.#drifted;
+  }
+}
+
+function* allTopics(metadata: MetadataView): Generator<TopicState> {
+  for (const vhost of [...metadata.vhosts()]) yield* metadata.topics.all(vhost);
+}
 
 const objectOf = ({ vhost, partitions }: TopicState) =>
   ({ kind: 'queue', name: partitions[0]!.stream.name, vhost }) as const;
@@ -26,6 +66,15 @@ function gapOf(topic: TopicState): Condition | null {
     hint: `give the topic ${last + 1} partitions, which makes the missing ones empty, or delete it`,
   };
 }
+
+const driftOf = (topic: TopicState): Condition => ({
+  severity: 'warning',
+  kind: 'topic-settings-drifted',
+  object: objectOf(topic),
+  text: `Topic ${topic.name} may remove records that its settings keep`,
+  cause: 'release 0.2 let the limits of its streams differ from its settings, and the upgrade is not finished',
+  hint: 'set a setting of the topic, also to the value that it has, or finish the upgrade: the longer limits then apply',
+});
 
 function adjustmentOf(topic: TopicState): Condition | null {
   const { name, settings, adjusted } = topic;

@@ -14,7 +14,7 @@ import type { Parameters } from './parameters.ts';
 import type { Policies } from './policies.ts';
 import { cluster, RecordTable } from './records.ts';
 import type { TableRecords } from './tenants.ts';
-import { noTerms, retentionIn, retentionOf, withRetention } from './topic-limits.ts';
+import { isSameRetention, noTerms, retentionIn, retentionOf, withRetention } from './topic-limits.ts';
 import {
   boundPartitions,
   defaultsOf,
@@ -115,6 +115,15 @@ export class TopicTable implements TopicsView {
     if (this.hasRecords) return topic;
     const streams = topic.partitions.map(({ uid }) => this.limitsFound(this.#context.topology.queueEvenIfGone(uid)!));
     return { ...topic, settings: reconcile(topic, streams).settings };
+  }
+
+  hasDrifted(topic: TopicState): boolean {
+    if (this.hasRecords) return false;
+    const terms = this.reconciled(topic);
+    return topic.partitions.some(({ uid }) => {
+      const { declared, applied } = this.limitsFound(this.#context.topology.queueEvenIfGone(uid)!);
+      return !isSameRetention(applied, retentionOf(terms, declared));
+    });
   }
 
   retention(uid: number): Retention | undefined {

@@ -90,6 +90,8 @@ export interface TopicsView {
   irregular(count: number): TopicState[];
   /** Without records, settings may allow less than the streams keep: returns the topic with those that the conversion would give it. */
   reconciled(topic: TopicState): TopicState;
+  /** True if a stream of the topic has other limits than `reconciled` gives. Never with records. */
+  hasDrifted(topic: TopicState): boolean;
   /** The limits that the stream's group applies. Undefined: there is no such stream. */
   retention(uid: number): Retention | undefined;
 }

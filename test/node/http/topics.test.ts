@@ -5,6 +5,7 @@ import { type Arguments, partitionBinding, type TenantCommand } from '../../../c
 import { machineVersions } from '../../../cluster/machine/versions.ts';
 import { RequestClient } from '../../../node/broker/client.ts';
 import type { TopicChange } from '../../../node/broker/topics/api.ts';
+import { TopicFindings } from '../../../node/statistics/topic-findings.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 
@@ -208,6 +209,21 @@ describe.each([
     expect((await api('POST', 'definitions/%2F', { topics })).status).toBe(200);
     expect(await topic('kept')).toMatchObject({ partitions: 2, settings: { ...forEver, 'retention.bytes': '5' } });
   });
+
+  it.runIf(!hasRecords)(
+    'a finding names a topic that keeps less than its settings say, until it is changed',
+    async () => {
+      const findings = new TopicFindings();
+      const found = () =>
+        findings.look(world.brokers[0]!.cluster.metadata).map(({ kind, object }) => `${kind} ${object.name}`);
+      await byKafka('brief', 2, { 'retention.ms': '15000' });
+      expect(found()).toEqual([]);
+      await administer({ kind: 'setParameter', vhost: '/', component: 'kafka', name: 'brief', value: forEver });
+      expect([...found(), ...found()]).toEqual(Array(2).fill('topic-settings-drifted brief-0'));
+      await api('PUT', 'topics/%2F/brief', { settings: forEver });
+      expect([found(), await topic('brief')]).toMatchObject([[], bothKeepAll]);
+    },
+  );
 
   it.runIf(!hasRecords)('settings that have drifted shorten nothing at a change, or in an export', async () => {
     await byKafka('drifted', 1, forEver);
