@@ -2,6 +2,7 @@
 
 import { isStream, type QueueRecord, type TopicState } from '../../../cluster/index.ts';
 import { BrokerError } from '../../errors.ts';
+import { keyHeader, timeHeader } from '../../records/mapping.ts';
 import { note } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { noTopic } from '../topics/changes.ts';
@@ -13,7 +14,13 @@ import { searchStreams } from './streams.ts';
 
 /** Rejects with a `BrokerError`. */
 export async function search(session: SessionContext, request: SearchRequest): Promise<SearchResult> {
-  const { kind, name, from } = request;
+  const { kind, name, from, criteria } = request;
+  const header = criteria.header?.name;
+  // Other protocols see these as headers, and the search takes them for fields of a record.
+  if (header === keyHeader || header === timeHeader) {
+    const instead = header === keyHeader ? 'key' : 'since and until';
+    throw new BrokerError('precondition-failed', `${header} is no header of a record: search by ${instead}`);
+  }
   const partitions = kind === 'queue' ? [{ number: 0, stream: { name } }] : partitionsOf(session, name);
   const queues = partitions.map(({ stream }) => readableQueue(session, stream.name));
   if (from.uid !== 0 && from.uid !== queues[from.partition]?.uid)

@@ -5,7 +5,6 @@
 import type { StoredMessage } from '../../broker/api.ts';
 import type { Criteria, Match, MessageId, Position, SearchResult } from '../../broker/search/api.ts';
 import { readTime, timesAllowed } from '../../quantities.ts';
-import { keyHeader, timeHeader } from '../../records/mapping.ts';
 import type { Context } from './context.ts';
 import { deathOf } from './dead-letter-routes.ts';
 import { describeMessage, readExtent } from './message-rows.ts';
@@ -102,9 +101,6 @@ function readContent(query: URLSearchParams): Pick<Criteria, 'text' | 'key' | 'h
     throw badRequest(`text has more than ${textBytesMax} bytes: search for a part of it`);
   const [name = '', ...value] = header?.split('=') ?? [];
   if (header && name === '') throw badRequest(`header is '${header}', and not NAME or NAME=VALUE`);
-  // Other protocols see these as headers, and Kafka's records have them as fields.
-  if (name === keyHeader || name === timeHeader)
-    throw badRequest(`${name} is no header of a record: search by ${name === keyHeader ? 'key' : 'since and until'}`);
   return {
     text: text ? Buffer.from(text) : null,
     key: key ? Buffer.from(key) : null,

@@ -172,6 +172,7 @@ describe('a search in a topic', () => {
     });
     expect(await bodiesOf(path, 'key=k7&count=1')).toEqual(['<7>', '<1007>']);
     expect(await bodiesOf(path, 'header=n=700')).toEqual(['<700>']);
+    expect((await world.ask('GET', `${path}/find?header=x-kafka-key`)).body.reason).toContain('search by key');
     expect(await bodiesOf('orders-2')).toEqual(['<1999> by AMQP']);
   });
 
