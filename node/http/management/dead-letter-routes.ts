@@ -122,7 +122,7 @@ export function deadLetterRoutes(context: Context): Route[] {
   ];
 }
 
-export function deathOf(message: StoredMessage): Death | null {
+function deathOf(message: StoredMessage): Death | null {
   const { headers } = propertiesAsJson(readStored(message).properties) as { readonly headers?: Arguments };
   const [last] = [headers?.['x-death']].flat() as readonly (Readonly<Record<string, unknown>> | undefined)[];
   if (last === undefined || last === null || typeof last.queue !== 'string') return null;

@@ -13,7 +13,7 @@ import { delayHeader, repeatHeader, servedHeader } from '../../message/extras.ts
 import { readStored } from '../../message/stored.ts';
 import type { Caller, SqsContext } from './context.ts';
 import { SqsError } from './errors.ts';
-import { idHeader, messageIdOf } from './message-ids.ts';
+import { idHeader, idOf, messageIdOf } from './message-ids.ts';
 import { redrivePolicyOf } from './queue-attributes.ts';
 import type { SqsQueue } from './queues.ts';
 import { encodeStored, senderHeader, store } from './sending.ts';
@@ -81,8 +81,8 @@ async function move(
         [receivesHeader]: receivesIn(headers) + message.receives - 1,
         [firstReceiveHeader]: firstReceiveIn(headers) ?? firstReceives[i] ?? context.wall(),
         'x-last-death-queue': queue.record.name,
-        // A node may die between the two steps: then the second letter is a repeat.
-        [repeatHeader]: id,
+        // A node may die between the two steps: then the second letter is a repeat. By its place, because a letter that was moved back keeps its id.
+        [repeatHeader]: idOf(queue, message.place),
       };
       const sender = userId === undefined ? {} : { [senderHeader]: userId };
       const noted = encodeStored(target, { ...others, headers: { ...sender, ...kept, ...death } });

@@ -106,6 +106,21 @@ it('a message that was received too often goes to the dead-letter queue with its
   });
 });
 
+it('a dead letter that is replayed, and fails again, is a dead letter again', async () => {
+  const letters = await created('again-letters');
+  const QueueUrl = await created('again', redriveTo(await arnOf(letters)));
+  await world.sqs('SendMessage', { QueueUrl, MessageBody: 'fails' });
+  const found = async () => (await world.ask('GET', 'again-letters/find')).body.matches;
+  for (let deaths = 1; deaths <= 2; deaths++) {
+    expect(bodies(await world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0 }))).toEqual(['fails']);
+    await expect
+      .poll(async () => (await world.sqs('ReceiveMessage', { QueueUrl })) && found(), { timeout: 20_000 })
+      .toHaveLength(1);
+    const ids = [(await found())[0].id];
+    expect((await world.ask('POST', 'again-letters/replay', { ids })).body).toEqual({ moved: ids, not_moved: [] });
+  }
+});
+
 it('the time of the first receive stays, whichever node gives the message', async () => {
   const QueueUrl = await created('first-times');
   await world.sqs('SendMessage', { QueueUrl, MessageBody: 'job' });
