@@ -15,6 +15,8 @@ const dropsPerPublishMax = 16;
 export class Arrivals {
   /** Queues refuse nothing: the present message belongs to a transaction that they could have refused as a whole. */
   takesAll = false;
+  /** The present message stays with its source if it is refused, and comes again. So a refusal makes no dead letter. */
+  isKept = false;
   readonly #host: QueueHost;
   readonly #drops: Drops;
   readonly #assignment: Assignment;
@@ -108,7 +110,7 @@ export class Arrivals {
   /** The queue is full: refuses a message. */
   #refuse(queue: Queue, index: number, ordinal: number, bytes: number): void {
     this.#host.fold(queue.uid);
-    if (queue.terms.overflow !== 'reject-publish-dlx') return;
+    if (queue.terms.overflow !== 'reject-publish-dlx' || this.isKept) return;
     this.#host.touch(queue);
     this.#host.messages.retain(index, ordinal);
     this.#drops.dropMessage(queue, index, ordinal, 'maxlen', bytes);

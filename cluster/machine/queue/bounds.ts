@@ -44,6 +44,8 @@ export interface StoreBounds {
   readonly commitsHeedRepeats?: boolean;
   /** A message can be leased from the middle of its queue: `CommandKind.pick`. */
   readonly picks?: boolean;
+  /** `reject-publish-dlx` makes no dead letter of a message that its source keeps and sends again. Absent: it makes one at each try. */
+  readonly sparesKept?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -76,4 +78,4 @@ export const eighthStoreBounds: StoreBounds = {
 };
 export const twelfthStoreBounds: StoreBounds = { ...eighthStoreBounds, hidesReserves: true, purgesRepeats: true };
 export const thirteenthStoreBounds: StoreBounds = { ...twelfthStoreBounds, commitsHeedRepeats: true };
-export const fifteenthStoreBounds: StoreBounds = { ...thirteenthStoreBounds, picks: true };
+export const fifteenthStoreBounds: StoreBounds = { ...thirteenthStoreBounds, picks: true, sparesKept: true };

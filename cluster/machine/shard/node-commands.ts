@@ -358,9 +358,11 @@ function transfer(command: NodeCommand): ResultCode {
     store.messages.parts.drop(header.id);
     return verdict === 'repeat' ? (store.messages.inbox.refusalOf(source, row) ?? ResultCode.ok) : ResultCode.refused;
   }
-  const code = publish(command, publishAt);
-  if (code === ResultCode.refused) return code;
   const isKept = (flags & TransferFlag.kept) !== 0 && store.bounds.keepsLetters;
+  store.arrivals.isKept = isKept && store.bounds.sparesKept === true;
+  const code = publish(command, publishAt);
+  store.arrivals.isKept = false;
+  if (code === ResultCode.refused) return code;
   store.messages.inbox.take(source, row, isKept && code !== ResultCode.ok ? (code as Refusal) : null);
   store.fold(row);
   return isKept ? code : ResultCode.ok;

@@ -6,6 +6,7 @@ import { volatileGroupOf } from '../../../cluster/machine/groups.ts';
 import { type Destination, rowsAheadMax } from '../../../cluster/machine/messages/outbox.ts';
 import type { Arguments } from '../../../cluster/machine/metadata-types.ts';
 import { fifthStoreBounds, fourthStoreBounds } from '../../../cluster/machine/queue/bounds.ts';
+import { shardVersions } from '../../../cluster/machine/versions.ts';
 import { testSeeds } from '../../support/seed.ts';
 import { randomFrom } from './shard-random.ts';
 import { consume, create, type FurtherCommand, nodeOrigin, Script, settle } from './shard-support.ts';
@@ -211,6 +212,18 @@ describe('a target', () => {
       script.send(me, some);
     }
     expect(codes(script.send(me, [transfer(2)]))).not.toContain(ResultCode.rejected);
+  });
+
+  it.each([
+    [14, 3],
+    [15, 1],
+  ])('with reject-publish-dlx, in version %i, makes %i dead letters of two kept rows and another', (version, count) => {
+    const script = new Script(undefined, ...shardVersions);
+    script.version = version;
+    const terms = { 'x-max-length': 0, 'x-overflow': 'reject-publish-dlx', 'x-dead-letter-exchange': 'dlx' };
+    script.changes(1, create(1, 7, false, terms));
+    script.send(me, [transfer(1), transfer(2), transfer(3, false)]);
+    expect(script.machine.letters(9)).toHaveLength(count);
   });
 });
 
