@@ -19,6 +19,7 @@ export function readPairs(flag: string, pairs: readonly string[]): Record<string
 
 /** Returns the value of a flag as the argument `x-max-age` takes it. */
 export function readMaxAge(flag: string, text: string): string {
+  if (/^[1-9]\d*[YMDhms]$/.test(text)) return text;
   const age = readAge(text);
   const argument = typeof age === 'number' ? maxAgeOf(text, age) : null;
   if (argument !== null) return argument;
@@ -27,7 +28,8 @@ export function readMaxAge(flag: string, text: string): string {
 }
 
 export function readBytes(flag: string, text: string): number {
-  const bytes = readSize(text);
+  // People write the largest number of 64 bits for "no limit".
+  const bytes = /^\d{1,19}$/.test(text) ? Number(text) : readSize(text);
   if (bytes === null) throw new CommandError(`--${flag} is '${text}', and not ${sizesAllowed}`);
   return bytes;
 }

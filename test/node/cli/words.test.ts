@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { pathOf } from '../../../node/cli/api.ts';
 import { commands } from '../../../node/cli/commands.ts';
 import { flagsOf } from '../../../node/cli/parse.ts';
-import { readPairs } from '../../../node/cli/values.ts';
+import { readBytes, readMaxAge, readPairs } from '../../../node/cli/values.ts';
 import { runLine } from '../../support/command-line.ts';
 
 /** No node answers at this address: a command that gets so far was not refused before. */
@@ -69,6 +69,13 @@ it('gives a letter to one flag of a command at most', () => {
     const letters = [...meanings].map((meaning) => meaning.slice(0, 2));
     expect(letters, name).toEqual([...new Set(letters)]);
   }
+});
+
+it('takes the ages and sizes that people write for "no limit"', () => {
+  expect([readMaxAge('max-age', '1000000Y'), readBytes('max-bytes', '9223372036854775807')]).toEqual([
+    '1000000Y',
+    2 ** 63,
+  ]);
 });
 
 it('makes no path with an empty name', () => {
