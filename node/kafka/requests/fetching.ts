@@ -59,6 +59,8 @@ class Fetching {
   readonly #request: Request;
   readonly #bytesMax: number;
   readonly #wanted: Wanted[] = [];
+  /** By Raft group: whether this node has caught up with it since the request came. That costs an entry, or a timeout. */
+  readonly #upToDate = new Map<number, boolean>();
   #bytes = 0;
   #hasError = false;
   #isOver = false;
@@ -178,8 +180,10 @@ class Fetching {
     const state = await ask();
     if (state === null || wanted.request.offset <= state.next) return state;
     // Any node may be behind, even one that is named as the leader. A client that hears `offsetOutOfRange` gives up its place.
-    const isUpToDate = await new Promise<boolean>((resolve) => topics.whenUpToDate(wanted.place.group, resolve));
-    return isUpToDate ? ask() : null;
+    const { group } = wanted.place;
+    if (!this.#upToDate.has(group))
+      this.#upToDate.set(group, await new Promise<boolean>((resolve) => topics.whenUpToDate(group, resolve)));
+    return this.#upToDate.get(group) ? ask() : null;
   }
 
   #problemOf(wanted: Wanted, found: ReadAnswer, state: PartitionState | null): ErrorCode {
