@@ -28,6 +28,8 @@ interface Match {
 type Step = Progress & { readonly matches: readonly Match[] };
 
 const matchesPerStepMax = 1000;
+/** Each message takes two entries of the log, one after the other. */
+const replayMilliseconds = 600_000;
 /** As shells report a command that Ctrl-C has ended. */
 const interrupted = 130;
 const clearLine = '\r\x1b[K';
@@ -117,7 +119,11 @@ function lineOf(match: Match): string {
 export const replay: Programs = {
   '': async ({ api, given, vhost, printer, isJson, words: [queue = '', ...ids] }) => {
     const body = { ids, to: given.text('to') ?? null };
-    const { value } = await (await api()).ask(pathOf('queues', vhost, queue, 'replay'), { method: 'POST', body });
+    const { value } = await (await api()).ask(pathOf('queues', vhost, queue, 'replay'), {
+      method: 'POST',
+      body,
+      milliseconds: replayMilliseconds,
+    });
     const { moved, not_moved: left } = value as { moved: string[]; not_moved: { id: string; reason: string }[] };
     if (isJson) printer.json(value);
     else {
