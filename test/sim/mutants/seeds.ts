@@ -128,7 +128,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'reader-is-not-told-of-new-records': 1,
   'offset-of-a-group-moves-back': 5,
   'coordinators-count-the-same-versions': 120,
-  'offsets-of-a-group-are-forgotten': 10,
+  'offsets-of-a-group-are-forgotten': 3,
   'compaction-drops-the-latest-value': 1,
   'deleted-key-comes-back': 2,
   'reader-stops-at-a-gap': 13,
@@ -136,7 +136,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'late-deletion-goes-by-name': 13,
   'new-partition-misses-the-settings': 13,
   'conversion-takes-the-shorter-age': 13,
-  'snapshot-drops-the-settings-of-topics': 15,
+  'snapshot-drops-the-settings-of-topics': 20,
   'search-takes-times-as-ascending': 2,
   'new-leader-ignores-the-hold': 13,
 };
