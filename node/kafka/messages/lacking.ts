@@ -1,6 +1,19 @@
 // Messages of transactions and of leader epochs, which Warren lacks, as far as a refusal needs them. PURE.
 
-import { array, id64, int16, int32, int64, nullableText, since, struct, type Type, text } from '../wire/types.ts';
+import {
+  array,
+  id64,
+  int16,
+  int32,
+  int64,
+  nullableText,
+  since,
+  struct,
+  type Type,
+  text,
+  until,
+  uuid,
+} from '../wire/types.ts';
 import { api, noPause } from './api.ts';
 
 /** A request whose content does not matter. */
@@ -9,7 +22,6 @@ export const unread: Type<null> = { read: () => null, write: () => {} };
 const outcome = { pause: int32, error: int16 };
 const producer = { producer: id64, epoch: int16 };
 const topicsOf = <P>(partition: Type<P>) => array(struct({ name: text, partitions: array(partition) }));
-const outcomes = struct({ pause: int32, topics: topicsOf(struct({ partition: int32, error: int16 })) });
 
 export const offsetForLeaderEpoch = api(
   23,
@@ -30,7 +42,7 @@ export const addPartitionsToTxn = api(
   [0, 3],
   3,
   struct({ transactionalId: text, ...producer, topics: topicsOf(int32) }),
-  outcomes,
+  struct({ pause: int32, topics: topicsOf(struct({ partition: int32, error: int16 })) }),
 );
 export const addOffsetsToTxn = api(25, [0, 4], 3, unread, struct(outcome));
 export const endTxn = api(
@@ -40,9 +52,11 @@ export const endTxn = api(
   unread,
   struct({ ...outcome, producer: since(5, id64, -1n), epoch: since(5, int16, -1) }),
 );
+const committedOf = <P>(partition: Type<P>) =>
+  array(struct({ name: until(5, text, ''), id: since(6, uuid, undefined), partitions: array(partition) }));
 export const txnOffsetCommit = api(
   28,
-  [0, 5],
+  [0, 6],
   3,
   struct({
     transactionalId: text,
@@ -51,7 +65,7 @@ export const txnOffsetCommit = api(
     generation: since(3, int32, -1),
     member: since(3, text, ''),
     instance: since(3, nullableText, null),
-    topics: topicsOf(struct({ partition: int32, offset: int64, epoch: since(2, int32, -1), note: nullableText })),
+    topics: committedOf(struct({ partition: int32, offset: int64, epoch: since(2, int32, -1), note: nullableText })),
   }),
-  outcomes,
+  struct({ pause: int32, topics: committedOf(struct({ partition: int32, error: int16 })) }),
 );

@@ -20,8 +20,8 @@ public class Lacking {
     for (ApiKeys key : new TreeSet<>(ApiKeys.brokerApis())) {
       // Only brokers send the state of share groups.
       if (announced.apiKeys().find(key.id) != null || key.name.contains("ShareGroupState")) continue;
-      // Later versions of these are for brokers, and for clients that have seen `transaction.version` 2.
-      short last = key == ApiKeys.ADD_PARTITIONS_TO_TXN ? 3 : key == ApiKeys.TXN_OFFSET_COMMIT ? 5 : key.latestVersion();
+      // Later versions of this one are for brokers.
+      short last = key == ApiKeys.ADD_PARTITIONS_TO_TXN ? 3 : key.latestVersion();
       for (short version = key.oldestVersion(); version <= last; version++) {
         String answer = ask(key, version, filled(key.messageType.newRequest())).toString();
         var errors = Pattern.compile("rrorCode=([1-9]\\d*)").matcher(answer).results().map(found -> found.group(1));
