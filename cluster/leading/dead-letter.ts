@@ -7,15 +7,15 @@ import { noExtras, readExtras } from '../machine/extras.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import type { LetterPolicy, LetterReason } from '../machine/messages/letters.ts';
 import type { Arguments } from '../machine/metadata-types.ts';
-import { type Death, deathsWith, earlierDeaths, furtherKeys, hiddenKeys, noteOf } from './deaths.ts';
+import { type Death, deathsWith, earlierDeaths, furtherKeys, hiddenKeys, keysBefore, noteOf } from './deaths.ts';
 
 /** Reads and changes the properties of messages. Passed in, because only the node knows their format. */
 export interface PropertyFormat {
   readHeaders(properties: Buffer): Arguments;
   /** The properties of the dead letter made from this message. */
   withDeath(properties: Buffer, death: Death): Buffer;
-  /** Returns the properties without the headers about earlier deaths. `noted`: name of the header that brokers write. */
-  withoutDeaths(properties: Buffer, noted: string): Buffer;
+  /** Returns the properties without the headers about earlier deaths. `noted`: name of the header that brokers write. `kept`: a header to set. */
+  withoutDeaths(properties: Buffer, noted: string, kept: Death['noted']): Buffer;
 }
 
 /** A message that died. */
@@ -29,6 +29,8 @@ export interface DeadMessage {
 export interface DeadLetter {
   readonly exchange: string;
   readonly routingKeys: readonly string[];
+  /** The keys to route by if `routingKeys` reach no queue: those that a message had before it was sent back to its queue. */
+  readonly earlierKeys?: readonly string[];
   /** Headers to route the dead letter by. */
   readonly headers: Arguments;
   /** Names of queues that must not receive the dead letter. */
@@ -72,6 +74,7 @@ export function deadLetterOf(
   return {
     exchange,
     routingKeys: isRekeyed ? [key] : [key, ...furtherKeys(later), ...(hasHiddenKeys ? hiddenKeys(later) : [])],
+    earlierKeys: !isRekeyed && death.exchange === '' && key === queue ? keysBefore(headers, queue) : [],
     headers: later,
     forbidden: new Set(noted),
     message: {

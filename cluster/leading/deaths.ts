@@ -63,6 +63,17 @@ export function lastDeathOf(headers: Arguments): string | null {
   return typeof queue === 'string' ? queue : null;
 }
 
+/** The routing keys with which a redriven message had died, since a redrive removes `x-death`. */
+export const deathKeysHeader = 'x-death-routing-keys';
+
+/** The routing keys that a message had when it first died in `queue`, if it has died nowhere else since. Sending it back makes the queue's name its key. */
+export function keysBefore(headers: Arguments, queue: string): string[] {
+  const deaths = tablesOf(headers['x-death']);
+  const kept = textsOf(headers[deathKeysHeader]);
+  if (kept.length > 0 || deaths[0]?.queue !== queue) return kept;
+  return textsOf(deaths.findLast((death) => death.queue === queue)!['routing-keys']);
+}
+
 /** The message's CC keys. */
 export const furtherKeys = (headers: Arguments): string[] => textsOf(headers.CC);
 /** The message's BCC keys, which are hidden from consumers. */

@@ -202,10 +202,12 @@ export class OutboxDriver {
   #destinations(letter: Letter, view: MessageView): Destination[] {
     const { metadata } = this.#context;
     const { uid, vhost, ordinal, reason } = letter;
-    const { exchange, routingKeys, headers, forbidden } = this.#letterOf({ view, ordinal, policy: letter, reason });
-    const [key, ...moreKeys] = routingKeys;
-    if (key === undefined) return [];
-    const { shards } = metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys) ?? { shards: [] };
+    const made = this.#letterOf({ view, ordinal, policy: letter, reason });
+    const { exchange, routingKeys, earlierKeys = [], headers, forbidden } = made;
+    const routeBy = ([key, ...moreKeys]: readonly string[]) =>
+      key === undefined ? [] : (metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys)?.shards ?? []);
+    const routed = routeBy(routingKeys);
+    const shards = routed.length > 0 ? routed : routeBy(earlierKeys);
     const isOpen = (to: number) => {
       if (forbidden.size === 0) return true;
       if (to === uid || forbidden.size === 1) return to !== uid;

@@ -14,7 +14,7 @@ import {
   type PropertyFormat,
   routingKeyOf,
 } from './dead-letter.ts';
-import { furtherKeys, hiddenKeys, lastDeathOf, notedDeathsHeader } from './deaths.ts';
+import { deathKeysHeader, furtherKeys, hiddenKeys, keysBefore, lastDeathOf, notedDeathsHeader } from './deaths.ts';
 
 const nowhere: ReadonlySet<string> = new Set();
 
@@ -31,7 +31,8 @@ export function relayedMessage({ view, ordinal }: DeadMessage, format: PropertyF
     headers,
     forbidden: nowhere,
     message: {
-      flags: flags & ~PublishFlag.mandatory,
+      // A client or a move has published it, so its old deaths are no cycle.
+      flags: (flags & ~PublishFlag.mandatory) | (headers['x-death'] === undefined ? 0 : PublishFlag.notedDeaths),
       priority: payload[at + publishLayout.priority]!,
       expiration: payload.readUInt32LE(at + publishLayout.expiration),
       key: payload.subarray(keyStart, propertiesStart),
@@ -59,7 +60,11 @@ export function postponedMessage(dead: DeadMessage, format: PropertyFormat): Dea
 /** Returns a redriven message. It counts as new in its queue: without a delay, with only the queue's time to live, and never dropped as a repeat. */
 export function redrivenMessage({ view, ordinal, policy }: DeadMessage, format: PropertyFormat): DeadLetter {
   const { message } = relayedMessage({ view, ordinal, policy, reason: 'rejected' }, format);
-  const to = policy.routingKey ?? lastDeathOf(format.readHeaders(message.properties));
+  const headers = format.readHeaders(message.properties);
+  const origin = lastDeathOf(headers);
+  const to = policy.routingKey ?? origin;
+  const keys = keysBefore(headers, origin ?? '');
+  const kept = { header: deathKeysHeader, texts: keys.some((key) => key !== origin) ? keys : [] };
   const group = message.extras?.group ?? 0;
   return {
     exchange: '',
@@ -71,7 +76,7 @@ export function redrivenMessage({ view, ordinal, policy }: DeadMessage, format: 
       flags: message.flags & (PublishFlag.persistent | PublishFlag.prioritised),
       expiration: noExpiration,
       key: keyOf('', to ?? ''),
-      properties: format.withoutDeaths(message.properties, notedDeathsHeader),
+      properties: format.withoutDeaths(message.properties, notedDeathsHeader, kept),
       extras: group === 0 ? null : { ...noExtras, group },
     },
   };

@@ -36,12 +36,19 @@ export function withDeath(properties: Buffer, death: Death): Buffer {
   return withHeaders(rest, without, added);
 }
 
-/** Returns the properties without the headers that tell of deaths. `noted`: as in `Death`. */
-export const withoutDeaths = (properties: Buffer, noted: string): Buffer =>
-  withHeaders(properties, ['x-death', ...firstNames, ...lastNames, ...doorNames, noted], []);
+/** Returns the properties without the headers that tell of deaths. `noted`: as in `Death`. `kept`: a header that replaces the earlier one; without texts it is left out. */
+export function withoutDeaths(properties: Buffer, noted: string, { header, texts }: Death['noted']): Buffer {
+  const without = ['x-death', ...firstNames, ...lastNames, ...doorNames, noted, header];
+  return withHeaders(withoutRetention(properties), without, texts.length > 0 ? [listField(header, texts)] : []);
+}
+
+/** Returns the properties with which a message moves. A dead letter of SQS expires by the retention of its dead-letter queue, which must not follow it. */
+export const withoutRetention = (properties: Buffer): Buffer =>
+  readHeaders(properties)[doorSourceName] === undefined ? properties : withoutExpiration(properties).rest;
 
 /** Headers of dead letters that SQS made. */
-const doorNames = ['x-death-message-id', 'x-death-source', 'x-death-receives', 'x-death-first-receive'];
+const doorSourceName = 'x-death-source';
+const doorNames = ['x-death-message-id', doorSourceName, 'x-death-receives', 'x-death-first-receive'];
 const firstNames = ['x-first-death-queue', 'x-first-death-reason', 'x-first-death-exchange'];
 const lastNames = ['x-last-death-queue', 'x-last-death-reason', 'x-last-death-exchange'];
 

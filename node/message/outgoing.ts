@@ -1,6 +1,7 @@
 // Converts a message that a door gives as fields into the broker's form. PURE.
 
 import { BrokerError } from '../errors.ts';
+import { withoutRetention } from './deaths.ts';
 import { encodeProperties, type MessageProperties } from './fields.ts';
 import { readStored } from './stored.ts';
 import { encodeShortString } from './table.ts';
@@ -44,7 +45,7 @@ export function composeMessage(
 export function composeMove(stored: StoredMessage, queue: string, user: string): PublishRequest | BrokerError {
   const { properties, body } = readStored(stored);
   // As bytes, because fields round numbers of 64 bits, and forget the types of small ones.
-  const bytes = Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart));
+  const bytes = withoutRetention(Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart)));
   const message = { exchange: '', routingKey: queue, mandatory: true, properties: bytes, body };
   const composed = composeMessage(message, properties.userId ?? user);
   if (composed instanceof BrokerError || composed.traits === null) return composed;

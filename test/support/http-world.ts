@@ -21,7 +21,7 @@ import type { PublishLimits } from '../../node/http/messages/publish-routes.ts';
 import { messageRoutes } from '../../node/http/messages/routes.ts';
 import { SqsDoor } from '../../node/http/sqs/door.ts';
 import { isSqsRequest } from '../../node/http/sqs/protocol.ts';
-import { withDeath } from '../../node/message/deaths.ts';
+import { withDeath, withoutDeaths } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import { createRecordFormat } from '../../node/records/keyed.ts';
 import { quietLog } from '../node/amqp/harness.ts';
@@ -107,7 +107,7 @@ export class HttpWorld {
   private constructor(nodes: number, seed: number, speed: number) {
     this.#speed = speed;
     this.cluster = new MemoryCluster(nodes, seed);
-    this.cluster.properties = { readHeaders, withDeath, recordFormat: createRecordFormat(testLimits) };
+    this.cluster.properties = { readHeaders, withDeath, withoutDeaths, recordFormat: createRecordFormat(testLimits) };
   }
 
   /** Sends a request. `path`: below /api/queues/%2F/. Strings and buffers are sent as they are, other bodies as JSON. */

@@ -4,7 +4,7 @@
 //
 // Stateless. Counting takes no message from its queue.
 
-import { type Arguments, type QueueRecord, redrivePerSecondMax } from '../../../cluster/index.ts';
+import { type Arguments, lastDeathOf, type QueueRecord, redrivePerSecondMax } from '../../../cluster/index.ts';
 import type { Peeked } from '../../broker/api.ts';
 import { BrokerError } from '../../errors.ts';
 import { readStored } from '../../message/stored.ts';
@@ -75,8 +75,8 @@ export function deadLetterRoutes(context: Context): Route[] {
           const death = deathOf(message);
           const isMeant = (from ?? death?.queue) === death?.queue && (reason ?? death?.reason) === death?.reason;
           if (!isMeant) return null;
-          const target = to === undefined ? death?.queue : asText(to);
-          return target === name ? null : (target ?? null);
+          const target = to === undefined ? originOf(message) : asText(to);
+          return target === name ? null : target;
         };
         const moved = await context.as(request, vhost, (client) => client.move(name, count as number, targetOf));
         return ok({ moved });
@@ -121,6 +121,10 @@ export function deadLetterRoutes(context: Context): Route[] {
     ),
   ];
 }
+
+/** The queue in which a message died last, by AMQP or by SQS; null: it never died. */
+export const originOf = (message: StoredMessage): string | null =>
+  lastDeathOf(readStored(message).properties.headers ?? {});
 
 function deathOf(message: StoredMessage): Death | null {
   const { headers } = propertiesAsJson(readStored(message).properties) as { readonly headers?: Arguments };

@@ -2,12 +2,11 @@
 //
 // Stateless: a request does one step of a search, and its answer has the cursor for the next one.
 
-import { lastDeathOf } from '../../../cluster/index.ts';
 import type { StoredMessage } from '../../broker/api.ts';
 import type { Criteria, Match, MessageId, Position, SearchResult } from '../../broker/search/api.ts';
-import { readStored } from '../../message/stored.ts';
 import { readTime, timesAllowed } from '../../quantities.ts';
 import type { Context } from './context.ts';
+import { originOf } from './dead-letter-routes.ts';
 import { describeMessage, readExtent } from './message-rows.ts';
 import type { ApiRequest } from './requests.ts';
 import { type Answer, ok, type Route, route } from './routes.ts';
@@ -150,7 +149,7 @@ async function replay(context: Context, request: ApiRequest, vhost: string, path
   if (to !== null) context.queue(vhost, to);
   if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
   const targetOf = (message: StoredMessage) => {
-    const target = to ?? lastDeathOf(readStored(message).properties.headers ?? {});
+    const target = to ?? originOf(message);
     return target !== null && context.cluster.metadata.queue(vhost, target) !== undefined ? target : null;
   };
   const outcomes = await context.as(request, vhost, (client) => client.moveChosen(name, ids, targetOf));
