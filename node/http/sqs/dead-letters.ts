@@ -88,7 +88,8 @@ async function move(
       const noted = encodeStored(target, { ...others, headers: { ...sender, ...kept, ...death } });
       try {
         await store(context, { ...caller.principal, uid: null }, target, noted, body);
-        await client.settleLease({ queue: queue.record.name, handle: message.handle }, 'accept');
+        // A short lease has ended by now, and the message must leave all the same.
+        await client.settleLease({ queue: queue.record.name, handle: message.handle, isAnyReceive: true }, 'accept');
         context.firstReceives.forget(message.handle);
       } catch (error) {
         if (!(error instanceof SqsError || error instanceof BrokerError)) throw error;

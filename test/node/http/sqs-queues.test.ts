@@ -1,7 +1,8 @@
 // Amazon SQS with queues of a cluster in memory. `sqs.test.ts` has the protocols alone, `test/interop/sqs` the real clients.
 
 import { createHash } from 'node:crypto';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, type MockInstance, onTestFinished, vi } from 'vitest';
+import { RequestClient } from '../../../node/broker/client.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 
@@ -119,6 +120,25 @@ it('a dead letter that is replayed, and fails again, is a dead letter again', as
     const ids = [(await found())[0].id];
     expect((await world.ask('POST', 'again-letters/replay', { ids })).body).toEqual({ moved: ids, not_moved: [] });
   }
+});
+
+it('a dead message leaves its queue, even if its lease ends before its letter is stored', async () => {
+  const arn = await arnOf(await created('brief-letters'));
+  const QueueUrl = await created('brief', redriveTo(arn));
+  await world.sqs('SendMessage', { QueueUrl, MessageBody: 'fails' });
+  await world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0 });
+  const { settleLease } = RequestClient.prototype;
+  const late: MockInstance = vi.spyOn(RequestClient.prototype, 'settleLease').mockImplementation(async function (
+    this: RequestClient,
+    ...given
+  ) {
+    await new Promise((resolve) => setTimeout(resolve, 300));
+    if (late.mock.calls.length > 3) throw new Error('the receive goes round');
+    return settleLease.apply(this, given);
+  });
+  onTestFinished(() => late.mockRestore());
+  expect(await world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0 })).toEqual({});
+  expect(late).toHaveBeenCalledOnce();
 });
 
 it('the time of the first receive stays, whichever node gives the message', async () => {
