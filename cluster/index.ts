@@ -8,7 +8,7 @@ export type { Feed } from './feed/feed.ts';
 export type { MessageViews } from './feed/messages.ts';
 export { type Format, type Formation, FormationError, formCluster, parseFormat } from './formation.ts';
 export { type Joining, joinCluster, type Membership, parseMembership } from './joining.ts';
-export { type Death, hiddenHeaders, lastDeathOf, type Note, sentBackNote } from './leading/deaths.ts';
+export { type Death, hiddenHeaders, lastDeathOf } from './leading/deaths.ts';
 export { sparePath } from './log/spare-room.ts';
 export type { Durations } from './log/time-histogram.ts';
 export type { NewMessage } from './machine/batch-builder.ts';

@@ -7,17 +7,7 @@ import { noExtras, readExtras } from '../machine/extras.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import type { LetterPolicy, LetterReason } from '../machine/messages/letters.ts';
 import type { Arguments } from '../machine/metadata-types.ts';
-import {
-  type Death,
-  deathsWith,
-  earlierDeaths,
-  furtherKeys,
-  hiddenKeys,
-  keysBefore,
-  type Note,
-  noteOf,
-  sentBackHeader,
-} from './deaths.ts';
+import { type Death, deathsWith, earlierDeaths, furtherKeys, hiddenKeys, keysBefore, noteOf } from './deaths.ts';
 
 /** Reads and changes the properties of messages. Passed in, because only the node knows their format. */
 export interface PropertyFormat {
@@ -25,7 +15,7 @@ export interface PropertyFormat {
   /** The properties of the dead letter made from this message. */
   withDeath(properties: Buffer, death: Death): Buffer;
   /** Returns the properties without the headers about earlier deaths. `noted`: name of the header that brokers write. `kept`: a header to set. */
-  withoutDeaths(properties: Buffer, noted: string, kept: Note): Buffer;
+  withoutDeaths(properties: Buffer, noted: string, kept: Death['noted']): Buffer;
 }
 
 /** A message that died. */
@@ -39,8 +29,8 @@ export interface DeadMessage {
 export interface DeadLetter {
   readonly exchange: string;
   readonly routingKeys: readonly string[];
-  /** The key to route by if `routingKeys` reach no queue: that of a message which was sent back, the name of its queue. */
-  readonly spareKey?: string | undefined;
+  /** The keys to route by if `routingKeys` reach no queue: those that a message had before it was sent back to its queue. */
+  readonly earlierKeys?: readonly string[];
   /** Headers to route the dead letter by. */
   readonly headers: Arguments;
   /** Names of queues that must not receive the dead letter. */
@@ -66,29 +56,25 @@ export function deadLetterOf(
   const at = commandOffset(payload, ordinal);
   const isRekeyed = routingKey !== null;
   const noted = deathsWith(earlierDeaths(view, payload[at] === CommandKind.transfer, headers), queue, reason);
-  const own = routingKeyOf(view);
-  const earlier = exchangeOf(view) === '' && own === queue ? keysBefore(headers, queue) : [];
-  const keys = earlier.length > 0 ? earlier : [own, ...furtherKeys(headers)];
   const death: Death = {
     queue,
     reason,
     exchange: exchangeOf(view),
-    routingKeys: keys,
+    routingKeys: [routingKeyOf(view), ...furtherKeys(headers)],
     time: now,
     isRekeyed,
     noted: noteOf(takesNotes ? noted : []),
-    spent: sentBackHeader,
   };
   const become = format.withDeath(properties, death);
   const later = format.readHeaders(become);
   const hasHiddenKeys = !isRekeyed && (view.flags & PublishFlag.hiddenKeys) !== 0;
-  const key = routingKey ?? keys[0]!;
+  const key = routingKey ?? routingKeyOf(view);
   // A dead letter keeps its group. The delay is over, and a dead letter is no repeat of the message that it was.
   const { group } = readExtras(payload, bodyEnd, payload[publishOffset(payload, at) + publishLayout.extras]!);
   return {
     exchange,
-    routingKeys: isRekeyed ? [key] : [...keys, ...(hasHiddenKeys ? hiddenKeys(later) : [])],
-    spareKey: !isRekeyed && earlier.length > 0 ? own : undefined,
+    routingKeys: isRekeyed ? [key] : [key, ...furtherKeys(later), ...(hasHiddenKeys ? hiddenKeys(later) : [])],
+    earlierKeys: !isRekeyed && death.exchange === '' && key === queue ? keysBefore(headers, queue) : [],
     headers: later,
     forbidden: new Set(noted),
     message: {

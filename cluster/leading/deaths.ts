@@ -33,15 +33,8 @@ export interface Death {
   readonly time: number;
   /** The dead letter gets another routing key, so the further keys of the message (CC and BCC) no longer apply. */
   readonly isRekeyed: boolean;
-  readonly noted: Note;
-  /** A header that the dead letter loses. */
-  readonly spent?: string;
-}
-
-/** A header that replaces the earlier one of the same name; without texts it is left out. */
-export interface Note {
-  readonly header: string;
-  readonly texts: readonly string[];
+  /** A header that replaces the earlier one of the same name; without texts it is left out. */
+  readonly noted: { readonly header: string; readonly texts: readonly string[] };
 }
 
 /** The queues that a message died in since it was last rejected. `isLetter`: it arrived as a dead letter. */
@@ -62,7 +55,7 @@ export const deathsWith = (earlier: readonly string[], queue: string, reason: st
   reason === 'rejected' ? [] : [...new Set([...earlier, queue])];
 
 /** The header that holds these deaths. */
-export const noteOf = (deaths: readonly string[]): Note => ({ header: notedDeathsHeader, texts: deaths });
+export const noteOf = (deaths: readonly string[]): Death['noted'] => ({ header: notedDeathsHeader, texts: deaths });
 
 /** The queue in which a dead letter died last; null: it never died. */
 export function lastDeathOf(headers: Arguments): string | null {
@@ -70,25 +63,15 @@ export function lastDeathOf(headers: Arguments): string | null {
   return typeof queue === 'string' ? queue : null;
 }
 
-/**
- * A list: the queue to which a dead letter was sent back, and the routing keys that it had there before. Its key is the queue's name meanwhile, by which its
- * next dead letter might reach no queue. That death removes the header.
- */
-export const sentBackHeader = 'x-death-sent-back';
+/** The routing keys with which a redriven message had died, since a redrive removes `x-death`. */
+export const deathKeysHeader = 'x-death-routing-keys';
 
-/** Returns that header for a message that is sent to `queue`. It has no texts if the message never died there, or by no other key. */
-export function sentBackNote(headers: Arguments, queue: string): Note {
-  const keys = tablesOf(headers['x-death'])
-    .filter((death) => death.queue === queue)
-    .map((death) => textsOf(death['routing-keys']))
-    .find(([key = queue]) => key !== queue);
-  return { header: sentBackHeader, texts: keys === undefined ? [] : [queue, ...keys] };
-}
-
-/** The keys that a message had before it was sent back to `queue`; none if it was not. */
+/** The routing keys that a message had when it first died in `queue`, if it has died nowhere else since. Sending it back makes the queue's name its key. */
 export function keysBefore(headers: Arguments, queue: string): string[] {
-  const [target, ...keys] = textsOf(headers[sentBackHeader]);
-  return target === queue ? keys : [];
+  const deaths = tablesOf(headers['x-death']);
+  const kept = textsOf(headers[deathKeysHeader]);
+  if (kept.length > 0 || deaths[0]?.queue !== queue) return kept;
+  return textsOf(deaths.findLast((death) => death.queue === queue)!['routing-keys']);
 }
 
 /** The message's CC keys. */

@@ -203,11 +203,11 @@ export class OutboxDriver {
     const { metadata } = this.#context;
     const { uid, vhost, ordinal, reason } = letter;
     const made = this.#letterOf({ view, ordinal, policy: letter, reason });
-    const { exchange, routingKeys, spareKey, headers, forbidden } = made;
+    const { exchange, routingKeys, earlierKeys = [], headers, forbidden } = made;
     const routeBy = ([key, ...moreKeys]: readonly string[]) =>
       key === undefined ? [] : (metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys)?.shards ?? []);
     const routed = routeBy(routingKeys);
-    const shards = routed.length > 0 || spareKey === undefined ? routed : routeBy([spareKey]);
+    const shards = routed.length > 0 ? routed : routeBy(earlierKeys);
     const isOpen = (to: number) => {
       if (forbidden.size === 0) return true;
       if (to === uid || forbidden.size === 1) return to !== uid;

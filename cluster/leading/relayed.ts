@@ -14,7 +14,7 @@ import {
   type PropertyFormat,
   routingKeyOf,
 } from './dead-letter.ts';
-import { furtherKeys, hiddenKeys, lastDeathOf, notedDeathsHeader, sentBackNote } from './deaths.ts';
+import { deathKeysHeader, furtherKeys, hiddenKeys, keysBefore, lastDeathOf, notedDeathsHeader } from './deaths.ts';
 
 const nowhere: ReadonlySet<string> = new Set();
 
@@ -61,7 +61,10 @@ export function postponedMessage(dead: DeadMessage, format: PropertyFormat): Dea
 export function redrivenMessage({ view, ordinal, policy }: DeadMessage, format: PropertyFormat): DeadLetter {
   const { message } = relayedMessage({ view, ordinal, policy, reason: 'rejected' }, format);
   const headers = format.readHeaders(message.properties);
-  const to = policy.routingKey ?? lastDeathOf(headers);
+  const origin = lastDeathOf(headers);
+  const to = policy.routingKey ?? origin;
+  const keys = keysBefore(headers, origin ?? '');
+  const kept = { header: deathKeysHeader, texts: keys.some((key) => key !== origin) ? keys : [] };
   const group = message.extras?.group ?? 0;
   return {
     exchange: '',
@@ -73,7 +76,7 @@ export function redrivenMessage({ view, ordinal, policy }: DeadMessage, format: 
       flags: message.flags & (PublishFlag.persistent | PublishFlag.prioritised),
       expiration: noExpiration,
       key: keyOf('', to ?? ''),
-      properties: format.withoutDeaths(message.properties, notedDeathsHeader, sentBackNote(headers, to ?? '')),
+      properties: format.withoutDeaths(message.properties, notedDeathsHeader, kept),
       extras: group === 0 ? null : { ...noExtras, group },
     },
   };

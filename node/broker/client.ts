@@ -5,7 +5,6 @@
 //
 // Calls made in one turn of the event loop share a log entry: start them together, and then wait.
 
-import { sentBackNote } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
 import { composeMessage, composeMove, type OutgoingMessage } from '../message/outgoing.ts';
 import { bodyBytesOf } from '../message/stored.ts';
@@ -366,7 +365,7 @@ export class RequestClient {
   }
 
   #movingTo(target: string, got: Got): Moving {
-    const publish = composeMove(got.message, target, this.#user, (headers) => sentBackNote(headers, target));
+    const publish = composeMove(got.message, target, this.#user);
     if (publish instanceof BrokerError) throw publish;
     return { got, target, publish };
   }

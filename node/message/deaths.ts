@@ -5,7 +5,7 @@
 //
 // PURE. All other headers stay as received, byte for byte.
 
-import type { Arguments, ArgumentValue, Death, Note } from '../../cluster/index.ts';
+import type { Arguments, ArgumentValue, Death } from '../../cluster/index.ts';
 import { longField, readHeaders, withHeaders, withoutExpiration } from './properties.ts';
 import { encodeShortString, encodeTable, isList } from './table.ts';
 
@@ -29,7 +29,7 @@ export function withDeath(properties: Buffer, death: Death): Buffer {
   const latest: Line = known === undefined ? { ...death, count: 1, expiration } : { ...known, count: known.count + 1 };
   const all = [latest, ...lines.filter((line) => line !== known)];
   const { header, texts } = death.noted;
-  const without = ['x-death', ...lastNames, header, death.spent ?? header, ...(death.isRekeyed ? ['CC', 'BCC'] : [])];
+  const without = ['x-death', ...lastNames, header, ...(death.isRekeyed ? ['CC', 'BCC'] : [])];
   const added = [field('x-death', 'A', all.map(encodeLine)), ...where('last', queue, reason, exchange)];
   if (headers['x-first-death-queue'] === undefined) added.push(...where('first', queue, reason, exchange));
   if (texts.length > 0) added.push(listField(header, texts));
@@ -37,19 +37,13 @@ export function withDeath(properties: Buffer, death: Death): Buffer {
 }
 
 /** Returns the properties without the headers that tell of deaths. `noted`: as in `Death`. `kept`: a header that replaces the earlier one; without texts it is left out. */
-export function withoutDeaths(properties: Buffer, noted: string, { header, texts }: Note): Buffer {
+export function withoutDeaths(properties: Buffer, noted: string, { header, texts }: Death['noted']): Buffer {
   const without = ['x-death', ...firstNames, ...lastNames, ...doorNames, noted, header];
   return withHeaders(withoutRetention(properties), without, texts.length > 0 ? [listField(header, texts)] : []);
 }
 
-/** Returns the properties with which a message moves to another queue. */
-export function withMove(properties: Buffer, { header, texts }: Note): Buffer {
-  const moved = withoutRetention(properties);
-  return texts.length === 0 ? moved : withHeaders(moved, [header], [listField(header, texts)]);
-}
-
-/** A dead letter of SQS expires by the retention of its dead-letter queue, which must not follow it. */
-const withoutRetention = (properties: Buffer): Buffer =>
+/** Returns the properties with which a message moves. A dead letter of SQS expires by the retention of its dead-letter queue, which must not follow it. */
+export const withoutRetention = (properties: Buffer): Buffer =>
   readHeaders(properties)[doorSourceName] === undefined ? properties : withoutExpiration(properties).rest;
 
 /** Headers of dead letters that SQS made. */

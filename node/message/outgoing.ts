@@ -1,8 +1,7 @@
 // Converts a message that a door gives as fields into the broker's form. PURE.
 
-import type { Arguments, Note } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
-import { withMove } from './deaths.ts';
+import { withoutRetention } from './deaths.ts';
 import { encodeProperties, type MessageProperties } from './fields.ts';
 import { readStored } from './stored.ts';
 import { encodeShortString } from './table.ts';
@@ -41,20 +40,12 @@ export function composeMessage(
 
 /**
  * Returns the publish that moves a stored message to this queue: to no other one that its headers name, and never as a repeat. `user`: who the message is
- * from if it does not say so. Its user id was checked when it was published. `noteOf`: a header to add.
+ * from if it does not say so. Its user id was checked when it was published.
  */
-export function composeMove(
-  stored: StoredMessage,
-  queue: string,
-  user: string,
-  noteOf: (headers: Arguments) => Note,
-): PublishRequest | BrokerError {
+export function composeMove(stored: StoredMessage, queue: string, user: string): PublishRequest | BrokerError {
   const { properties, body } = readStored(stored);
   // As bytes, because fields round numbers of 64 bits, and forget the types of small ones.
-  const bytes = withMove(
-    Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart)),
-    noteOf(properties.headers ?? {}),
-  );
+  const bytes = withoutRetention(Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart)));
   const message = { exchange: '', routingKey: queue, mandatory: true, properties: bytes, body };
   const composed = composeMessage(message, properties.userId ?? user);
   if (composed instanceof BrokerError || composed.traits === null) return composed;

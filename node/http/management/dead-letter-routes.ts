@@ -73,10 +73,9 @@ export function deadLetterRoutes(context: Context): Route[] {
         if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
         const targetOf = (message: StoredMessage): string | null => {
           const death = deathOf(message);
-          const origin = originOf(message);
-          const isMeant = (from ?? origin) === origin && (reason ?? death?.reason) === death?.reason;
+          const isMeant = (from ?? death?.queue) === death?.queue && (reason ?? death?.reason) === death?.reason;
           if (!isMeant) return null;
-          const target = to === undefined ? origin : asText(to);
+          const target = to === undefined ? originOf(message) : asText(to);
           return target === name ? null : target;
         };
         const moved = await context.as(request, vhost, (client) => client.move(name, count as number, targetOf));

@@ -39,9 +39,6 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
     for (let deaths = 1; deaths <= 3; deaths++) {
       await arrivesIn(work!);
       await world.ask('POST', `${work}/get`, { count: 1, ackmode: 'reject_requeue_false' });
-      await arrivesIn(failed!);
-      // The next dead-letter exchange would route by this key.
-      expect((await matchesIn(failed!))[0].routing_key).toBe('order.created');
       await sendBack(failed!);
     }
   });
