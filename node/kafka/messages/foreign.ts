@@ -19,7 +19,7 @@ import {
   uuid,
 } from '../wire/types.ts';
 import { type Api, api, noPause, operationsUnknown } from './api.ts';
-import { unread } from './lacking.ts';
+import { topicsOf, unread } from './lacking.ts';
 
 /** A field of an answer that always has this value. */
 const always = <T>(type: Type<T>, value: T): Type<undefined> => ({
@@ -44,7 +44,6 @@ const [none, no, noId, noStruct] = [
 const error = int16;
 const told = { error, message: nullableText };
 const refusal = { pause, ...told };
-const topicsOf = <P>(partition: Type<P>) => array(struct({ name: text, partitions: array(partition) }));
 const failedPartitions = topicsOf(struct({ partition: int32, error }));
 
 // ---- one error for the whole request

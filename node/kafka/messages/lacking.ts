@@ -21,7 +21,7 @@ export const unread: Type<null> = { read: () => null, write: () => {} };
 
 const outcome = { pause: int32, error: int16 };
 const producer = { producer: id64, epoch: int16 };
-const topicsOf = <P>(partition: Type<P>) => array(struct({ name: text, partitions: array(partition) }));
+export const topicsOf = <P>(partition: Type<P>) => array(struct({ name: text, partitions: array(partition) }));
 
 export const offsetForLeaderEpoch = api(
   23,

@@ -21,6 +21,7 @@ import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import { fetchByIdSince, type fetchRecords } from '../messages/records.ts';
 import type { ValueOf } from '../wire/types.ts';
+import { catchingUp } from './catching-up.ts';
 import { packRecords } from './fetched-records.ts';
 import { mapTopics, mapTopicsById } from './lists.ts';
 
@@ -59,8 +60,7 @@ class Fetching {
   readonly #request: Request;
   readonly #bytesMax: number;
   readonly #wanted: Wanted[] = [];
-  /** By Raft group: whether this node has caught up with it since the request came. That costs an entry, or a timeout. */
-  readonly #upToDate = new Map<number, boolean>();
+  readonly #whenUpToDate: (group: number) => Promise<boolean>;
   #bytes = 0;
   #hasError = false;
   #isOver = false;
@@ -69,6 +69,7 @@ class Fetching {
   constructor(client: KafkaClient, request: Request) {
     this.#client = client;
     this.#request = request;
+    this.#whenUpToDate = catchingUp(client);
     this.#bytesMax = Math.max(1, Math.min(request.bytesMax, client.options.fetchBytesMax));
   }
 
@@ -180,10 +181,7 @@ class Fetching {
     const state = await ask();
     if (state === null || wanted.request.offset <= state.next) return state;
     // Any node may be behind, even one that is named as the leader. A client that hears `offsetOutOfRange` gives up its place.
-    const { group } = wanted.place;
-    if (!this.#upToDate.has(group))
-      this.#upToDate.set(group, await new Promise<boolean>((resolve) => topics.whenUpToDate(group, resolve)));
-    return this.#upToDate.get(group) ? ask() : null;
+    return (await this.#whenUpToDate(wanted.place.group)) ? ask() : null;
   }
 
   #problemOf(wanted: Wanted, found: ReadAnswer, state: PartitionState | null): ErrorCode {

@@ -8,6 +8,7 @@ import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
 import type { deleteRecords, listOffsets } from '../messages/records.ts';
+import { catchingUp } from './catching-up.ts';
 import { mapTopics } from './lists.ts';
 
 /** Times that stand for a place. */
@@ -20,16 +21,7 @@ interface Found {
 const none: Found = { offset: -1, time: -1 };
 
 export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, { topics }) => {
-  // One question for each group, however many partitions it has.
-  const fresh = new Map<number, Promise<boolean>>();
-  const whenUpToDate = (group: number): Promise<boolean> => {
-    let asked = fresh.get(group);
-    if (asked === undefined) {
-      asked = new Promise((resolve) => client.topics.whenUpToDate(group, resolve));
-      fresh.set(group, asked);
-    }
-    return asked;
-  };
+  const whenUpToDate = catchingUp(client);
   const answers = mapTopics(client, topics, 'see', async ({ name, partitions }, topic) => {
     const found = partitions.map(async ({ partition, time }) => {
       const answer = (error: ErrorCode, { offset, time: at }: Found) => ({
