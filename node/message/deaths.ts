@@ -44,11 +44,11 @@ export function withoutDeaths(properties: Buffer, noted: string, { header, texts
 
 /** Returns the properties with which a message moves. A dead letter of SQS expires by the retention of its dead-letter queue, which must not follow it. */
 export const withoutRetention = (properties: Buffer): Buffer =>
-  readHeaders(properties)[doorSourceName] === undefined ? properties : withoutExpiration(properties).rest;
+  readHeaders(properties)[sourceHeader] === undefined ? properties : withoutExpiration(properties).rest;
 
 /** Headers of dead letters that SQS made. */
-const doorSourceName = 'x-death-source';
-const doorNames = ['x-death-message-id', doorSourceName, 'x-death-receives', 'x-death-first-receive'];
+export const sourceHeader = 'x-death-source';
+const doorNames = ['x-death-message-id', sourceHeader, 'x-death-receives', 'x-death-first-receive'];
 const firstNames = ['x-first-death-queue', 'x-first-death-reason', 'x-first-death-exchange'];
 const lastNames = ['x-last-death-queue', 'x-last-death-reason', 'x-last-death-exchange'];
 

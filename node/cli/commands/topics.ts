@@ -168,13 +168,10 @@ function changesOf(given: Given): { readonly partitions?: number; readonly setti
   };
   const [age, bytes, cleanup] = ['max-age', 'max-bytes', 'cleanup'].map((flag) => given.text(flag));
   if (age !== undefined) set('retention.ms', unlimited.test(age) ? '-1' : `${readMilliseconds(age)}`);
-  if (bytes !== undefined)
-    set(
-      'retention.bytes',
-      unlimited.test(bytes) || readBytes('max-bytes', bytes) > Number.MAX_SAFE_INTEGER
-        ? '-1'
-        : `${readBytes('max-bytes', bytes)}`,
-    );
+  if (bytes !== undefined) {
+    const limit = unlimited.test(bytes) ? Number.POSITIVE_INFINITY : readBytes('max-bytes', bytes);
+    set('retention.bytes', limit > Number.MAX_SAFE_INTEGER ? '-1' : `${limit}`);
+  }
   if (cleanup !== undefined) set('cleanup.policy', cleanup);
   for (const pair of given.all('set')) {
     const equals = pair.indexOf('=');

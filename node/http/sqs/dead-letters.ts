@@ -9,6 +9,7 @@ import type { Arguments } from '../../../cluster/index.ts';
 import type { LeasedMessage } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
 import { BrokerError } from '../../errors.ts';
+import { sourceHeader } from '../../message/deaths.ts';
 import { delayHeader, repeatHeader, servedHeader } from '../../message/extras.ts';
 import { readStored } from '../../message/stored.ts';
 import type { Caller, SqsContext } from './context.ts';
@@ -19,7 +20,6 @@ import type { SqsQueue } from './queues.ts';
 import { encodeStored, senderHeader, store } from './sending.ts';
 
 // Headers of dead letters, until they leave their queue again (`withoutDeaths`).
-export const sourceHeader = 'x-death-source';
 const receivesHeader = 'x-death-receives';
 const firstReceiveHeader = 'x-death-first-receive';
 

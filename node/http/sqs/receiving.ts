@@ -3,11 +3,12 @@
 import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
 import type { LeasedMessage, ReceiveRequest, RenewedLease } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
+import { sourceHeader } from '../../message/deaths.ts';
 import { groupHeader, repeatHeader } from '../../message/extras.ts';
 import { readStored } from '../../message/stored.ts';
 import type { Attempt } from './attempts.ts';
 import type { Caller, SqsContext } from './context.ts';
-import { firstReceiveIn, receivesIn, sourceHeader, withoutDead } from './dead-letters.ts';
+import { firstReceiveIn, receivesIn, withoutDead } from './dead-letters.ts';
 import { invalid } from './errors.ts';
 import { attributesMd5, fromHeaders, sentHeader, wantedOf } from './message-attributes.ts';
 import { longBytes, readBody, readLongBody } from './message-bodies.ts';
