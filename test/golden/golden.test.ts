@@ -32,6 +32,8 @@ import {
   nodes,
   openedAfter,
   openedLater,
+  pickBodies,
+  picksSince,
   repeatKey,
   team,
   teamBodies,
@@ -266,8 +268,11 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
       expect((metadata as MetadataMachine).isBound(isBound)).toBe(true);
     }
 
-    const expected: Readonly<Record<string, readonly string[]>> =
-      version < laterSince ? bodies : { ...bodies, ...laterBodies(version) };
+    const expected: Readonly<Record<string, readonly string[]>> = {
+      ...bodies,
+      ...(version < laterSince ? {} : laterBodies(version)),
+      ...(version < picksSince ? {} : pickBodies),
+    };
     for (const name of version < laterSince ? [] : Object.keys(laterQueues))
       expect(metadata.queue('/', name)!.arguments).toEqual(laterQueues[name as keyof typeof laterQueues]);
     for (const [i, [name, inOrder]] of Object.entries(expected).entries()) {

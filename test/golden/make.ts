@@ -36,6 +36,7 @@ import {
   leaseMilliseconds,
   letterCount,
   nodes,
+  pickQueues,
   plainCount,
   queueNames,
   rankedReturned,
@@ -70,6 +71,7 @@ class Scene {
     await this.#heed();
     await this.#invite();
     await this.#work();
+    await this.#pick();
     await this.#hold();
     // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
@@ -230,6 +232,23 @@ class Scene {
       .cluster.pipe(shard)
       .redrive(this, { queue: uid, to: 'moved', perSecond: 1 }, () => {});
     await this.#until(() => (this.#status('moving')?.ready ?? 0) < workCount, 'the redrive to begin');
+  }
+
+  /** Features of machine version 15. Their entries follow the last snapshots, so that later versions apply them again. */
+  async #pick(): Promise<void> {
+    for (const [name, terms] of Object.entries(pickQueues))
+      this.queues.set(name, await declareQueue(this.cluster, 1, name, terms));
+    await this.#publish('spared', 1, 2);
+    await this.#discard('spared', 11, 2);
+    await this.#until(() => this.#status('tight')?.ready === 1, 'a dead letter in the tight queue');
+    await this.#publish('picked', 1, workCount);
+    const { uid, shard } = this.queue('picked');
+    const { messages } = this.cluster.node(1).cluster.waitingPage(shard, uid, { index: 0, ordinal: 0 }, workCount)!;
+    const pipe = this.cluster.node(2).cluster.pipe(shard);
+    for (const { index, ordinal } of [messages[2]!, messages[4]!]) pipe.pick(this, 12, uid, index, ordinal, () => {});
+    await this.#until(() => this.#status('picked')?.unsettled === 2, 'picked messages');
+    pipe.settle(SettleOperation.accept, 0, 12, 1, 1);
+    await this.#until(() => this.#status('picked')?.unsettled === 1, 'a picked message to leave');
   }
 
   /** Publishes message `n` of a queue as that needs it. The queue `once` gets a repeat of its first message each time. */

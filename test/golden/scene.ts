@@ -4,7 +4,7 @@ import { Buffer } from 'node:buffer';
 import { type ClusterLimits, defaultLimits } from '../../cluster/index.ts';
 
 /** The folder of the version that last changed the layout of data folders. Folders of earlier versions stay beside it. */
-export const goldenVersion = 7;
+export const goldenVersion = 8;
 export const nodes = 3;
 
 /** Small files and frequent snapshots, so that a small folder has files of every kind. */
@@ -148,3 +148,23 @@ export const leaseMilliseconds = [minute, 10 * day] as const;
 export const openedAfter = 60 * minute;
 /** How far the nodes' clocks are ahead when all nodes start once more. */
 export const openedLater = 20 * day;
+
+/** In folders from version 8 on, with features of machine version 15: picked messages, and kept dead letters that a full queue does not pass on. */
+export const picksSince = 8;
+export const pickQueues = {
+  picked: {},
+  spilled: {},
+  tight: {
+    'x-max-length': 1,
+    'x-overflow': 'reject-publish-dlx',
+    'x-dead-letter-exchange': '',
+    'x-dead-letter-routing-key': 'spilled',
+  },
+  spared: { ...workQueues.stuck, 'x-dead-letter-routing-key': 'tight' },
+} as const;
+/** Message 3 was picked and acknowledged. Message 5 is picked when the nodes stop, and returns to the front. */
+export const pickBodies = {
+  picked: [5, 1, 2, 4, 6].map((n) => `picked ${n}`),
+  tight: ['spared 1'],
+  spilled: [],
+} as const;

@@ -229,6 +229,7 @@ describe('a closed version', () => {
     twelfth,
     thirteenth,
     thirteenth,
+    { ...thirteenth, picks: true, sparesKept: true },
   ];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
@@ -240,7 +241,7 @@ describe('a closed version', () => {
     ...Array(5).fill(metadata),
     ...[sixthMetadata, seventhMetadata, eighthMetadata, ninthMetadata, tenthMetadata],
     ...Array(3).fill({ ...tenthMetadata, hasProcesses: true }),
-    { ...tenthMetadata, hasProcesses: true, hasTopics: true },
+    ...Array(2).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true }),
   ];
   /** The first version that lists its features (`since`). */
   const firstGated = 5;
