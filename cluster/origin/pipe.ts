@@ -98,6 +98,8 @@ export class Pipe {
   #isDelayed = false;
   /** While set, everything enters the last open batch of this lane. */
   #atomic: Lane | null = null;
+  /** The publishes of a `commit` are being added. They stay in its batch, also if they are larger than the caller has estimated. */
+  #isCommitting = false;
   /** While set, settlements are gathered here. */
   #transaction: SettleRecord[] | null = null;
 
@@ -211,7 +213,12 @@ export class Pipe {
     this.#transaction = null;
     const add = () => {
       this.#command(this.#laneOf(source), source, (builder) => builder.addCommit({ ...commit, settles }), done);
-      publish();
+      this.#isCommitting = true;
+      try {
+        publish();
+      } finally {
+        this.#isCommitting = false;
+      }
     };
     this.atomically(source, add, () => {});
   }
@@ -516,6 +523,7 @@ export class Pipe {
 
   /** The open batch for the next command. A full batch is left as it is. */
   #batchForCommand(lane: Lane): OpenBatch {
+    if (this.#isCommitting) return lane.last;
     const { builder, part } = lane.last;
     const bytesMax = this.#options.batchBytesMax * (this.#atomic !== null ? atomicBatches : 1);
     if (part !== null || builder.bytes >= bytesMax || builder.commandCount >= commandsPerBatchMax - creditsReserved)

@@ -19,8 +19,10 @@ import type { CommitContext } from './context.ts';
 import { shownMessage } from './hidden-headers.ts';
 import { isPostponed, newMessage, type Targets } from './publishing.ts';
 
-/** Most bytes of a publish beside its key, properties and body. */
+/** Usual bytes of a publish to one queue beside its key, properties and body. */
 const publishBytes = 64;
+/** Bytes of each further queue of a publish. */
+const queueBytes = 4;
 /** Bytes of a settlement. */
 const settlementBytes = 24;
 /** Maximum of settlements in one entry. */
@@ -44,23 +46,31 @@ export function homeOf(
   const mayKeep = ({ shards }: RoutedPublish) =>
     shards[0] !== undefined && !isStream(cluster.metadata, shards[0].shard);
   const [home = publishes.find(mayKeep)?.shards[0]?.shard] = settlementShards;
+  if (home === undefined) return null;
   const held = publishes.map(({ held }) => held);
-  return home !== undefined && takesWhole(cluster, home, held, settlements) ? home : null;
+  let furtherQueues = 0;
+  for (const publish of publishes) if (isLocal(publish, home)) furtherQueues += publish.shards[0]!.queues.length - 1;
+  return takesWhole(cluster, home, held, settlements, furtherQueues) ? home : null;
 }
 
-/** Whether this shard can apply these operations in one entry. */
+/** Whether the shard `home` takes the publish without relaying it. Any shard can keep a message for its exchange. */
+const isLocal = ({ shards }: RoutedPublish, home: number): boolean =>
+  isPostponed(shards) || (shards.length === 1 && shards[0]!.shard === home);
+
+/** Whether this shard can apply these operations in one entry. `furtherQueues`: those that the publishes name beyond one each. */
 export function takesWhole(
   cluster: Cluster,
   shard: number,
   publishes: readonly PublishRequest[],
   settlements: readonly HeldSettlement[],
+  furtherQueues = 0,
 ): boolean {
   if (!isInForce('workFeatures', cluster.metadata.machineVersion) || isVolatileGroup(shard)) return false;
   if (settlements.reduce((sum, { count }) => sum + count, 0) > settlementsMax) return false;
-  let bytes = settlementBytes * settlements.length;
-  for (const { bodyBytes, properties, publication } of publishes) {
+  let bytes = settlementBytes * settlements.length + queueBytes * furtherQueues;
+  for (const { bodyBytes, properties, publication, traits } of publishes) {
     if (bodyBytes > partBytesMax) return false;
-    bytes += bodyBytes + properties.length + publication.key.length + publishBytes;
+    bytes += bodyBytes + (traits?.received ?? properties).length + publication.key.length + publishBytes;
   }
   return cluster.pipe(shard).takesWhole(bytes, publishes.length);
 }
@@ -82,11 +92,8 @@ export function commitWhole(
 ): void {
   const { machineVersion } = broker.cluster.metadata;
   const pipe = broker.cluster.pipe(home);
-  // Any shard can keep a message for its exchange.
-  const isLocal = ({ shards }: RoutedPublish) =>
-    isPostponed(shards) || (shards.length === 1 && shards[0]!.shard === home);
-  const relayed = publishes.filter((publish) => !isLocal(publish));
-  const inOrder = [...relayed, ...publishes.filter(isLocal)];
+  const relayed = publishes.filter((publish) => !isLocal(publish, home));
+  const inOrder = [...relayed, ...publishes.filter((publish) => isLocal(publish, home))];
   const ticket = relayed.length === 0 ? 0 : broker.newConsumerNumber();
   // The result of the commit tells the outcome of all its publishes.
   const target: ConfirmTarget = {

@@ -169,3 +169,21 @@ describe('a transaction', () => {
     expect((await ready())[0]).toBe(0);
   });
 });
+
+describe('a transaction that is larger in the log than for its consumers', () => {
+  async function commitAll(count: number, propertiesOf: (i: number) => string): Promise<void> {
+    for (let i = 0; i < count; i++) await client.publish('', 'a', 'x', propertiesOf(i));
+    expect(await client.send(commit)).toEqual([{ kind: 'tx.commit-ok' }]);
+    expect((await ready())[0]).toBe(count);
+  }
+
+  test('is committed with many hidden keys', () =>
+    commitAll(300, () => headers({ BCC: Array(15).fill('k'.repeat(200)) })));
+
+  test('is committed with the headers that the broker adds', () => {
+    const withId = (i: number) =>
+      headers({ 'x-deduplication-id': `${1000 + i}`, 'x-group-id': 'g'.repeat(200), more: 'm'.repeat(500) });
+    // As many as fit into one entry by the broker's estimate.
+    return commitAll(Math.floor((768 * 1024) / (withId(0).length / 2 + 68)), withId);
+  });
+});
