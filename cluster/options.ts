@@ -3,7 +3,7 @@
 
 import type { Raft } from '#raft-ts';
 import type { EncryptionKeys } from './encryption/node-key.ts';
-import type { Death } from './leading/deaths.ts';
+import type { Death, Note } from './leading/deaths.ts';
 import type { LeaseOptions } from './lease/lease-holder.ts';
 import type { EntryData, Log, LogOptions } from './log/types.ts';
 import type { GroupKinds } from './machine/kinds.ts';
@@ -52,7 +52,7 @@ export interface ClusterOptions {
   /** Makes the properties of a dead letter. Default: unchanged. */
   readonly withDeath?: (properties: Buffer, death: Death) => Buffer;
   /** Makes the properties of a message that leaves a dead-letter queue again. Default: unchanged. */
-  readonly withoutDeaths?: (properties: Buffer, noted: string, kept: Death['noted']) => Buffer;
+  readonly withoutDeaths?: (properties: Buffer, noted: string, kept: Note) => Buffer;
   /** Keys for messages on the disk. Default: none, and they are plain. */
   readonly encryption?: EncryptionKeys;
   /** Reads the keys of records. Without it, compacted streams keep all records. */

@@ -7,7 +7,8 @@ import { noExtras, readExtras } from '../machine/extras.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import type { LetterPolicy, LetterReason } from '../machine/messages/letters.ts';
 import type { Arguments } from '../machine/metadata-types.ts';
-import { type Death, deathsWith, earlierDeaths, furtherKeys, hiddenKeys, keysBefore, noteOf } from './deaths.ts';
+import { type Death, deathsWith, earlierDeaths, earlierKeysHeader, hiddenKeys, type Note, noteOf } from './deaths.ts';
+import { type Arrival, KeyHistory } from './earlier-keys.ts';
 
 /** Reads and changes the properties of messages. Passed in, because only the node knows their format. */
 export interface PropertyFormat {
@@ -15,7 +16,7 @@ export interface PropertyFormat {
   /** The properties of the dead letter made from this message. */
   withDeath(properties: Buffer, death: Death): Buffer;
   /** Returns the properties without the headers about earlier deaths. `noted`: name of the header that brokers write. `kept`: a header to set. */
-  withoutDeaths(properties: Buffer, noted: string, kept: Death['noted']): Buffer;
+  withoutDeaths(properties: Buffer, noted: string, kept: Note): Buffer;
 }
 
 /** A message that died. */
@@ -29,8 +30,6 @@ export interface DeadMessage {
 export interface DeadLetter {
   readonly exchange: string;
   readonly routingKeys: readonly string[];
-  /** The keys to route by if `routingKeys` reach no queue: those that a message had before it was sent back to its queue. */
-  readonly earlierKeys?: readonly string[];
   /** Headers to route the dead letter by. */
   readonly headers: Arguments;
   /** Names of queues that must not receive the dead letter. */
@@ -42,12 +41,16 @@ export interface DeadLetter {
 /** The publisher's expiration does not apply to the dead letter. */
 export const noExpiration = 0xffff_ffff;
 
-/** `now`: seconds since 1970. `takesNotes`: all nodes know how to hide headers from consumers. */
+/**
+ * `now`: seconds since 1970. `takesNotes`: all nodes know how to hide headers from consumers. `arrives`: whether a dead letter would reach a queue; asked
+ * only for a message with earlier keys.
+ */
 export function deadLetterOf(
   { view, ordinal, policy, reason }: DeadMessage,
   now: number,
   takesNotes: boolean,
   format: PropertyFormat,
+  arrives: (letter: DeadLetter) => boolean,
 ): DeadLetter {
   const { payload, propertiesStart, bodyStart, bodyEnd, before } = view;
   const { exchange, routingKey, queueName: queue } = policy;
@@ -56,54 +59,55 @@ export function deadLetterOf(
   const at = commandOffset(payload, ordinal);
   const isRekeyed = routingKey !== null;
   const noted = deathsWith(earlierDeaths(view, payload[at] === CommandKind.transfer, headers), queue, reason);
-  const death: Death = {
-    queue,
-    reason,
-    exchange: exchangeOf(view),
-    routingKeys: [routingKeyOf(view), ...furtherKeys(headers)],
-    time: now,
-    isRekeyed,
-    noted: noteOf(takesNotes ? noted : []),
-  };
-  const become = format.withDeath(properties, death);
-  const later = format.readHeaders(become);
-  const hasHiddenKeys = !isRekeyed && (view.flags & PublishFlag.hiddenKeys) !== 0;
-  const key = routingKey ?? routingKeyOf(view);
+  const history = new KeyHistory(view, headers);
+  const hidden = hiddenKeys(view, headers);
   // A dead letter keeps its group. The delay is over, and a dead letter is no repeat of the message that it was.
   const { group } = readExtras(payload, bodyEnd, payload[publishOffset(payload, at) + publishLayout.extras]!);
-  return {
-    exchange,
-    routingKeys: isRekeyed ? [key] : [key, ...furtherKeys(later), ...(hasHiddenKeys ? hiddenKeys(later) : [])],
-    earlierKeys: !isRekeyed && death.exchange === '' && key === queue ? keysBefore(headers, queue) : [],
-    headers: later,
-    forbidden: new Set(noted),
-    message: {
-      flags:
-        (view.flags & (PublishFlag.persistent | PublishFlag.prioritised)) |
-        (hasHiddenKeys ? PublishFlag.hiddenKeys : 0) |
-        (takesNotes ? PublishFlag.notedDeaths : 0),
-      priority: payload[publishOffset(payload, at) + publishLayout.priority]!,
-      expiration: noExpiration,
-      key: keyOf(exchange, key),
-      properties: become,
-      body: [...before, payload.subarray(bodyStart, bodyEnd)],
-      extras: group === 0 ? null : { ...noExtras, group },
-    },
+  const letterBy = (arrival: Arrival): DeadLetter => {
+    const { keys } = arrival;
+    const keyNotes = isRekeyed || !takesNotes ? noKeyNotes : history.afterDeath(queue, reason, arrival);
+    const become = format.withDeath(properties, {
+      queue,
+      reason,
+      exchange: arrival.exchange,
+      routingKeys: keys,
+      time: now,
+      isRekeyed,
+      noted: noteOf(takesNotes ? noted : []),
+      keyNotes,
+    });
+    const later = format.readHeaders(become);
+    const hasHiddenKeys = !isRekeyed && ((view.flags & PublishFlag.hiddenKeys) !== 0 || earlierKeysHeader in later);
+    return {
+      exchange,
+      routingKeys: isRekeyed ? [routingKey] : [...keys, ...hidden],
+      headers: later,
+      forbidden: new Set(noted),
+      message: {
+        flags:
+          (view.flags & (PublishFlag.persistent | PublishFlag.prioritised)) |
+          (hasHiddenKeys ? PublishFlag.hiddenKeys : 0) |
+          (takesNotes ? PublishFlag.notedDeaths : 0),
+        priority: payload[publishOffset(payload, at) + publishLayout.priority]!,
+        expiration: noExpiration,
+        key: keyOf(exchange, routingKey ?? keys[0]!),
+        properties: become,
+        body: [...before, payload.subarray(bodyStart, bodyEnd)],
+        extras: group === 0 ? null : { ...noExtras, group },
+      },
+    };
   };
+  const [best, ...others] = history.choicesAt(queue);
+  const letter = letterBy(best!);
+  if (isRekeyed || others.length === 0 || arrives(letter)) return letter;
+  const other = others.find(({ keys }) => arrives({ ...letter, routingKeys: keys }));
+  return other === undefined ? letter : letterBy(other);
 }
+
+const noKeyNotes: readonly Note[] = [{ header: earlierKeysHeader, texts: [] }];
 
 /** Encodes two short strings. Names too long for AMQP are cut, so that the dead letter is not lost. */
 export function keyOf(exchange: string, routingKey: string): Buffer {
   const [first, second] = [Buffer.from(exchange), Buffer.from(routingKey)].map((text) => text.subarray(0, 255));
   return Buffer.concat([Buffer.of(first!.length), first!, Buffer.of(second!.length), second!]);
-}
-
-/** The second of the two short strings in the message's key. */
-export function routingKeyOf({ payload, keyStart, propertiesStart }: MessageView): string {
-  const at = keyStart + 1 + payload[keyStart]!;
-  return payload.toString('utf8', at + 1, propertiesStart);
-}
-
-export function exchangeOf({ payload, keyStart }: MessageView): string {
-  return payload.toString('utf8', keyStart + 1, keyStart + 1 + payload[keyStart]!);
 }

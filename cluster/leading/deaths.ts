@@ -13,14 +13,25 @@ import type { Arguments, ArgumentValue } from '../machine/metadata-types.ts';
 /** A list of the queues that a message died in since it was last rejected. Present in the headers of messages with `PublishFlag.notedDeaths`. */
 export const notedDeathsHeader = 'x-warren-deaths';
 
-const hiddenBoth = ['BCC', notedDeathsHeader];
+/** The keys that a message had before it was moved (`earlier-keys.ts`). Counts in the headers of messages with `PublishFlag.hiddenKeys`. */
+export const earlierKeysHeader = 'x-warren-keys';
+
+const ofKeys = ['BCC', earlierKeysHeader];
+const ofDeaths = [notedDeathsHeader];
+const ofBoth = [...ofKeys, ...ofDeaths];
 const noNames: readonly string[] = [];
 
 /** The headers that are hidden from consumers, for a message with these flags. */
 export function hiddenHeaders(flags: number): readonly string[] {
   const [hasKeys, hasDeaths] = [(flags & PublishFlag.hiddenKeys) !== 0, (flags & PublishFlag.notedDeaths) !== 0];
-  if (hasKeys && hasDeaths) return hiddenBoth;
-  return hasKeys ? hiddenBoth.slice(0, 1) : hasDeaths ? hiddenBoth.slice(1) : noNames;
+  if (hasKeys && hasDeaths) return ofBoth;
+  return hasKeys ? ofKeys : hasDeaths ? ofDeaths : noNames;
+}
+
+/** A header that replaces the earlier one of the same name; without texts it is left out. */
+export interface Note {
+  readonly header: string;
+  readonly texts: readonly (string | readonly string[])[];
 }
 
 /** How a message died, for the headers of its dead letter. */
@@ -33,8 +44,9 @@ export interface Death {
   readonly time: number;
   /** The dead letter gets another routing key, so the further keys of the message (CC and BCC) no longer apply. */
   readonly isRekeyed: boolean;
-  /** A header that replaces the earlier one of the same name; without texts it is left out. */
-  readonly noted: { readonly header: string; readonly texts: readonly string[] };
+  readonly noted: Note;
+  /** Headers with routing keys that this death changes. */
+  readonly keyNotes?: readonly Note[];
 }
 
 /** The queues that a message died in since it was last rejected. `isLetter`: it arrived as a dead letter. */
@@ -55,7 +67,7 @@ export const deathsWith = (earlier: readonly string[], queue: string, reason: st
   reason === 'rejected' ? [] : [...new Set([...earlier, queue])];
 
 /** The header that holds these deaths. */
-export const noteOf = (deaths: readonly string[]): Death['noted'] => ({ header: notedDeathsHeader, texts: deaths });
+export const noteOf = (deaths: readonly string[]): Note => ({ header: notedDeathsHeader, texts: deaths });
 
 /** The queue in which a dead letter died last; null: it never died. */
 export function lastDeathOf(headers: Arguments): string | null {
@@ -63,28 +75,17 @@ export function lastDeathOf(headers: Arguments): string | null {
   return typeof queue === 'string' ? queue : null;
 }
 
-/** The routing keys with which a redriven message had died, since a redrive removes `x-death`. */
-export const deathKeysHeader = 'x-death-routing-keys';
-
-/** The routing keys that a message had when it first died in `queue`, if it has died nowhere else since. Sending it back makes the queue's name its key. */
-export function keysBefore(headers: Arguments, queue: string): string[] {
-  const deaths = tablesOf(headers['x-death']);
-  const kept = textsOf(headers[deathKeysHeader]);
-  if (kept.length > 0 || deaths[0]?.queue !== queue) return kept;
-  return textsOf(deaths.findLast((death) => death.queue === queue)!['routing-keys']);
-}
-
 /** The message's CC keys. */
 export const furtherKeys = (headers: Arguments): string[] => textsOf(headers.CC);
 /** The message's BCC keys, which are hidden from consumers. */
-export const hiddenKeys = (headers: Arguments): string[] => textsOf(headers.BCC);
+export const hiddenKeys = ({ flags }: MessageView, headers: Arguments): string[] =>
+  (flags & PublishFlag.hiddenKeys) === 0 ? [] : textsOf(headers.BCC);
 
-const textsOf = (value: ArgumentValue | undefined): string[] =>
-  isList(value) ? value.filter((item) => typeof item === 'string') : [];
+export const listOf = (value: ArgumentValue | undefined): readonly ArgumentValue[] =>
+  Array.isArray(value) ? value : [];
 
-function tablesOf(value: ArgumentValue | undefined): Arguments[] {
-  if (!isList(value)) return [];
-  return value.flatMap((item) => (typeof item === 'object' && item !== null && 'table' in item ? [item.table] : []));
-}
+export const textsOf = (value: ArgumentValue | undefined): string[] =>
+  listOf(value).filter((item) => typeof item === 'string');
 
-const isList = (value: ArgumentValue | undefined): value is readonly ArgumentValue[] => Array.isArray(value);
+export const tablesOf = (value: ArgumentValue | undefined): Arguments[] =>
+  listOf(value).flatMap((item) => (typeof item === 'object' && item !== null && 'table' in item ? [item.table] : []));

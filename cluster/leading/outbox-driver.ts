@@ -16,7 +16,7 @@ import type { Group } from '../group/group.ts';
 import { bytesOf } from '../machine/batch-builder.ts';
 import { ResultCode } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
-import { isKept, type Letter, type LetterReason } from '../machine/messages/letters.ts';
+import { isKept, type Letter, type LetterPolicy, type LetterReason } from '../machine/messages/letters.ts';
 import { type Destination, type OutboxRow, rowsAheadMax } from '../machine/messages/outbox.ts';
 import type { LetterRoutes } from '../machine/messages/store.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
@@ -200,14 +200,16 @@ export class OutboxDriver {
   }
 
   #destinations(letter: Letter, view: MessageView): Destination[] {
+    const { ordinal, reason } = letter;
+    const arrives = (made: DeadLetter) => this.#reachedBy(letter, made).length > 0;
+    return this.#reachedBy(letter, this.#letterOf({ view, ordinal, policy: letter, reason }, arrives));
+  }
+
+  #reachedBy({ uid, vhost }: LetterPolicy, { exchange, routingKeys, headers, forbidden }: DeadLetter): Destination[] {
     const { metadata } = this.#context;
-    const { uid, vhost, ordinal, reason } = letter;
-    const made = this.#letterOf({ view, ordinal, policy: letter, reason });
-    const { exchange, routingKeys, earlierKeys = [], headers, forbidden } = made;
-    const routeBy = ([key, ...moreKeys]: readonly string[]) =>
-      key === undefined ? [] : (metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys)?.shards ?? []);
-    const routed = routeBy(routingKeys);
-    const shards = routed.length > 0 ? routed : routeBy(earlierKeys);
+    const [key, ...moreKeys] = routingKeys;
+    if (key === undefined) return [];
+    const shards = metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys)?.shards ?? [];
     const isOpen = (to: number) => {
       if (forbidden.size === 0) return true;
       if (to === uid || forbidden.size === 1) return to !== uid;
@@ -217,14 +219,14 @@ export class OutboxDriver {
     return destinations.filter(([, queues]) => queues.length > 0);
   }
 
-  #letterOf(message: DeadMessage): DeadLetter {
+  #letterOf(message: DeadMessage, arrives: (letter: DeadLetter) => boolean): DeadLetter {
     const { metadata, format } = this.#context;
     if (message.policy.kind === 'relayed') return relayedMessage(message, format);
     if (message.policy.kind === 'moved') return movedMessage(message, format);
     if (message.policy.kind === 'postponed') return postponedMessage(message, format);
     if (message.policy.kind === 'redriven') return redrivenMessage(message, format);
     const takesNotes = isInForce('hiddenHeaders', metadata.machineVersion);
-    return deadLetterOf(message, Math.floor(this.#context.wall() / 1000), takesNotes, format);
+    return deadLetterOf(message, Math.floor(this.#context.wall() / 1000), takesNotes, format, arrives);
   }
 
   // ---- rows ----
@@ -296,7 +298,9 @@ export class OutboxDriver {
   #transfer(group: Group, shard: ShardMachine, target: number, flow: Flow, row: OutboxRow, view: MessageView): void {
     const { mark, ordinal } = row;
     const [policy, reason] = [shard.letterTerms(mark), shard.letterReason(mark)];
-    const { message } = this.#letterOf({ view, ordinal, policy, reason });
+    // The row does not say which of a message's keys has routed it.
+    const arrives = (made: DeadLetter) => this.#reachedBy(policy, made).some(([, uids]) => uids.includes(row.uids[0]!));
+    const { message } = this.#letterOf({ view, ordinal, policy, reason }, arrives);
     const { attempt } = flow;
     const bytes = bytesOf([message.properties, ...message.body]);
     flow.sentTo = row.row;

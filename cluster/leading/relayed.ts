@@ -5,29 +5,23 @@
 import { commandOffset } from '../machine/batch.ts';
 import { PublishFlag, publishLayout, publishOffset } from '../machine/commands.ts';
 import { noExtras, readExtras } from '../machine/extras.ts';
-import {
-  type DeadLetter,
-  type DeadMessage,
-  exchangeOf,
-  keyOf,
-  noExpiration,
-  type PropertyFormat,
-  routingKeyOf,
-} from './dead-letter.ts';
-import { deathKeysHeader, furtherKeys, hiddenKeys, keysBefore, lastDeathOf, notedDeathsHeader } from './deaths.ts';
+import { exchangeOf, routingKeyOf } from '../machine/message-view.ts';
+import { type DeadLetter, type DeadMessage, keyOf, noExpiration, type PropertyFormat } from './dead-letter.ts';
+import { furtherKeys, hiddenKeys, lastDeathOf, notedDeathsHeader } from './deaths.ts';
+import { KeyHistory } from './earlier-keys.ts';
 
 const nowhere: ReadonlySet<string> = new Set();
+const redrivenFlags = PublishFlag.persistent | PublishFlag.prioritised | PublishFlag.hiddenKeys;
 
 export function relayedMessage({ view, ordinal }: DeadMessage, format: PropertyFormat): DeadLetter {
   const { payload, flags, keyStart, propertiesStart, bodyStart, bodyEnd, before } = view;
   const at = publishOffset(payload, commandOffset(payload, ordinal));
   const properties = payload.subarray(propertiesStart, bodyStart);
   const headers = format.readHeaders(properties);
-  const hidden = (flags & PublishFlag.hiddenKeys) === 0 ? [] : hiddenKeys(headers);
   const extraFlags = payload[at + publishLayout.extras]!;
   return {
     exchange: exchangeOf(view),
-    routingKeys: [routingKeyOf(view), ...furtherKeys(headers), ...hidden],
+    routingKeys: [routingKeyOf(view), ...furtherKeys(headers), ...hiddenKeys(view, headers)],
     headers,
     forbidden: nowhere,
     message: {
@@ -59,12 +53,9 @@ export function postponedMessage(dead: DeadMessage, format: PropertyFormat): Dea
 
 /** Returns a redriven message. It counts as new in its queue: without a delay, with only the queue's time to live, and never dropped as a repeat. */
 export function redrivenMessage({ view, ordinal, policy }: DeadMessage, format: PropertyFormat): DeadLetter {
-  const { message } = relayedMessage({ view, ordinal, policy, reason: 'rejected' }, format);
-  const headers = format.readHeaders(message.properties);
-  const origin = lastDeathOf(headers);
-  const to = policy.routingKey ?? origin;
-  const keys = keysBefore(headers, origin ?? '');
-  const kept = { header: deathKeysHeader, texts: keys.some((key) => key !== origin) ? keys : [] };
+  const { message, headers } = relayedMessage({ view, ordinal, policy, reason: 'rejected' }, format);
+  const to = policy.routingKey ?? lastDeathOf(headers);
+  const kept = new KeyHistory(view, headers).afterMove(to ?? '');
   const group = message.extras?.group ?? 0;
   return {
     exchange: '',
@@ -73,7 +64,7 @@ export function redrivenMessage({ view, ordinal, policy }: DeadMessage, format: 
     forbidden: nowhere,
     message: {
       ...message,
-      flags: message.flags & (PublishFlag.persistent | PublishFlag.prioritised),
+      flags: (message.flags & redrivenFlags) | (kept.texts.length > 0 ? PublishFlag.hiddenKeys : 0),
       expiration: noExpiration,
       key: keyOf('', to ?? ''),
       properties: format.withoutDeaths(message.properties, notedDeathsHeader, kept),

@@ -79,7 +79,7 @@ export const restOrdinals = 0x4_0000;
 
 /**
  * `parts`: earlier `part` commands hold the beginning of the body. `prioritised`: the publisher set a priority. `seconds`: the expiration is in
- * seconds. `hiddenKeys`, `notedDeaths`: the headers `BCC` and `x-deaths` are for brokers only. `versions.ts` says from which version on each may be
+ * seconds. `hiddenKeys`, `notedDeaths`: some headers are for brokers only (`leading/deaths.ts`). `versions.ts` says from which version on each may be
  * sent.
  */
 export const PublishFlag = {

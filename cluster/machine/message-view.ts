@@ -30,3 +30,13 @@ export function viewPublish(payload: Buffer, at: number): MessageView {
   const bodyEnd = bodyStart + readU32(payload, at + publishLayout.bodyBytes);
   return { payload, flags: payload[at + 1]!, keyStart, propertiesStart, bodyStart, bodyEnd, before: whole };
 }
+
+/** The second of the two short strings in the message's key. */
+export function routingKeyOf({ payload, keyStart, propertiesStart }: MessageView): string {
+  const at = keyStart + 1 + payload[keyStart]!;
+  return payload.toString('utf8', at + 1, propertiesStart);
+}
+
+export function exchangeOf({ payload, keyStart }: MessageView): string {
+  return payload.toString('utf8', keyStart + 1, keyStart + 1 + payload[keyStart]!);
+}

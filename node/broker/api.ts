@@ -7,7 +7,7 @@
 // properties on as bytes. Other doors write them as fields (`message/outgoing.ts`) and read them on demand (`message/stored.ts`). Doors that handle
 // single requests, such as HTTP, use the promises of `client.ts`.
 
-import type { Arguments, ArgumentValue, ExchangeType, StreamStart } from '../../cluster/index.ts';
+import type { Arguments, ArgumentValue, ExchangeType, MessageView, StreamStart } from '../../cluster/index.ts';
 import type { BrokerError } from '../errors.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
@@ -338,6 +338,8 @@ export interface Got {
   readonly consumer: number;
   readonly leaseOrdinal: number;
   readonly message: StoredMessage;
+  /** The message with its hidden headers, for a move. No client may see it. Absent: it has none. */
+  readonly whole?: MessageView | undefined;
   readonly redelivered: boolean;
   /** The counts that the client is told, encoded as for `deliver`. */
   readonly deliveryCount: number;

@@ -569,6 +569,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
             consumer: number,
             leaseOrdinal,
             message,
+            whole: found === message ? undefined : found,
             redelivered,
             deliveryCount: toldCounts(getter, got),
             timeoutMilliseconds,

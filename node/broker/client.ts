@@ -30,6 +30,7 @@ import type {
   SessionInfo,
   Settlement,
 } from './api.ts';
+import { hiddenAfterMove } from './hidden-headers.ts';
 import type { MessageId } from './search/api.ts';
 import type { BrokerTopics } from './topics/api.ts';
 import { notStored } from './unavailable.ts';
@@ -365,7 +366,12 @@ export class RequestClient {
   }
 
   #movingTo(target: string, got: Got): Moving {
-    const publish = composeMove(got.message, target, this.#user);
+    const publish = composeMove(
+      got.message,
+      target,
+      this.#user,
+      hiddenAfterMove(got.whole ?? { ...got.message, flags: 0 }, target),
+    );
     if (publish instanceof BrokerError) throw publish;
     return { got, target, publish };
   }

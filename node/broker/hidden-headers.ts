@@ -1,7 +1,14 @@
-// Headers that only brokers see, removed before a client gets the message: the BCC keys, and the history of a dead letter.
+// Headers that only brokers see, removed before a client gets the message: the BCC keys, the keys before a move, and the history of a dead letter.
 
-import { hiddenHeaders, type MessageView, PublishFlag } from '../../cluster/index.ts';
-import { withHeaders } from '../message/properties.ts';
+import {
+  hiddenHeaders,
+  hiddenKeys,
+  KeyHistory,
+  type MessageView,
+  type Note,
+  PublishFlag,
+} from '../../cluster/index.ts';
+import { readHeaders, withHeaders } from '../message/properties.ts';
 
 /** Flag of a message with headers that are hidden from clients. */
 export const hasHiddenHeaders = PublishFlag.hiddenKeys | PublishFlag.notedDeaths;
@@ -27,4 +34,14 @@ export function shownMessage(message: MessageView): MessageView {
     bodyEnd: whole.length,
     before,
   };
+}
+
+/** Returns the hidden headers with which a message moves to the queue `target`. */
+export function hiddenAfterMove(message: MessageView, target: string): Note[] {
+  const headers = readHeaders(message.payload.subarray(message.propertiesStart, message.bodyStart));
+  const notes = [
+    { header: 'BCC', texts: hiddenKeys(message, headers) },
+    new KeyHistory(message, headers).afterMove(target),
+  ];
+  return notes.filter(({ texts }) => texts.length > 0);
 }

@@ -5,8 +5,8 @@
 //
 // PURE. All other headers stay as received, byte for byte.
 
-import type { Arguments, ArgumentValue, Death } from '../../cluster/index.ts';
-import { longField, readHeaders, withHeaders, withoutExpiration } from './properties.ts';
+import type { Arguments, ArgumentValue, Death, Note } from '../../cluster/index.ts';
+import { encodedHeader, longField, readHeaders, withHeaders, withoutExpiration } from './properties.ts';
 import { encodeShortString, encodeTable, isList } from './table.ts';
 
 /** One table of `x-death`. */
@@ -28,23 +28,32 @@ export function withDeath(properties: Buffer, death: Death): Buffer {
   const known = lines.find((line) => line.queue === queue && line.reason === reason);
   const latest: Line = known === undefined ? { ...death, count: 1, expiration } : { ...known, count: known.count + 1 };
   const all = [latest, ...lines.filter((line) => line !== known)];
-  const { header, texts } = death.noted;
-  const without = ['x-death', ...lastNames, header, ...(death.isRekeyed ? ['CC', 'BCC'] : [])];
+  const without = ['x-death', ...lastNames, ...(death.isRekeyed ? ['CC', 'BCC'] : [])];
   const added = [field('x-death', 'A', all.map(encodeLine)), ...where('last', queue, reason, exchange)];
   if (headers['x-first-death-queue'] === undefined) added.push(...where('first', queue, reason, exchange));
-  if (texts.length > 0) added.push(listField(header, texts));
-  return withHeaders(rest, without, added);
+  return withNotes(rest, [death.noted, ...(death.keyNotes ?? [])], without, added);
 }
 
-/** Returns the properties without the headers that tell of deaths. `noted`: as in `Death`. `kept`: a header that replaces the earlier one; without texts it is left out. */
-export function withoutDeaths(properties: Buffer, noted: string, { header, texts }: Death['noted']): Buffer {
-  const without = ['x-death', ...firstNames, ...lastNames, ...doorNames, noted, header];
-  return withHeaders(withoutRetention(properties), without, texts.length > 0 ? [listField(header, texts)] : []);
+/** Returns the properties without the headers that tell of deaths, and with the header `kept`. `noted`: the name of that in `Death`. */
+export const withoutDeaths = (properties: Buffer, noted: string, kept: Note): Buffer =>
+  withNotes(withoutRetention(properties), [kept], ['x-death', ...firstNames, ...lastNames, ...doorNames, noted]);
+
+/** Returns the properties with these notes. `without`, `added`: further changes, as for `withHeaders`. */
+export function withNotes(
+  properties: Buffer,
+  notes: readonly Note[],
+  without: readonly string[] = [],
+  added: readonly Buffer[] = [],
+): Buffer {
+  const fields = notes.flatMap(({ header, texts }) =>
+    texts.length === 0 ? [] : [encodeTable({ [header]: texts }).subarray(4)],
+  );
+  return withHeaders(properties, [...without, ...notes.map(({ header }) => header)], [...added, ...fields]);
 }
 
 /** Returns the properties with which a message moves. A dead letter of SQS expires by the retention of its dead-letter queue, which must not follow it. */
 export const withoutRetention = (properties: Buffer): Buffer =>
-  readHeaders(properties)[sourceHeader] === undefined ? properties : withoutExpiration(properties).rest;
+  encodedHeader(properties, sourceHeader) === null ? properties : withoutExpiration(properties).rest;
 
 /** Headers of dead letters that SQS made. */
 export const sourceHeader = 'x-death-source';
@@ -88,14 +97,6 @@ function encodeLine({ count, reason, queue, time, exchange, routingKeys, expirat
   ]);
   return Buffer.concat([Buffer.from('F'), withLength([table])]);
 }
-
-/** Encodes a field of a table: its name, and a list of texts. */
-export const listField = (name: string, texts: readonly string[]): Buffer =>
-  field(
-    name,
-    'A',
-    texts.map((text) => Buffer.concat([Buffer.from('S'), withLength([Buffer.from(text, 'utf8')])])),
-  );
 
 const textField = (name: string, text: string): Buffer => field(name, 'S', [Buffer.from(text, 'utf8')]);
 

@@ -1,7 +1,8 @@
 // Converts a message that a door gives as fields into the broker's form. PURE.
 
+import type { Note } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
-import { withoutRetention } from './deaths.ts';
+import { withNotes, withoutRetention } from './deaths.ts';
 import { encodeProperties, type MessageProperties } from './fields.ts';
 import { readStored } from './stored.ts';
 import { encodeShortString } from './table.ts';
@@ -40,22 +41,30 @@ export function composeMessage(
 
 /**
  * Returns the publish that moves a stored message to this queue: to no other one that its headers name, and never as a repeat. `user`: who the message is
- * from if it does not say so. Its user id was checked when it was published.
+ * from if it does not say so. Its user id was checked when it was published. `hidden`: headers with keys for its next dead letter.
  */
-export function composeMove(stored: StoredMessage, queue: string, user: string): PublishRequest | BrokerError {
+export function composeMove(
+  stored: StoredMessage,
+  queue: string,
+  user: string,
+  hidden: readonly Note[],
+): PublishRequest | BrokerError {
   const { properties, body } = readStored(stored);
   // As bytes, because fields round numbers of 64 bits, and forget the types of small ones.
   const bytes = withoutRetention(Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart)));
   const message = { exchange: '', routingKey: queue, mandatory: true, properties: bytes, body };
   const composed = composeMessage(message, properties.userId ?? user);
-  if (composed instanceof BrokerError || composed.traits === null) return composed;
-  const { wishes } = composed.traits;
+  if (composed instanceof BrokerError) return composed;
+  const traits = composed.traits ?? plain;
+  const { wishes } = traits;
   const group = wishes === null ? null : { ...wishes, delay: 0, delayProblem: null, repeatId: null };
-  return { ...composed, traits: { ...composed.traits, moreKeys: [], wishes: group } };
+  const received = hidden.length === 0 ? traits.received : withNotes(bytes, hidden);
+  return { ...composed, traits: { ...traits, moreKeys: [], received, wishes: group } };
 }
 
+const plain: Traits = { moreKeys: [], received: null, priority: -1, expiration: -1, wishes: null };
+
 function withPlace(traits: Traits | null): Traits {
-  const plain = { moreKeys: [], received: null, priority: -1, expiration: -1 };
   const wishes = traits?.wishes ?? { delay: 0, delayProblem: null, repeatId: null, repeatServed: 0, group: null };
   return { ...(traits ?? plain), wishes: { ...wishes, tellsPlace: true } };
 }

@@ -40,7 +40,7 @@ export interface PublishRequest {
 export interface Traits {
   /** Additional routing keys (CC and BCC). */
   readonly moreKeys: readonly string[];
-  /** The original properties, if they have keys that consumers must not see (BCC). Never changes. */
+  /** The whole properties, if they have keys that consumers must not see (BCC, or those before a move). Never changes. */
   readonly received: Buffer | null;
   /** The priority that the publisher gave; -1: none. */
   readonly priority: number;

@@ -16,10 +16,35 @@ const declare = (name: string, terms: object = {}) => world.ask('PUT', name, { d
 const matchesIn = async (queue: string) => (await world.ask('GET', `${queue}/find`)).body.matches;
 const arrivesIn = (queue: string) => expect.poll(() => matchesIn(queue), { timeout: 10_000 }).toHaveLength(1);
 const deadTo = (queue: string) => ({ 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': queue });
-const publish = (exchange: string, key: string) =>
+const publish = (exchange: string, key: string, headers: object = {}) =>
   api('POST', `exchanges/%2F/${exchange}/publish`, {
-    ...{ routing_key: key, payload: 'order', payload_encoding: 'string', properties: {} },
+    ...{ routing_key: key, payload: 'order', payload_encoding: 'string', properties: { headers } },
   });
+
+/** Declares a topic exchange, with a binding for each pattern and queue. */
+async function route(exchange: string, bindings: Record<string, string>): Promise<void> {
+  await api('PUT', `exchanges/%2F/${exchange}`, { type: 'topic' });
+  for (const [key, queue] of Object.entries(bindings))
+    expect((await api('POST', `bindings/%2F/e/${exchange}/q/${queue}`, { routing_key: key })).status).toBe(201);
+}
+
+/** Takes the only message of a queue. By default it dies there. */
+async function take(queue: string, ackmode = 'reject_requeue_false') {
+  await arrivesIn(queue);
+  return (await world.ask('POST', `${queue}/get`, { count: 1, ackmode })).body[0];
+}
+
+let scenes = 0;
+/** Declares queues, each with a dead-letter exchange of its own name. `events` routes everything to `work`. */
+async function scene(ofWait: (failed: string) => object = () => ({})) {
+  const named = (name: string) => `${name}-${scenes}`;
+  scenes++;
+  const queues = { work: named('work'), wait: named('wait'), failed: named('failed'), other: named('other') };
+  for (const queue of Object.values(queues))
+    await declare(queue, { 'x-dead-letter-exchange': queue, ...(queue === queues.wait ? ofWait(queues.failed) : {}) });
+  await route(named('events'), { '#': queues.work });
+  return { ...queues, events: named('events') };
+}
 
 describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
   async function sendBack(from: string, to?: string): Promise<void> {
@@ -41,6 +66,104 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
       await world.ask('POST', `${work}/get`, { count: 1, ackmode: 'reject_requeue_false' });
       await sendBack(failed!);
     }
+  });
+
+  it('goes round a retry circle with its first exchange and key', async () => {
+    const { work, wait, other, events } = await scene();
+    await route(work, { '#': wait });
+    await route(wait, { 'order.*': work, '*': other });
+    await publish(events, 'order.created');
+    await take(work);
+    await sendBack(wait);
+    expect(await take(work)).toMatchObject({ exchange: '', routing_key: work });
+    const [line] = (await take(wait)).properties.headers['x-death'];
+    expect(line).toMatchObject({ queue: work, exchange: events, 'routing-keys': ['order.created'] });
+    expect((await take(work)).routing_key).toBe('order.created');
+    expect(await matchesIn(other)).toEqual([]);
+  });
+
+  it("goes by its queue's name where only that is bound, also at a later exchange", async () => {
+    const { work, wait, failed, events } = await scene();
+    await route(work, { '#': wait });
+    await route(wait, { [work]: failed });
+    await publish(events, 'order.created');
+    await take(work);
+    await sendBack(wait);
+    for (const queue of [work, wait]) await take(queue);
+    expect((await take(failed)).routing_key).toBe(work);
+  });
+
+  it.each(['a key', 'the name'])('goes by the last of several keys that it died with, if that is %s', async (last) => {
+    const { work, wait, failed, events } = await scene();
+    const key = last === 'a key' ? 'second' : work;
+    await route(work, { first: wait, [key]: failed });
+    await publish(events, 'first');
+    await take(work);
+    await publish(events, key, (await take(wait, 'ack_requeue_false')).properties.headers);
+    for (let round = 0; round < 2; round++) {
+      await take(work);
+      await sendBack(failed);
+    }
+  });
+
+  it('keeps its keys of BCC, and shows no hidden header', async () => {
+    const { work, failed, other, events } = await scene();
+    await route(work, { secret: failed });
+    await publish(events, 'order.created', { BCC: ['secret', other] });
+    for (let round = 0; round < 3; round++) {
+      expect(JSON.stringify(await take(work))).not.toMatch(/secret|x-warren/);
+      await sendBack(failed);
+    }
+    expect(await matchesIn(other)).toEqual([]);
+  });
+
+  it('gets back the keys of CC that a later queue has replaced', async () => {
+    const { work, wait, failed, other, events } = await scene(deadTo);
+    await route(work, { copy: other });
+    await route(other, { copy: wait });
+    await publish(events, 'order.created', { CC: ['copy'] });
+    for (let round = 0; round < 3; round++) {
+      for (const queue of [work, other, wait]) await take(queue);
+      await sendBack(failed, work);
+    }
+  });
+
+  it('keeps its keys on a way through other queues', async () => {
+    const { work, wait, failed, other, events } = await scene();
+    await route(work, { 'order.*': failed, '*': other });
+    await publish(events, 'order.created');
+    await take(work);
+    for (const [from, to] of [
+      [failed, wait],
+      [wait, work],
+      [work, wait],
+      [wait, work],
+    ])
+      await sendBack(from!, to);
+    await take(work);
+    await arrivesIn(failed);
+  });
+
+  it('to a new queue goes by the name of that, and else by its earlier key', async () => {
+    const { work, wait, failed, other, events } = await scene();
+    await route(other, { [other]: wait, 'order.*': work });
+    await route(wait, { 'order.*': failed });
+    await publish(events, 'order.created');
+    await sendBack(work, other);
+    for (const queue of [other, wait]) await take(queue);
+    expect((await take(failed)).routing_key).toBe('order.created');
+    expect(await matchesIn(work)).toEqual([]);
+  });
+
+  it('is a message of its own when a client publishes it again', async () => {
+    const { work, failed, other, events } = await scene();
+    await route(work, { 'order.*': failed, [work]: other });
+    await publish(events, 'order.created');
+    await take(work);
+    await sendBack(failed);
+    await publish('amq.default', work, (await take(work, 'ack_requeue_false')).properties.headers);
+    await take(work);
+    await arrivesIn(other);
   });
 
   it('goes through queues of its earlier deaths again, also from another shard', async () => {
