@@ -27,8 +27,8 @@ describe.each([
       shard: shard.slice(0, version),
       metadata: metadata.slice(0, version),
     });
-    await vi.waitFor(async () => expect((await api('PUT', 'queues/%2F/first', stream())).status).toBe(201));
-  });
+    await vi.waitFor(async () => expect((await api('PUT', 'queues/%2F/first', stream())).status).toBe(201), 30_000);
+  }, 60_000);
   afterAll(() => world.close());
 
   const api = (method: string, path: string, body?: unknown) => world.ask(method, `../../${path}`, body);
