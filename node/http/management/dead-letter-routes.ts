@@ -73,9 +73,11 @@ export function deadLetterRoutes(context: Context): Route[] {
         if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
         const targetOf = (message: StoredMessage): string | null => {
           const death = deathOf(message);
-          const isMeant = (from ?? death?.queue) === death?.queue && (reason ?? death?.reason) === death?.reason;
-          if (!isMeant) return null;
-          const target = to === undefined ? originOf(message) : asText(to);
+          // A dead letter of SQS has no `x-death`.
+          const origin = originOf(message);
+          if ((from ?? origin) !== origin && from !== death?.queue) return null;
+          if ((reason ?? death?.reason) !== death?.reason) return null;
+          const target = to === undefined ? origin : asText(to);
           return target === name ? null : target;
         };
         const moved = await context.as(request, vhost, (client) => client.move(name, count as number, targetOf));

@@ -77,11 +77,16 @@ async function receiveNew(
   client: RequestClient,
   request: ReceiveRequest,
 ): Promise<readonly LeasedMessage[]> {
+  const tried = new Set<string>();
   for (let until = context.wall() + request.waitMilliseconds; ; ) {
     const left = Math.max(0, until - context.wall());
     const received = await client.receive({ ...request, waitMilliseconds: left }, caller.signal);
     const kept = await withoutDead(context, caller, queue, client, received);
-    if (kept.length > 0 || received.length === 0) return kept;
+    if (kept.length > 0) return kept;
+    // A message that the dead-letter queue refuses comes again when its lease ends.
+    const { size } = tried;
+    for (const { place } of received) tried.add(sequenceOf(place));
+    if (received.length === 0 || (tried.size === size && left === 0)) return [];
   }
 }
 

@@ -141,6 +141,35 @@ it('a dead message leaves its queue, even if its lease ends before its letter is
   expect(late).toHaveBeenCalledOnce();
 });
 
+it('a receive ends if the dead-letter queue refuses a message whose lease is short', async () => {
+  const full = { 'x-max-length': 0, 'x-overflow': 'reject-publish' };
+  await world.ask('PUT', 'no-room', { durable: true, arguments: full });
+  const { QueueUrl: letters } = await world.sqs('GetQueueUrl', { QueueName: 'no-room' });
+  const QueueUrl = await created('refused', redriveTo(await arnOf(letters)));
+  await world.sqs('SendMessage', { QueueUrl, MessageBody: 'fails' });
+  await world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0 });
+  const { receive } = RequestClient.prototype;
+  const late: MockInstance = vi.spyOn(RequestClient.prototype, 'receive').mockImplementation(async function (
+    this: RequestClient,
+    ...given
+  ) {
+    await new Promise((resolve) => setTimeout(resolve, 300));
+    return late.mock.calls.length > 5 ? [] : receive.apply(this, given);
+  });
+  onTestFinished(() => late.mockRestore());
+  expect(await world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0 })).toEqual({});
+  expect(late.mock.calls.length).toBeLessThanOrEqual(2);
+});
+
+it('a move chooses dead letters by the queue that they came from', async () => {
+  const QueueUrl = await created('chosen', redriveTo(await arnOf(await created('chosen-letters'))));
+  await world.sqs('SendMessage', { QueueUrl, MessageBody: 'fails' });
+  await world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0 });
+  await world.sqs('ReceiveMessage', { QueueUrl, WaitTimeSeconds: 2 });
+  expect((await world.ask('POST', 'chosen-letters/move', { from_queue: 'other' })).body).toEqual({ moved: 0 });
+  expect((await world.ask('POST', 'chosen-letters/move', { from_queue: 'chosen' })).body).toEqual({ moved: 1 });
+});
+
 it('the time of the first receive stays, whichever node gives the message', async () => {
   const QueueUrl = await created('first-times');
   await world.sqs('SendMessage', { QueueUrl, MessageBody: 'job' });
