@@ -121,6 +121,18 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await page.getByText('Virtual host /, 3 partitions').waitFor();
   });
 
+  it('publish a record with a key to the partition that they show', async () => {
+    await api('PUT', 'topics/%2F/prices', { partitions: 2, settings: { 'retention.ms': 999_999_999 } });
+    const page = await visitors().enter(at('#/topics/%2F/prices?partition=1'));
+    await page.getByRole('definition').getByText('11 d 13 h').waitFor();
+    await press(page, 'Publish…');
+    await page.getByRole('dialog').getByLabel('Key').fill('jobs');
+    await press(page, 'Publish message');
+    const found = async () => (await api('GET', 'topics/%2F/prices/find?key=jobs')).body.matches;
+    await expect.poll(found).toMatchObject([{ partition: 1, offset: 0 }]);
+    await api('DELETE', 'topics/%2F/prices');
+  });
+
   it('make and change a topic, and ask for its name before records are lost', async () => {
     const page = await visitors().enter(at('#/topics'));
     const retention = async () => (await api('GET', 'topics/%2F/audit')).body.retention;

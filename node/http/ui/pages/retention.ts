@@ -1,6 +1,6 @@
 // How long a topic keeps its records: in words, and as the fields of a form. Pure.
 
-import { byteSize, counted } from './format.ts';
+import { byteSize, counted, duration } from './format.ts';
 import type { Retention } from './types.ts';
 
 export const millisecondsOf = { days: 86_400_000, hours: 3_600_000, minutes: 60_000, seconds: 1000 } as const;
@@ -20,7 +20,8 @@ export function retentionText({ milliseconds, bytes, compacted }: Retention): st
   const [number, unit] = split(milliseconds ?? 0);
   const limits = [
     compacted && 'the latest record of each key',
-    milliseconds !== null && counted(number, unit.slice(0, -1)),
+    milliseconds !== null &&
+      (unit !== 'days' && number >= 1000 ? duration(milliseconds / 1000) : counted(number, unit.slice(0, -1))),
     bytes !== null && `up to ${byteSize(bytes)} a partition`,
   ];
   return limits.filter(Boolean).join(', ') || 'for ever';
