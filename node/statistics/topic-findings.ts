@@ -2,7 +2,7 @@
 //
 // State owned: how far the search for those has got, until an upgrade has reconciled them.
 
-import type { MetadataView, TopicState } from '../../cluster/index.ts';
+import { isStream, type MetadataView, type TopicState } from '../../cluster/index.ts';
 import type { Condition } from './conditions.ts';
 
 /** Topics with a finding. The others follow once these are dealt with. */
@@ -22,7 +22,7 @@ export class TopicFindings {
     this.#drifted = [];
     return topics
       .irregular(listedMax)
-      .flatMap((topic) => [gapOf(topic), adjustmentOf(topic)].filter((one) => one !== null));
+      .flatMap((topic) => [gapOf(metadata, topic), adjustmentOf(topic)].filter((one) => one !== null));
   }
 
   #findDrifted(metadata: MetadataView): TopicState[] {
@@ -52,18 +52,24 @@ function* allTopics(metadata: MetadataView): Generator<TopicState> {
 const objectOf = ({ vhost, partitions }: TopicState) =>
   ({ kind: 'queue', name: partitions[0]!.stream.name, vhost }) as const;
 
-function gapOf(topic: TopicState): Condition | null {
-  const { name, partitions } = topic;
+function gapOf(metadata: MetadataView, topic: TopicState): Condition | null {
+  const { vhost, name, partitions } = topic;
   const missing = partitions.findIndex(({ number }, at) => number !== at);
   if (missing < 0) return null;
   const [hidden, last] = [partitions.length - missing, partitions.at(-1)!.number];
+  const stream = metadata.queue(vhost, `${name}-${missing}`);
+  const isUnbound = stream !== undefined && isStream(metadata, stream.shard);
   return {
     severity: 'warning',
     kind: 'topic-gap',
     object: objectOf(topic),
     text: `Topic ${name} lacks partition ${missing}, so Kafka's clients do not see ${hidden === 1 ? 'the one' : `the ${hidden}`} after it`,
-    cause: `its stream was deleted or never made; the next one is ${partitions[missing]!.stream.name}`,
-    hint: `give the topic ${last + 1} partitions, which makes the missing ones empty, or delete it`,
+    cause: isUnbound
+      ? `stream ${stream.name} is not bound as a partition`
+      : `its stream was deleted or never made; the next one is ${partitions[missing]!.stream.name}`,
+    hint: isUnbound
+      ? `if the stream belongs to the topic, bind it to exchange ${name} with the routing key ${missing} and the argument x-stream-partition-order=${missing}`
+      : `give the topic ${last + 1} partitions, which makes the missing ones empty, or delete it`,
   };
 }
 

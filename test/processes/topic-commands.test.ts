@@ -51,6 +51,14 @@ test('a topic is made, changed, shown and deleted', async () => {
   expect(await said('topics')).toBe('no topics');
 });
 
+test('a change names a setting that does not exist, and a limit that a policy shortens', async () => {
+  expect(await said('topics create capped --max-age 30d')).not.toContain('policy');
+  expect(await said('topics change capped --unset retention.mss')).toContain("no topic setting 'retention.mss'");
+  await warren('policies set cap ^capped max-age=1D');
+  await expect.poll(() => said('topics change capped --max-age forever')).toContain('a policy shortens');
+  await warren('topics delete capped');
+});
+
 test('a declaration says that it adds partitions, and a deletion takes the whole topic', async () => {
   await warren('streams declare parts --partitions 2');
   expect((await warren('streams declare parts --partitions 4')).out).toBe("stream 'parts' has got 2 more partitions\n");

@@ -22,6 +22,8 @@ interface TopicRow {
   readonly name: string;
   readonly partitions: number;
   readonly settings: Readonly<Record<string, string>>;
+  /** Every setting that topics have. Absent in lists. */
+  readonly effective_settings?: Readonly<Record<string, string>>;
   readonly retention: Retention;
   /** Null: a partition does not answer. */
   readonly records: number | null;
@@ -145,7 +147,12 @@ async function report(
   isNew: boolean,
 ): Promise<number> {
   const { status, value } = await (await api()).answer(pathOf('topics', vhost, name));
-  const { partitions, retention, settings } = status === 200 ? (value as TopicRow) : ({} as Partial<TopicRow>);
+  const {
+    partitions,
+    retention,
+    settings,
+    effective_settings: known,
+  } = status === 200 ? (value as TopicRow) : ({} as Partial<TopicRow>);
   const state =
     retention === undefined
       ? ''
@@ -154,7 +161,19 @@ async function report(
   else printer.line(`topic '${name}' ${done}${state}`);
   if ((given.has('max-age') || given.has('max-bytes')) && settings?.['cleanup.policy'] === 'compact')
     printer.note('an age or a size has no effect on a topic that is only compacted: --cleanup compact,delete has both');
+  if (retention !== undefined && isShortened(settings!, retention))
+    printer.note('a policy shortens the limits of this topic: `warren policies` lists them');
+  for (const setting of given.all('unset'))
+    if (known !== undefined && !Object.hasOwn(known, setting))
+      printer.note(
+        `there is no topic setting '${printable(setting)}': \`warren topics show\` lists those that are set`,
+      );
   return 0;
+}
+
+function isShortened(settings: TopicRow['settings'], { milliseconds, bytes }: Retention): boolean {
+  const isBelow = (applied: number | null, set: number) => applied !== null && (set < 0 || applied < set);
+  return isBelow(milliseconds, Number(settings['retention.ms'])) || isBelow(bytes, Number(settings['retention.bytes']));
 }
 
 const unlimited = /^(-1|none|unlimited|for ?ever)$/i;

@@ -210,6 +210,23 @@ describe.each([
     expect(await topic('kept')).toMatchObject({ partitions: 2, settings: { ...forEver, 'retention.bytes': '5' } });
   });
 
+  it.runIf(hasRecords)('the finding of a gap says how to bind a stream that exists', async () => {
+    const hints = () =>
+      new TopicFindings()
+        .look(world.brokers[0]!.cluster.metadata)
+        .flatMap(({ object, hint }) => (object.name === 'holed-0' ? [hint] : []));
+    await byKafka('holed', 3);
+    await api('DELETE', 'queues/%2F/holed-1');
+    await api('PUT', 'queues/%2F/holed-1', stream());
+    expect(hints()).toEqual([expect.stringContaining('routing key 1 and the argument x-stream-partition-order=1')]);
+    await api('POST', 'bindings/%2F/e/holed/q/holed-1', {
+      routing_key: '1',
+      arguments: { 'x-stream-partition-order': 1 },
+    });
+    expect(hints()).toEqual([]);
+    await api('DELETE', 'topics/%2F/holed');
+  });
+
   it.runIf(!hasRecords)(
     'a finding names a topic that keeps less than its settings say, until it is changed',
     async () => {
