@@ -97,7 +97,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     const { removalMilliseconds, lockedMilliseconds } = options;
     const isConnected = (id: ConnectionId) => this.#isConnected(id);
     this.removals = new Removals({ cluster, clock, removalMilliseconds, lockedMilliseconds, isConnected });
-    this.tickets = new Tickets(clock, options.lettersMilliseconds);
+    this.tickets = new Tickets(clock, options.relayMilliseconds);
     this.counts = new ConnectionCounts(cluster, clock);
     this.rates = new PublishRates(cluster, clock);
     this.topics = new TopicTable(cluster);

@@ -43,6 +43,8 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly parkedMilliseconds: number;
   /** After rejections, an empty result waits up to this time for dead letters in flight. */
   readonly lettersMilliseconds: number;
+  /** Longest wait of a commit or a move for its messages to reach other shards. */
+  readonly relayMilliseconds: number;
   /** What is unpacked of Kafka's batches for readers of other protocols. */
   readonly batchLimits: BatchLimits;
   /** Largest arguments of a queue, exchange or binding. */

@@ -3,13 +3,13 @@
 //
 // State owned: the open tickets. Invariant: `done` is called once, unless the ticket is dropped or the node's sessions end.
 
-import type { Clock } from '../../cluster/index.ts';
+import type { Clock, Timer } from '../../cluster/index.ts';
 
 interface Ticket {
   readonly shard: number;
   readonly done: () => void;
-  /** The transaction was applied, so the shard knows the ticket until it is done. */
-  isCommitted: boolean;
+  /** Ends the wait. Set once the transaction was applied: from then on the shard knows the ticket until it is done. */
+  timer: Timer | null;
 }
 
 export class Tickets {
@@ -24,34 +24,34 @@ export class Tickets {
   }
 
   open(number: number, shard: number, done: () => void): void {
-    this.#tickets.set(number, { shard, done, isCommitted: false });
+    this.#tickets.set(number, { shard, done, timer: null });
   }
 
   committed(number: number): void {
     const ticket = this.#tickets.get(number);
     if (ticket === undefined) return;
-    ticket.isCommitted = true;
-    this.#clock.after(this.#patience, () => this.ended(number));
+    ticket.timer = this.#clock.after(this.#patience, () => this.ended(number));
   }
 
   /** All messages of the transaction have arrived, or the time for that is over. */
   ended(number: number): void {
     const ticket = this.#tickets.get(number);
-    this.#tickets.delete(number);
+    this.drop(number);
     ticket?.done();
   }
 
   drop(number: number): void {
+    this.#tickets.get(number)?.timer?.cancel();
     this.#tickets.delete(number);
   }
 
   /** Called after the shard's state was read again. Tickets that it does not know are done. */
   reconciled(shard: number, isKnown: (number: number) => boolean): void {
     for (const [number, ticket] of [...this.#tickets])
-      if (ticket.shard === shard && ticket.isCommitted && !isKnown(number)) this.ended(number);
+      if (ticket.shard === shard && ticket.timer !== null && !isKnown(number)) this.ended(number);
   }
 
   clear(): void {
-    this.#tickets.clear();
+    for (const number of this.#tickets.keys()) this.drop(number);
   }
 }

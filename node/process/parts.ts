@@ -266,6 +266,7 @@ class Parts implements NodeParts {
       reserveMilliseconds: settings['consumer.reserve.milliseconds'],
       reserveWaitMilliseconds: settings['node.dead.milliseconds'] + settings['consumer.reserve.wait.milliseconds'],
       parkedMilliseconds: settings['consumer.parked.milliseconds'],
+      relayMilliseconds: settings['commit.relay.milliseconds'],
       lettersMilliseconds: settings['get.letters.milliseconds'],
       argumentsBytesMax: settings['arguments.bytes.max'],
       consumerTimeoutMilliseconds: settings['consumer.timeout.milliseconds'],

@@ -144,6 +144,12 @@ export const amqpSettings = {
     60_000,
     'after a client rejected messages, basic.get on an empty queue waits up to this time for dead letters that are on their way',
   ),
+  'commit.relay.milliseconds': integer(
+    30_000,
+    0,
+    86_400_000,
+    'a committed transaction or a move waits up to this time for its messages to reach other shards; they arrive later too, but can then be overtaken',
+  ),
   'declare.removal.milliseconds': integer(
     10_000,
     0,

@@ -456,6 +456,7 @@ export class World implements FaultTarget, ClientWorld {
       reserveWaitMilliseconds: 10_000 * stretch,
       parkedMilliseconds: 100 * stretch,
       lettersMilliseconds: 100,
+      relayMilliseconds: 30_000,
       batchLimits: testLimits,
       argumentsBytesMax: 64 * 1024,
       consumerTimeoutMilliseconds: 0,

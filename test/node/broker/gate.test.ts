@@ -30,6 +30,7 @@ const options = {
   reserveWaitMilliseconds: 10_000,
   parkedMilliseconds: 100,
   lettersMilliseconds: 100,
+  relayMilliseconds: 30_000,
   batchLimits: testLimits,
   argumentsBytesMax: 64 * 1024,
   consumerTimeoutMilliseconds: 0,

@@ -157,6 +157,23 @@ describe('a transaction', () => {
     expect((await third.send(declareQueue('d'))).at(-1)).toMatchObject({ messageCount: 1 });
   });
 
+  test('is answered only when a slow shard has its messages, so that the next one cannot overtake them', async () => {
+    await other.send(declareQueue('d'));
+    await other.publish('', 'a', 'job');
+    await client.send(get('a', false), ack(1));
+    await client.publish('', 'd', 'first');
+    const { shard } = world.cluster.node(1).cluster.metadata.queue('/', 'd')!;
+    const { node } = world.cluster.leaderOf(shard)!;
+    world.cluster.pause(node);
+    const answers = await client.send(commit);
+    await world.run(200);
+    expect([...answers, ...client.methods()]).toEqual([]);
+    world.cluster.resume(node);
+    await world.run(1_000);
+    expect(client.methods()).toEqual([{ kind: 'tx.commit-ok' }]);
+    expect(await client.send(declareQueue('d'))).toMatchObject([{ messageCount: 1 }]);
+  });
+
   test('refuses a missing exchange at once', async () => {
     await client.publish('absent', 'k', 'x');
     expect(client.methods()).toMatchObject([{ kind: 'channel.close', replyCode: 404, classId: 60, methodId: 40 }]);
