@@ -8,7 +8,7 @@ export type { Feed } from './feed/feed.ts';
 export type { MessageViews } from './feed/messages.ts';
 export { type Format, type Formation, FormationError, formCluster, parseFormat } from './formation.ts';
 export { type Joining, joinCluster, type Membership, parseMembership } from './joining.ts';
-export { type Death, hiddenHeaders, hiddenKeys, lastDeathOf, type Note } from './leading/deaths.ts';
+export { type Death, hiddenHeaders, lastDeathOf, type Note } from './leading/deaths.ts';
 export { KeyHistory } from './leading/earlier-keys.ts';
 export { sparePath } from './log/spare-room.ts';
 export type { Durations } from './log/time-histogram.ts';

@@ -7,7 +7,7 @@ import { noExtras, readExtras } from '../machine/extras.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import type { LetterPolicy, LetterReason } from '../machine/messages/letters.ts';
 import type { Arguments } from '../machine/metadata-types.ts';
-import { type Death, deathsWith, earlierDeaths, earlierKeysHeader, hiddenKeys, type Note, noteOf } from './deaths.ts';
+import { type Death, deathsWith, earlierDeaths, furtherKeys, type Note, noteOf } from './deaths.ts';
 import { type Arrival, KeyHistory } from './earlier-keys.ts';
 
 /** Reads and changes the properties of messages. Passed in, because only the node knows their format. */
@@ -15,7 +15,7 @@ export interface PropertyFormat {
   readHeaders(properties: Buffer): Arguments;
   /** The properties of the dead letter made from this message. */
   withDeath(properties: Buffer, death: Death): Buffer;
-  /** Returns the properties without the headers about earlier deaths. `noted`: name of the header that brokers write. `kept`: a header to set. */
+  /** Returns the properties without the headers about earlier deaths. `noted`: name of the header that brokers write. `kept`: a header that replaces BCC. */
   withoutDeaths(properties: Buffer, noted: string, kept: Note): Buffer;
 }
 
@@ -30,6 +30,8 @@ export interface DeadMessage {
 export interface DeadLetter {
   readonly exchange: string;
   readonly routingKeys: readonly string[];
+  /** The queue that takes the dead letter if no binding does: the one from which it was moved. Empty or absent: none. */
+  readonly source?: string;
   /** Headers to route the dead letter by. */
   readonly headers: Arguments;
   /** Names of queues that must not receive the dead letter. */
@@ -43,7 +45,7 @@ export const noExpiration = 0xffff_ffff;
 
 /**
  * `now`: seconds since 1970. `takesNotes`: all nodes know how to hide headers from consumers. `arrives`: whether a dead letter would reach a queue; asked
- * only for a message with earlier keys.
+ * only for a message that was moved.
  */
 export function deadLetterOf(
   { view, ordinal, policy, reason }: DeadMessage,
@@ -60,12 +62,10 @@ export function deadLetterOf(
   const isRekeyed = routingKey !== null;
   const noted = deathsWith(earlierDeaths(view, payload[at] === CommandKind.transfer, headers), queue, reason);
   const history = new KeyHistory(view, headers);
-  const hidden = hiddenKeys(view, headers);
   // A dead letter keeps its group. The delay is over, and a dead letter is no repeat of the message that it was.
   const { group } = readExtras(payload, bodyEnd, payload[publishOffset(payload, at) + publishLayout.extras]!);
   const letterBy = (arrival: Arrival): DeadLetter => {
-    const { keys } = arrival;
-    const keyNotes = isRekeyed || !takesNotes ? noKeyNotes : history.afterDeath(queue, reason, arrival);
+    const keys = [arrival.key, ...furtherKeys(headers)];
     const become = format.withDeath(properties, {
       queue,
       reason,
@@ -74,37 +74,35 @@ export function deadLetterOf(
       time: now,
       isRekeyed,
       noted: noteOf(takesNotes ? noted : []),
-      keyNotes,
+      earlierKeys: history.afterDeath(queue, isRekeyed),
     });
-    const later = format.readHeaders(become);
-    const hasHiddenKeys = !isRekeyed && ((view.flags & PublishFlag.hiddenKeys) !== 0 || earlierKeysHeader in later);
     return {
       exchange,
-      routingKeys: isRekeyed ? [routingKey] : [...keys, ...hidden],
-      headers: later,
+      routingKeys: isRekeyed ? [routingKey] : [...keys, ...history.hiddenKeys],
+      source: isRekeyed || history.source === queue ? '' : history.source,
+      headers: format.readHeaders(become),
       forbidden: new Set(noted),
       message: {
         flags:
           (view.flags & (PublishFlag.persistent | PublishFlag.prioritised)) |
-          (hasHiddenKeys ? PublishFlag.hiddenKeys : 0) |
+          (isRekeyed ? 0 : view.flags & PublishFlag.hiddenKeys) |
           (takesNotes ? PublishFlag.notedDeaths : 0),
         priority: payload[publishOffset(payload, at) + publishLayout.priority]!,
         expiration: noExpiration,
-        key: keyOf(exchange, routingKey ?? keys[0]!),
+        key: keyOf(exchange, routingKey ?? arrival.key),
         properties: become,
         body: [...before, payload.subarray(bodyStart, bodyEnd)],
         extras: group === 0 ? null : { ...noExtras, group },
       },
     };
   };
-  const [best, ...others] = history.choicesAt(queue);
-  const letter = letterBy(best!);
-  if (isRekeyed || others.length === 0 || arrives(letter)) return letter;
-  const other = others.find(({ keys }) => arrives({ ...letter, routingKeys: keys }));
-  return other === undefined ? letter : letterBy(other);
+  if (isRekeyed) return letterBy(history.present);
+  const [best, spare] = history.choicesAt(queue);
+  const letter = letterBy(best);
+  return spare === undefined || arrives(letter) || !arrives({ ...letter, routingKeys: [spare.key] })
+    ? letter
+    : letterBy(spare);
 }
-
-const noKeyNotes: readonly Note[] = [{ header: earlierKeysHeader, texts: [] }];
 
 /** Encodes two short strings. Names too long for AMQP are cut, so that the dead letter is not lost. */
 export function keyOf(exchange: string, routingKey: string): Buffer {

@@ -13,7 +13,7 @@ import type { Arguments, ArgumentValue } from '../machine/metadata-types.ts';
 /** A list of the queues that a message died in since it was last rejected. Present in the headers of messages with `PublishFlag.notedDeaths`. */
 export const notedDeathsHeader = 'x-warren-deaths';
 
-/** The keys that a message had before it was moved (`earlier-keys.ts`). Counts in the headers of messages with `PublishFlag.hiddenKeys`. */
+/** The keys that a message had before it was moved (`earlier-keys.ts`). */
 export const earlierKeysHeader = 'x-warren-keys';
 
 const ofKeys = ['BCC', earlierKeysHeader];
@@ -45,8 +45,8 @@ export interface Death {
   /** The dead letter gets another routing key, so the further keys of the message (CC and BCC) no longer apply. */
   readonly isRekeyed: boolean;
   readonly noted: Note;
-  /** Headers with routing keys that this death changes. */
-  readonly keyNotes?: readonly Note[];
+  /** The header with earlier keys, if this death changes it. */
+  readonly earlierKeys?: Note | undefined;
 }
 
 /** The queues that a message died in since it was last rejected. `isLetter`: it arrived as a dead letter. */

@@ -1,106 +1,94 @@
-// The routing keys that a message had before a move, a replay or a redrive made a queue's name its key. PURE.
+// What a message remembers of a move, a replay or a redrive, which make a queue's name its routing key. PURE.
 //
-// A dead-letter exchange may not route that name. So the message keeps its earlier keys in a header that is hidden like BCC, and lives as long: until a
-// queue gives its dead letters a key of its own. At each death the message takes the first of these that reaches a queue:
+// A dead-letter exchange may not route that name. So a hidden header has the key that the message had in each queue, and the dead-letter queue that it
+// was taken from. The header stays until a queue gives its dead letters a key of its own.
 //
-//   1. if it was sent back to this queue, the keys with which it died here before, the latest first
-//   2. its present key
-//   3. its other earlier keys
+//   header = list of lists of texts: [target, source], keys of BCC, then [queue, exchange, routing key] for each queue
 //
-//   header = list of lists of texts: queue, exchange, routing key, keys of CC
+// No client may choose these values, since they pass its permissions. So only keys count that the message has really had, whatever `x-death` says. And
+// the header counts only with the flag `hiddenKeys` and without the header BCC: in no release can a client publish such a message.
 
 import { PublishFlag } from '../machine/commands.ts';
 import { exchangeOf, type MessageView, routingKeyOf } from '../machine/message-view.ts';
 import type { Arguments } from '../machine/metadata-types.ts';
-import { earlierKeysHeader, furtherKeys, lastDeathOf, listOf, type Note, tablesOf, textsOf } from './deaths.ts';
+import { earlierKeysHeader, hiddenKeys, lastDeathOf, listOf, type Note, tablesOf, textsOf } from './deaths.ts';
 
-/** The exchange and the routing keys by which a message reached a queue. */
+/** How a message reached a queue. */
 export interface Arrival {
-  /** The queue in which the message died after this arrival; empty: none. */
-  readonly queue: string;
   readonly exchange: string;
-  /** The routing key, then the keys of CC. */
-  readonly keys: readonly string[];
+  readonly key: string;
 }
 
-/** Arrivals in the header. Part of its format, so that every leader makes the same choice. */
-const arrivalsMax = 8;
+type Row = readonly string[];
+
+/** Queues in the header, beside the target. */
+const queuesMax = 16;
 
 /** The keys of one stored message. */
 export class KeyHistory {
+  readonly present: Arrival;
+  /** The keys of BCC. */
+  readonly hiddenKeys: readonly string[];
+  /** The queue from which the message was taken as a dead letter; empty: none. */
+  readonly source: string;
+  /** The queue to which the message was moved last; undefined: it remembers no move. */
+  readonly #target: string | undefined;
+  readonly #arrivals: readonly Row[];
   readonly #headers: Arguments;
-  readonly #present: Arrival;
-  readonly #earlier: readonly Arrival[];
 
   constructor(view: MessageView, headers: Arguments) {
+    const isOfBroker = (view.flags & PublishFlag.hiddenKeys) !== 0 && headers.BCC === undefined;
+    const [move = [], hidden, ...arrivals] = isOfBroker ? listOf(headers[earlierKeysHeader]).map(textsOf) : [];
+    this.present = { exchange: exchangeOf(view), key: routingKeyOf(view) };
+    this.hiddenKeys = hidden ?? hiddenKeys(view, headers);
+    this.source = move[1] ?? '';
+    this.#target = move[0];
+    this.#arrivals = arrivals;
     this.#headers = headers;
-    this.#present = { queue: '', exchange: exchangeOf(view), keys: [routingKeyOf(view), ...furtherKeys(headers)] };
-    const rows = (view.flags & PublishFlag.hiddenKeys) === 0 ? [] : listOf(headers[earlierKeysHeader]);
-    this.#earlier = rows.slice(0, arrivalsMax).flatMap((row) => {
-      const [queue, exchange, ...keys] = textsOf(row);
-      return arrivalOf(queue, exchange, keys);
-    });
   }
 
-  /** The arrivals by which the message may leave `queue` as a dead letter, the best first. There is at least one. */
-  choicesAt(queue: string): Arrival[] {
-    const present = this.#present;
-    if (present.exchange !== '')
-      return [present, ...this.#earlier.map((arrival) => ({ ...arrival, exchange: present.exchange }))];
-    const [here, others] = divide(this.#earlier, present.keys[0] === queue ? queue : null);
-    return [...here, present, ...others];
+  /** The message has the exchange and the key that its last move gave it. */
+  get #isAsMoved(): boolean {
+    return this.present.exchange === '' && this.present.key === this.#target;
   }
 
-  /** The headers that change if the message leaves `queue` by the arrival `chosen`. */
-  afterDeath(queue: string, reason: string, chosen: Arrival): Note[] {
-    // `x-death` has only the keys of the first death for each queue and reason.
-    const known = [...this.#earlier, ...this.#deaths(reason)].filter((arrival) => arrival.queue === queue);
-    const latest = known.some((arrival) => !haveSameKeys(arrival, chosen)) ? [{ ...chosen, queue }] : [];
-    if (haveSameKeys(chosen, this.#present)) return [headerOf([...latest, ...this.#earlier])];
-    return [headerOf([...latest, this.#present, ...this.#earlier]), { header: 'CC', texts: chosen.keys.slice(1) }];
+  /** How the message leaves `queue` as a dead letter: as it did before the move, and else by the key that the move gave it. */
+  choicesAt(queue: string): readonly [best: Arrival, spare?: Arrival] {
+    const { present } = this;
+    if (this.#target === undefined) return [present];
+    const row = this.#isAsMoved ? this.#arrivals.find(([name]) => name === queue) : undefined;
+    return [row === undefined ? present : { exchange: row[1]!, key: row[2]! }, { ...present, key: this.#target }];
   }
 
-  /** The header for the message that is sent to the queue `target`. */
-  afterMove(target: string): Note {
-    const [there, others] = divide([...this.#earlier, ...this.#deaths()], target);
-    // A broker has given such a message the name of a queue in which it only waited.
-    const isParked = this.#present.exchange === '' && (this.#earlier.length > 0 || lastDeathOf(this.#headers) !== null);
-    return headerOf([...there, ...others, ...(isParked ? [] : [this.#present])]);
+  /** The header for a dead letter of `queue`; undefined if it does not change. */
+  afterDeath(queue: string, isRekeyed: boolean): Note | undefined {
+    if (isRekeyed) return headerOf([]);
+    // A message that has left its source again must not return there, or it could go round for ever.
+    return queue === this.source ? headerOf([[this.#target!, ''], this.hiddenKeys, ...this.#arrivals]) : undefined;
   }
 
-  /** The arrivals in `x-death`, the latest first. */
-  #deaths(reason?: string): Arrival[] {
-    return tablesOf(this.#headers['x-death'])
-      .filter((death) => reason === undefined || death.reason === reason)
-      .flatMap((death) => arrivalOf(death.queue, death.exchange, textsOf(death['routing-keys'])));
+  /** The header for a move between these queues. It replaces BCC. */
+  afterMove(from: string, target: string): Note {
+    const source = this.#isAsMoved ? this.source : lastDeathOf(this.#headers) === null ? '' : from;
+    const known = [...(this.#isAsMoved ? [] : this.#withPresentKey(from)), ...this.#arrivals];
+    const byQueue = new Map<string | undefined, Row>();
+    for (const row of known) {
+      const [queue, , key] = row;
+      if (key !== queue && !byQueue.has(queue) && (byQueue.size < queuesMax || queue === target))
+        byQueue.set(queue, row);
+    }
+    const isNeeded = source !== '' || this.hiddenKeys.length > 0 || byQueue.size > 0;
+    return headerOf(isNeeded ? [[target, source], this.hiddenKeys, ...byQueue.values()] : []);
+  }
+
+  /** The arrivals with the present key: at `queue`, which holds the message, and at those where it died. */
+  #withPresentKey(queue: string): Row[] {
+    const { exchange, key } = this.present;
+    const deaths = tablesOf(this.#headers['x-death'])
+      .map((death) => textsOf([death.queue ?? null, death.exchange ?? null, listOf(death['routing-keys'])[0] ?? null]))
+      .filter((row) => row[2] === key);
+    return [[queue, exchange, key], ...deaths];
   }
 }
 
-/** Clients can write these headers, so the result is empty for values of another form. */
-const arrivalOf = (queue: unknown, exchange: unknown, keys: readonly string[]): Arrival[] =>
-  typeof queue === 'string' && typeof exchange === 'string' && keys.length > 0 ? [{ queue, exchange, keys }] : [];
-
-const haveSameKeys = (a: Arrival, b: Arrival): boolean =>
-  a.keys.length === b.keys.length && a.keys.every((key, at) => key === b.keys[at]);
-
-/** Returns the arrivals at `queue`, and the others. */
-const divide = (all: readonly Arrival[], queue: string | null): [Arrival[], Arrival[]] => [
-  all.filter((arrival) => arrival.queue === queue),
-  all.filter((arrival) => arrival.queue !== queue),
-];
-
-/** Leaves out repeats. If there are still too many arrivals, those go first whose keys another one has too. */
-function headerOf(arrivals: readonly Arrival[]): Note {
-  const kept: Arrival[] = [];
-  // A client can write an `x-death` of any length.
-  for (const arrival of arrivals.slice(0, 4 * arrivalsMax)) {
-    if (kept.some((other) => haveSameKeys(other, arrival) && [other.queue, ''].includes(arrival.queue))) continue;
-    if (kept.push(arrival) <= arrivalsMax) continue;
-    // Without such an arrival the result is -1, which removes the last one.
-    kept.splice(
-      kept.findLastIndex((one, at) => kept.findIndex((other) => haveSameKeys(one, other)) < at),
-      1,
-    );
-  }
-  return { header: earlierKeysHeader, texts: kept.map(({ queue, exchange, keys }) => [queue, exchange, ...keys]) };
-}
+const headerOf = (texts: readonly Row[]): Note => ({ header: earlierKeysHeader, texts });

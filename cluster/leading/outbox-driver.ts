@@ -202,7 +202,11 @@ export class OutboxDriver {
   #destinations(letter: Letter, view: MessageView): Destination[] {
     const { ordinal, reason } = letter;
     const arrives = (made: DeadLetter) => this.#reachedBy(letter, made).length > 0;
-    return this.#reachedBy(letter, this.#letterOf({ view, ordinal, policy: letter, reason }, arrives));
+    const made = this.#letterOf({ view, ordinal, policy: letter, reason }, arrives);
+    // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.
+    const { source = '' } = made;
+    const returns = source !== '' && !letter.isKept && !arrives({ ...made, forbidden: new Set() });
+    return this.#reachedBy(letter, returns ? { ...made, exchange: '', routingKeys: [source] } : made);
   }
 
   #reachedBy({ uid, vhost }: LetterPolicy, { exchange, routingKeys, headers, forbidden }: DeadLetter): Destination[] {

@@ -11,7 +11,7 @@ import { furtherKeys, hiddenKeys, lastDeathOf, notedDeathsHeader } from './death
 import { KeyHistory } from './earlier-keys.ts';
 
 const nowhere: ReadonlySet<string> = new Set();
-const redrivenFlags = PublishFlag.persistent | PublishFlag.prioritised | PublishFlag.hiddenKeys;
+const redrivenFlags = PublishFlag.persistent | PublishFlag.prioritised;
 
 export function relayedMessage({ view, ordinal }: DeadMessage, format: PropertyFormat): DeadLetter {
   const { payload, flags, keyStart, propertiesStart, bodyStart, bodyEnd, before } = view;
@@ -55,7 +55,7 @@ export function postponedMessage(dead: DeadMessage, format: PropertyFormat): Dea
 export function redrivenMessage({ view, ordinal, policy }: DeadMessage, format: PropertyFormat): DeadLetter {
   const { message, headers } = relayedMessage({ view, ordinal, policy, reason: 'rejected' }, format);
   const to = policy.routingKey ?? lastDeathOf(headers);
-  const kept = new KeyHistory(view, headers).afterMove(to ?? '');
+  const kept = new KeyHistory(view, headers).afterMove(policy.queueName, to ?? '');
   const group = message.extras?.group ?? 0;
   return {
     exchange: '',

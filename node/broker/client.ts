@@ -324,7 +324,7 @@ export class RequestClient {
         const chosen: Moving[] = [];
         for (const got of taken) {
           const target = targetOf(got.message);
-          if (target !== null) chosen.push(this.#movingTo(target, got));
+          if (target !== null) chosen.push(this.#movingTo(target, queue, got));
         }
         const areMoved = chosen.length > 1 && (await this.#tryMove(chosen)) === 'moved';
         for (const moving of chosen) {
@@ -358,20 +358,16 @@ export class RequestClient {
     for (const [id, target] of targets) {
       const got = await this.ask<Got | null>((channel, reply) => channel.get(queue, false, reply, id));
       // If the move fails, the message returns with the end of this client.
-      const isMoved = got !== null && (await this.#moveAlone(this.#movingTo(target, got), moved));
+      const isMoved = got !== null && (await this.#moveAlone(this.#movingTo(target, queue, got), moved));
       outcomes.set(id, isMoved ? 'moved' : 'not taken');
       if (isMoved) moved++;
     }
     return outcomes;
   }
 
-  #movingTo(target: string, got: Got): Moving {
-    const publish = composeMove(
-      got.message,
-      target,
-      this.#user,
-      hiddenAfterMove(got.whole ?? { ...got.message, flags: 0 }, target),
-    );
+  #movingTo(target: string, from: string, got: Got): Moving {
+    const hidden = hiddenAfterMove(got.whole ?? { ...got.message, flags: 0 }, from, target);
+    const publish = composeMove(got.message, target, this.#user, hidden);
     if (publish instanceof BrokerError) throw publish;
     return { got, target, publish };
   }

@@ -1,13 +1,6 @@
 // Headers that only brokers see, removed before a client gets the message: the BCC keys, the keys before a move, and the history of a dead letter.
 
-import {
-  hiddenHeaders,
-  hiddenKeys,
-  KeyHistory,
-  type MessageView,
-  type Note,
-  PublishFlag,
-} from '../../cluster/index.ts';
+import { hiddenHeaders, KeyHistory, type MessageView, type Note, PublishFlag } from '../../cluster/index.ts';
 import { readHeaders, withHeaders } from '../message/properties.ts';
 
 /** Flag of a message with headers that are hidden from clients. */
@@ -36,12 +29,8 @@ export function shownMessage(message: MessageView): MessageView {
   };
 }
 
-/** Returns the hidden headers with which a message moves to the queue `target`. */
-export function hiddenAfterMove(message: MessageView, target: string): Note[] {
+/** Returns the hidden header with which a message moves between these queues. */
+export function hiddenAfterMove(message: MessageView, from: string, target: string): Note {
   const headers = readHeaders(message.payload.subarray(message.propertiesStart, message.bodyStart));
-  const notes = [
-    { header: 'BCC', texts: hiddenKeys(message, headers) },
-    new KeyHistory(message, headers).afterMove(target),
-  ];
-  return notes.filter(({ texts }) => texts.length > 0);
+  return new KeyHistory(message, headers).afterMove(from, target);
 }

@@ -31,18 +31,18 @@ export function withDeath(properties: Buffer, death: Death): Buffer {
   const without = ['x-death', ...lastNames, ...(death.isRekeyed ? ['CC', 'BCC'] : [])];
   const added = [field('x-death', 'A', all.map(encodeLine)), ...where('last', queue, reason, exchange)];
   if (headers['x-first-death-queue'] === undefined) added.push(...where('first', queue, reason, exchange));
-  return withNotes(rest, [death.noted, ...(death.keyNotes ?? [])], without, added);
+  return withNotes(rest, [death.noted, death.earlierKeys ?? []].flat(), without, added);
 }
 
-/** Returns the properties without the headers that tell of deaths, and with the header `kept`. `noted`: the name of that in `Death`. */
+/** Returns the properties without the headers that tell of deaths, and with the header `kept` in place of BCC. `noted`: the name of that in `Death`. */
 export const withoutDeaths = (properties: Buffer, noted: string, kept: Note): Buffer =>
-  withNotes(withoutRetention(properties), [kept], ['x-death', ...firstNames, ...lastNames, ...doorNames, noted]);
+  withNotes(withoutRetention(properties), [kept], ['x-death', ...firstNames, ...lastNames, ...doorNames, noted, 'BCC']);
 
 /** Returns the properties with these notes. `without`, `added`: further changes, as for `withHeaders`. */
 export function withNotes(
   properties: Buffer,
   notes: readonly Note[],
-  without: readonly string[] = [],
+  without: readonly string[],
   added: readonly Buffer[] = [],
 ): Buffer {
   const fields = notes.flatMap(({ header, texts }) =>

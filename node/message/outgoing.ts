@@ -41,13 +41,13 @@ export function composeMessage(
 
 /**
  * Returns the publish that moves a stored message to this queue: to no other one that its headers name, and never as a repeat. `user`: who the message is
- * from if it does not say so. Its user id was checked when it was published. `hidden`: headers with keys for its next dead letter.
+ * from if it does not say so. Its user id was checked when it was published. `hidden`: a header with keys for its next dead letter, in place of BCC.
  */
 export function composeMove(
   stored: StoredMessage,
   queue: string,
   user: string,
-  hidden: readonly Note[],
+  hidden: Note,
 ): PublishRequest | BrokerError {
   const { properties, body } = readStored(stored);
   // As bytes, because fields round numbers of 64 bits, and forget the types of small ones.
@@ -58,7 +58,7 @@ export function composeMove(
   const traits = composed.traits ?? plain;
   const { wishes } = traits;
   const group = wishes === null ? null : { ...wishes, delay: 0, delayProblem: null, repeatId: null };
-  const received = hidden.length === 0 ? traits.received : withNotes(bytes, hidden);
+  const received = hidden.texts.length === 0 ? traits.received : withNotes(bytes, [hidden], ['BCC']);
   return { ...composed, traits: { ...traits, moreKeys: [], received, wishes: group } };
 }
 

@@ -50,6 +50,8 @@ export interface Letter extends LetterPolicy {
   readonly index: number;
   readonly ordinal: number;
   readonly reason: LetterReason;
+  /** Present if the dead letter stays until all its targets have it. */
+  readonly isKept?: true;
 }
 
 /** A policy with its counters. */
@@ -157,7 +159,13 @@ export class Letters {
     const letters: Letter[] = [];
     this.#rows.read(0, max, (index, ordinal, values) => {
       const { terms } = this.policy(values[0]!);
-      letters.push({ ...terms, index, ordinal, reason: this.reason(values[0]!) });
+      letters.push({
+        ...terms,
+        index,
+        ordinal,
+        reason: this.reason(values[0]!),
+        ...(isKept(values[0]!) && { isKept: true }),
+      });
     });
     return letters;
   }

@@ -8,7 +8,7 @@ import { PublishFlag } from '../../../cluster/machine/commands.ts';
 import { noExtras } from '../../../cluster/machine/extras.ts';
 import { viewMessage } from '../../../cluster/machine/message-view.ts';
 
-test('a redriven message keeps its priority and its group, and hides its earlier key', () => {
+test('a redriven message keeps its priority and its group', () => {
   const builder = new BatchBuilder();
   const extras = { ...noExtras, group: 4711 };
   const flags = PublishFlag.persistent | PublishFlag.prioritised;
@@ -31,10 +31,5 @@ test('a redriven message keeps its priority and its group, and hides its earlier
   };
   const letter = redrivenMessage({ view: viewMessage(payload, 0), ordinal: 0, policy, reason: 'rejected' }, format);
   expect(letter.routingKeys).toEqual(['orders']);
-  expect(letter.message).toMatchObject({
-    flags: flags | PublishFlag.hiddenKeys,
-    priority: 5,
-    expiration: 0xffff_ffff,
-    extras,
-  });
+  expect(letter.message).toMatchObject({ flags, priority: 5, expiration: 0xffff_ffff, extras });
 });

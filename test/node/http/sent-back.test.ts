@@ -34,6 +34,12 @@ async function take(queue: string, ackmode = 'reject_requeue_false') {
   return (await world.ask('POST', `${queue}/get`, { count: 1, ackmode })).body[0];
 }
 
+async function staysOutOf(queue: string): Promise<void> {
+  const until = world.cluster.clock.now() + 500;
+  await expect.poll(() => world.cluster.clock.now(), { timeout: 10_000 }).toBeGreaterThan(until);
+  expect(await matchesIn(queue)).toEqual([]);
+}
+
 let scenes = 0;
 /** Declares queues, each with a dead-letter exchange of its own name. `events` routes everything to `work`. */
 async function scene(ofWait: (failed: string) => object = () => ({})) {
@@ -93,18 +99,21 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
     expect((await take(failed)).routing_key).toBe(work);
   });
 
-  it.each(['a key', 'the name'])('goes by the last of several keys that it died with, if that is %s', async (last) => {
-    const { work, wait, failed, events } = await scene();
-    const key = last === 'a key' ? 'second' : work;
-    await route(work, { first: wait, [key]: failed });
-    await publish(events, 'first');
-    await take(work);
-    await publish(events, key, (await take(wait, 'ack_requeue_false')).properties.headers);
-    for (let round = 0; round < 2; round++) {
+  it.each(['a key', 'the name'])(
+    'returns to its dead-letter queue if it died with two keys, the last of them %s',
+    async (last) => {
+      const { work, wait, failed, events } = await scene();
+      const key = last === 'a key' ? 'second' : work;
+      await route(work, { first: wait, [key]: failed });
+      await publish(events, 'first');
       await take(work);
-      await sendBack(failed);
-    }
-  });
+      await publish(events, key, (await take(wait, 'ack_requeue_false')).properties.headers);
+      for (let round = 0; round < 2; round++) {
+        await take(work);
+        await sendBack(failed);
+      }
+    },
+  );
 
   it('keeps its keys of BCC, and shows no hidden header', async () => {
     const { work, failed, other, events } = await scene();
@@ -117,15 +126,59 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
     expect(await matchesIn(other)).toEqual([]);
   });
 
-  it('gets back the keys of CC that a later queue has replaced', async () => {
+  it('returns to its dead-letter queue if a later queue has replaced its keys, from any hop', async () => {
     const { work, wait, failed, other, events } = await scene(deadTo);
-    await route(work, { copy: other });
-    await route(other, { copy: wait });
-    await publish(events, 'order.created', { CC: ['copy'] });
+    await route(work, { '#': other });
+    await route(other, { secret: wait });
+    await publish(events, 'order.created', { BCC: ['secret'] });
+    for (const queue of [work, other, wait]) await take(queue);
     for (let round = 0; round < 3; round++) {
-      for (const queue of [work, other, wait]) await take(queue);
       await sendBack(failed, work);
+      for (const queue of [work, other]) await take(queue);
     }
+    await take(failed);
+    await staysOutOf(failed);
+  });
+
+  it('keeps its key for the queue in which it waited, also if it never died', async () => {
+    const { work, wait, failed, other, events } = await scene();
+    await route(work, { 'order.*': failed, '#': other });
+    await publish(events, 'order.created');
+    await sendBack(work, wait);
+    await sendBack(wait, work);
+    await take(work);
+    await arrivesIn(failed);
+  });
+
+  it('waits for its binding in a queue with at-least-once', async () => {
+    const kept = { 'x-dead-letter-strategy': 'at-least-once', 'x-overflow': 'reject-publish' };
+    const { work, wait, failed, other, events } = await scene(() => kept);
+    await route(work, { '#': failed });
+    await publish(events, 'order.created');
+    await take(work);
+    await sendBack(failed, wait);
+    await take(wait);
+    await staysOutOf(failed);
+    await route(wait, { [wait]: other });
+    await arrivesIn(other);
+  });
+
+  it('goes by no key and to no queue that a client has written into its headers', async () => {
+    const { work, wait, failed, other, events } = await scene();
+    await route(work, { 'admin.*': other });
+    const line = { count: 1, reason: 'expired', queue: work, exchange: events, 'routing-keys': ['admin.do'] };
+    const keys = [['admin.do', other], ['admin.do'], [work, events, 'admin.do']];
+    for (const more of [{}, { BCC: [] }, { BCC: ['public.b'] }]) {
+      const headers = { ...more, 'x-death': [line], 'x-warren-keys': keys };
+      await publish(events, 'public.a', headers);
+      await take(work);
+      await publish('amq.default', failed, headers);
+      await sendBack(failed, wait);
+      await sendBack(wait, work);
+      await take(work);
+      await take(failed, 'ack_requeue_false');
+    }
+    await staysOutOf(other);
   });
 
   it('keeps its keys on a way through other queues', async () => {
@@ -144,15 +197,17 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
     await arrivesIn(failed);
   });
 
-  it('to a new queue goes by the name of that, and else by its earlier key', async () => {
+  it('to a new queue goes by the name of that, and never again to the subscribers of its first key', async () => {
     const { work, wait, failed, other, events } = await scene();
+    await route(work, { 'order.*': failed });
     await route(other, { [other]: wait, 'order.*': work });
-    await route(wait, { 'order.*': failed });
+    await route(wait, { 'order.*': work });
     await publish(events, 'order.created');
-    await sendBack(work, other);
+    await take(work);
+    await sendBack(failed, other);
     for (const queue of [other, wait]) await take(queue);
-    expect((await take(failed)).routing_key).toBe('order.created');
-    expect(await matchesIn(work)).toEqual([]);
+    await arrivesIn(failed);
+    await staysOutOf(work);
   });
 
   it('is a message of its own when a client publishes it again', async () => {
