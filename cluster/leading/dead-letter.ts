@@ -8,7 +8,7 @@ import type { MessageView } from '../machine/message-view.ts';
 import type { LetterPolicy, LetterReason } from '../machine/messages/letters.ts';
 import type { Arguments } from '../machine/metadata-types.ts';
 import { type Death, deathsWith, earlierDeaths, furtherKeys, type Note, noteOf } from './deaths.ts';
-import { type Arrival, KeyHistory } from './earlier-keys.ts';
+import { type Arrival, KeyHistory, noEarlierKeys } from './earlier-keys.ts';
 
 /** Reads and changes the properties of messages. Passed in, because only the node knows their format. */
 export interface PropertyFormat {
@@ -30,7 +30,7 @@ export interface DeadMessage {
 export interface DeadLetter {
   readonly exchange: string;
   readonly routingKeys: readonly string[];
-  /** The queue that takes the dead letter if no binding does: the one from which it was moved. Empty or absent: none. */
+  /** The queue that takes the dead letter if no binding does: the one from which it was moved. */
   readonly source?: string;
   /** Headers to route the dead letter by. */
   readonly headers: Arguments;
@@ -44,7 +44,7 @@ export interface DeadLetter {
 export const noExpiration = 0xffff_ffff;
 
 /**
- * `now`: seconds since 1970. `takesNotes`: all nodes know how to hide headers from consumers. `arrives`: whether a dead letter would reach a queue; asked
+ * `now`: seconds since 1970. `takesNotes`: all nodes know how to hide headers from consumers. `countQueues`: how many a dead letter would reach; asked
  * only for a message that was moved.
  */
 export function deadLetterOf(
@@ -52,7 +52,7 @@ export function deadLetterOf(
   now: number,
   takesNotes: boolean,
   format: PropertyFormat,
-  arrives: (letter: DeadLetter) => boolean,
+  countQueues: (letter: DeadLetter) => number,
 ): DeadLetter {
   const { payload, propertiesStart, bodyStart, bodyEnd, before } = view;
   const { exchange, routingKey, queueName: queue } = policy;
@@ -64,7 +64,7 @@ export function deadLetterOf(
   const history = new KeyHistory(view, headers);
   // A dead letter keeps its group. The delay is over, and a dead letter is no repeat of the message that it was.
   const { group } = readExtras(payload, bodyEnd, payload[publishOffset(payload, at) + publishLayout.extras]!);
-  const letterBy = (arrival: Arrival): DeadLetter => {
+  const letterBy = (arrival: Arrival, earlierKeys?: Note): DeadLetter => {
     const keys = [arrival.key, ...furtherKeys(headers)];
     const become = format.withDeath(properties, {
       queue,
@@ -74,12 +74,11 @@ export function deadLetterOf(
       time: now,
       isRekeyed,
       noted: noteOf(takesNotes ? noted : []),
-      earlierKeys: history.afterDeath(queue, isRekeyed),
+      earlierKeys,
     });
     return {
       exchange,
       routingKeys: isRekeyed ? [routingKey] : [...keys, ...history.hiddenKeys],
-      source: isRekeyed || history.source === queue ? '' : history.source,
       headers: format.readHeaders(become),
       forbidden: new Set(noted),
       message: {
@@ -96,12 +95,18 @@ export function deadLetterOf(
       },
     };
   };
-  if (isRekeyed) return letterBy(history.present);
+  if (isRekeyed) return letterBy(history.present, noEarlierKeys);
   const [best, spare] = history.choicesAt(queue);
-  const letter = letterBy(best);
-  return spare === undefined || arrives(letter) || !arrives({ ...letter, routingKeys: [spare.key] })
-    ? letter
-    : letterBy(spare);
+  const first = letterBy(best!);
+  const isBound = ({ key }: Arrival) => countQueues({ ...first, routingKeys: [key] }) > 0;
+  const chosen = spare !== undefined && !isBound(best!) && isBound(spare) ? spare : best!;
+  const letter = chosen === best ? first : letterBy(chosen);
+  const { source } = history;
+  if (source === '') return letter;
+  // Several copies would multiply in the source, and a message that has left it again could go round for ever.
+  return source === queue || countQueues(letter) > 1
+    ? letterBy(chosen, history.withoutSource())
+    : { ...letter, source };
 }
 
 /** Encodes two short strings. Names too long for AMQP are cut, so that the dead letter is not lost. */

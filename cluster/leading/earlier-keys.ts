@@ -52,24 +52,25 @@ export class KeyHistory {
     return this.present.exchange === '' && this.present.key === this.#target;
   }
 
-  /** How the message leaves `queue` as a dead letter: as it did before the move, and else by the key that the move gave it. */
-  choicesAt(queue: string): readonly [best: Arrival, spare?: Arrival] {
+  /** How the message may leave `queue` as a dead letter, the best first: as it did before the move, or by the key that the move gave it. */
+  choicesAt(queue: string): readonly Arrival[] {
     const { present } = this;
     if (this.#target === undefined) return [present];
-    const row = this.#isAsMoved ? this.#arrivals.find(([name]) => name === queue) : undefined;
-    return [row === undefined ? present : { exchange: row[1]!, key: row[2]! }, { ...present, key: this.#target }];
+    if (present.key !== this.#target) return [present, { ...present, key: this.#target }];
+    const row = this.#arrivals.find(([name]) => name === queue);
+    if (row === undefined) return [present];
+    const earlier = { exchange: row[1]!, key: row[2]! };
+    return this.#isAsMoved ? [earlier, present] : [present, earlier];
   }
 
-  /** The header for a dead letter of `queue`; undefined if it does not change. */
-  afterDeath(queue: string, isRekeyed: boolean): Note | undefined {
-    if (isRekeyed) return headerOf([]);
-    // A message that has left its source again must not return there, or it could go round for ever.
-    return queue === this.source ? headerOf([[this.#target!, ''], this.hiddenKeys, ...this.#arrivals]) : undefined;
+  /** The header of a message that has a source, and must not return there any more. */
+  withoutSource(): Note {
+    return headerOf([[this.#target!, ''], this.hiddenKeys, ...this.#arrivals]);
   }
 
   /** The header for a move between these queues. It replaces BCC. */
   afterMove(from: string, target: string): Note {
-    const source = this.#isAsMoved ? this.source : lastDeathOf(this.#headers) === null ? '' : from;
+    const source = this.source === '' && lastDeathOf(this.#headers) === null ? '' : from;
     const known = [...(this.#isAsMoved ? [] : this.#withPresentKey(from)), ...this.#arrivals];
     const byQueue = new Map<string | undefined, Row>();
     for (const row of known) {
@@ -78,7 +79,7 @@ export class KeyHistory {
         byQueue.set(queue, row);
     }
     const isNeeded = source !== '' || this.hiddenKeys.length > 0 || byQueue.size > 0;
-    return headerOf(isNeeded ? [[target, source], this.hiddenKeys, ...byQueue.values()] : []);
+    return isNeeded ? headerOf([[target, source], this.hiddenKeys, ...byQueue.values()]) : noEarlierKeys;
   }
 
   /** The arrivals with the present key: at `queue`, which holds the message, and at those where it died. */
@@ -92,3 +93,6 @@ export class KeyHistory {
 }
 
 const headerOf = (texts: readonly Row[]): Note => ({ header: earlierKeysHeader, texts });
+
+/** Removes the header. */
+export const noEarlierKeys = headerOf([]);

@@ -201,12 +201,16 @@ export class OutboxDriver {
 
   #destinations(letter: Letter, view: MessageView): Destination[] {
     const { ordinal, reason } = letter;
-    const arrives = (made: DeadLetter) => this.#reachedBy(letter, made).length > 0;
-    const made = this.#letterOf({ view, ordinal, policy: letter, reason }, arrives);
+    const made = this.#letterOf({ view, ordinal, policy: letter, reason });
+    const { source } = made;
     // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.
-    const { source = '' } = made;
-    const returns = source !== '' && !letter.isKept && !arrives({ ...made, forbidden: new Set() });
-    return this.#reachedBy(letter, returns ? { ...made, exchange: '', routingKeys: [source] } : made);
+    if (
+      source !== undefined &&
+      !letter.isKept &&
+      this.#reachedBy(letter, { ...made, forbidden: new Set() }).length === 0
+    )
+      return this.#reachedBy(letter, { ...made, exchange: '', routingKeys: [source] });
+    return this.#reachedBy(letter, made);
   }
 
   #reachedBy({ uid, vhost }: LetterPolicy, { exchange, routingKeys, headers, forbidden }: DeadLetter): Destination[] {
@@ -223,14 +227,15 @@ export class OutboxDriver {
     return destinations.filter(([, queues]) => queues.length > 0);
   }
 
-  #letterOf(message: DeadMessage, arrives: (letter: DeadLetter) => boolean): DeadLetter {
+  #letterOf(message: DeadMessage): DeadLetter {
     const { metadata, format } = this.#context;
     if (message.policy.kind === 'relayed') return relayedMessage(message, format);
     if (message.policy.kind === 'moved') return movedMessage(message, format);
     if (message.policy.kind === 'postponed') return postponedMessage(message, format);
     if (message.policy.kind === 'redriven') return redrivenMessage(message, format);
     const takesNotes = isInForce('hiddenHeaders', metadata.machineVersion);
-    return deadLetterOf(message, Math.floor(this.#context.wall() / 1000), takesNotes, format, arrives);
+    const countQueues = (made: DeadLetter) => this.#reachedBy(message.policy, made).flatMap(([, uids]) => uids).length;
+    return deadLetterOf(message, Math.floor(this.#context.wall() / 1000), takesNotes, format, countQueues);
   }
 
   // ---- rows ----
@@ -302,9 +307,7 @@ export class OutboxDriver {
   #transfer(group: Group, shard: ShardMachine, target: number, flow: Flow, row: OutboxRow, view: MessageView): void {
     const { mark, ordinal } = row;
     const [policy, reason] = [shard.letterTerms(mark), shard.letterReason(mark)];
-    // The row does not say which of a message's keys has routed it.
-    const arrives = (made: DeadLetter) => this.#reachedBy(policy, made).some(([, uids]) => uids.includes(row.uids[0]!));
-    const { message } = this.#letterOf({ view, ordinal, policy, reason }, arrives);
+    const { message } = this.#letterOf({ view, ordinal, policy, reason });
     const { attempt } = flow;
     const bytes = bytesOf([message.properties, ...message.body]);
     flow.sentTo = row.row;

@@ -150,6 +150,40 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
     await arrivesIn(failed);
   });
 
+  it('is in its dead-letter queue once, though a copy in another queue dies without a binding', async () => {
+    const { work, wait, failed, other, events } = await scene();
+    await route(work, { 'order.*': wait, '#': other });
+    await route(wait, { '#': failed });
+    await publish(events, 'order.created');
+    for (const queue of [work, wait, other]) await take(queue);
+    await sendBack(failed, work);
+    for (const queue of [work, other]) await take(queue);
+    await staysOutOf(failed);
+    await take(wait);
+    await arrivesIn(failed);
+  });
+
+  it.each(['CC', 'BCC'])("goes by its queue's name if only a key of %s is bound besides", async (header) => {
+    const { work, failed, other, events } = await scene();
+    await route(work, { [work]: failed, copy: other });
+    await publish(events, 'order.created', { [header]: ['copy'] });
+    await take(work);
+    await sendBack(other);
+    await take(work);
+    for (const queue of [failed, other]) await arrivesIn(queue);
+  });
+
+  it('to a new queue leaves its retry queue by its old key, if the new name is not bound', async () => {
+    const { work, wait, other, events } = await scene();
+    for (const worker of [work, other]) await route(worker, { '#': wait });
+    await route(wait, { 'order.*': work });
+    await publish(events, 'order.created');
+    await take(work);
+    await sendBack(wait, other);
+    for (const queue of [other, wait]) await take(queue);
+    await arrivesIn(work);
+  });
+
   it('waits for its binding in a queue with at-least-once', async () => {
     const kept = { 'x-dead-letter-strategy': 'at-least-once', 'x-overflow': 'reject-publish' };
     const { work, wait, failed, other, events } = await scene(() => kept);
@@ -176,7 +210,7 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
       await sendBack(failed, wait);
       await sendBack(wait, work);
       await take(work);
-      await take(failed, 'ack_requeue_false');
+      await take(wait, 'ack_requeue_false');
     }
     await staysOutOf(other);
   });
