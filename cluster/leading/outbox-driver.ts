@@ -200,9 +200,14 @@ export class OutboxDriver {
   }
 
   #destinations(letter: Letter, view: MessageView): Destination[] {
-    const { ordinal, reason } = letter;
+    const { ordinal, reason, kind, heldFor } = letter;
     const made = this.#letterOf({ view, ordinal, policy: letter, reason });
-    const { source } = made;
+    const { source, exchange, routingKeys } = made;
+    // The other queues of a published message have it already: a new route would double it there.
+    if (heldFor !== undefined && kind !== 'dead' && (exchange !== '' || routingKeys.length > 1)) {
+      const queue = this.#context.metadata.queueByUid(heldFor);
+      return queue === undefined ? [] : [[queue.shard, [heldFor]]];
+    }
     // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.
     if (
       source !== undefined &&

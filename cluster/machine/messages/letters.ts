@@ -52,6 +52,8 @@ export interface Letter extends LetterPolicy {
   readonly reason: LetterReason;
   /** Present if the dead letter stays until all its targets have it. */
   readonly isKept?: true;
+  /** Present if the dead letter was routed before, and is tried again for this queue. */
+  readonly heldFor?: number;
 }
 
 /** A policy with its counters. */
@@ -165,6 +167,7 @@ export class Letters {
         ordinal,
         reason: this.reason(values[0]!),
         ...(isKept(values[0]!) && { isKept: true }),
+        ...((values[2] ?? 0) > 0 && { heldFor: values[2]! }),
       });
     });
     return letters;

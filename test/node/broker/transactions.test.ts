@@ -204,3 +204,32 @@ describe('a transaction that is larger in the log than for its consumers', () =>
     return commitAll(Math.floor((768 * 1024) / (withId(0).length / 2 + 68)), withId);
   });
 });
+
+describe('a transaction with a message for queues of several shards', () => {
+  const binding = (queue: string) => ({ ticket: 0, queue, exchange: 'amq.fanout', routingKey: '', arguments: {} });
+  const bind = (queue: string): Method => ({ kind: 'queue.bind', ...binding(queue), nowait: false });
+  beforeEach(async () => {
+    await other.send(declareQueue('d', { 'x-max-length': 2, 'x-overflow': 'reject-publish' }));
+    for (const queue of ['a', 'd']) await other.send(bind(queue));
+  });
+
+  test('keeps its order with messages for one of these queues', async () => {
+    for (let n = 0; n < 5; n++) await client.publish(n % 2 === 0 ? '' : 'amq.fanout', 'a', `${n}`);
+    await client.send(commit);
+    await other.send(consume('a', 'c'));
+    expect(other.bodies()).toEqual(['0', '1', '2', '3', '4']);
+  });
+
+  test.each(['deleted', 'unbound'])('doubles nothing if a queue that it waits for is %s', async (what) => {
+    for (const body of ['1', '2', '3']) await client.publish('amq.fanout', '', body);
+    await client.send(commit);
+    await world.run(100);
+    if (what === 'unbound') await other.send({ kind: 'queue.unbind', ...binding('d') }, get('d'));
+    else
+      await other.send({ kind: 'queue.delete', ticket: 0, queue: 'd', ifUnused: false, ifEmpty: false, nowait: false });
+    await world.run(5_000);
+    expect((await ready())[0]).toBe(3);
+    if (what === 'unbound') await other.send(consume('d', 'c'));
+    expect(other.bodies()).toEqual(what === 'unbound' ? ['1', '2', '3'] : []);
+  });
+});
