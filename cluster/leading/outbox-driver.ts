@@ -200,14 +200,14 @@ export class OutboxDriver {
   }
 
   #destinations(letter: Letter, view: MessageView): Destination[] {
-    const { ordinal, reason, kind, heldFor } = letter;
-    const made = this.#letterOf({ view, ordinal, policy: letter, reason });
-    const { source, exchange, routingKeys } = made;
-    // The other queues of a published message have it already: a new route would double it there.
-    if (heldFor !== undefined && kind !== 'dead' && (exchange !== '' || routingKeys.length > 1)) {
-      const queue = this.#context.metadata.queueByUid(heldFor);
-      return queue === undefined ? [] : [[queue.shard, [heldFor]]];
+    const { ordinal, reason, copyFor } = letter;
+    // The other queues have their copies: a new route would double the message there.
+    if (copyFor !== undefined) {
+      const queue = this.#context.metadata.queueByUid(copyFor);
+      return queue === undefined ? [] : [[queue.shard, [copyFor]]];
     }
+    const made = this.#letterOf({ view, ordinal, policy: letter, reason });
+    const { source } = made;
     // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.
     if (
       source !== undefined &&

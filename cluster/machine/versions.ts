@@ -14,6 +14,7 @@ import {
   type StoreBounds,
   secondStoreBounds,
   seventhStoreBounds,
+  sixteenthStoreBounds,
   storeBounds,
   thirdStoreBounds,
   thirteenthStoreBounds,
@@ -69,6 +70,7 @@ export const shardVersions: readonly StoreBounds[] = [
   thirteenthStoreBounds,
   thirteenthStoreBounds,
   fifteenthStoreBounds,
+  sixteenthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -96,6 +98,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eleventhMetadataRules,
   eleventhMetadataRules,
   eleventhMetadataRules,
+  fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
 ];

@@ -4,6 +4,7 @@
 // State owned: nothing. The broker knows the open *tickets*: a transaction has one until its relayed messages have arrived.
 
 import {
+  type Arguments,
   type Cluster,
   type ConfirmTarget,
   isInForce,
@@ -75,13 +76,21 @@ export function takesWhole(
   return cluster.pipe(shard).takesWhole(bytes, publishes.length);
 }
 
-/** A relayed message arrives later, also in the shard `home`. So the publishes that follow it to one of its queues are relayed too. */
-function divide(publishes: readonly RoutedPublish[], home: number): Record<'relayed' | 'local', RoutedPublish[]> {
+/**
+ * A relayed message arrives later, also in the shard `home`. So the publishes that follow it to one of its queues are relayed too, unless a queue may refuse
+ * them: only a local publish makes the commit fail.
+ */
+function divide(
+  { metadata }: Cluster,
+  publishes: readonly RoutedPublish[],
+  home: number,
+): Record<'relayed' | 'local', RoutedPublish[]> {
   const [relayed, local]: [RoutedPublish[], RoutedPublish[]] = [[], []];
   const late = new Set<number>();
+  const mayRefuse = (uid: number) => refusesWhenFull(metadata.effectiveArguments(uid) ?? {});
   for (const publish of publishes) {
     const queues = publish.shards.find(({ shard }) => shard === home)?.queues ?? [];
-    if (isLocal(publish, home) && !queues.some((uid) => late.has(uid))) local.push(publish);
+    if (isLocal(publish, home) && (!queues.some((uid) => late.has(uid)) || queues.some(mayRefuse))) local.push(publish);
     else {
       relayed.push(publish);
       for (const uid of queues) late.add(uid);
@@ -89,6 +98,11 @@ function divide(publishes: readonly RoutedPublish[], home: number): Record<'rela
   }
   return { relayed, local };
 }
+
+/** Whether a queue with these arguments has a limit at which it refuses publishes. */
+export const refusesWhenFull = (terms: Arguments): boolean =>
+  (terms['x-overflow'] ?? 'drop-head') !== 'drop-head' &&
+  (terms['x-max-length'] ?? terms['x-max-length-bytes']) !== undefined;
 
 /** What to commit in the shard `home`. `flags`: `CommitFlag`. `settle`: makes the settlements. */
 export interface WholeCommit {
@@ -107,7 +121,7 @@ export function commitWhole(
 ): void {
   const { machineVersion } = broker.cluster.metadata;
   const pipe = broker.cluster.pipe(home);
-  const { relayed, local } = divide(publishes, home);
+  const { relayed, local } = divide(broker.cluster, publishes, home);
   const inOrder = [...relayed, ...local];
   const ticket = relayed.length === 0 ? 0 : broker.newConsumerNumber();
   // The result of the commit tells the outcome of all its publishes.

@@ -5,13 +5,14 @@
 //
 // A full target, a deleted target, and a binding that does not exist yet can prevent a dead letter from leaving, but none of them loses it. It is
 // dropped only if it has no target and its own queue was deleted or purged: otherwise nothing could ever remove it. If a target is deleted while dead
-// letters wait for it, their other targets may get them twice.
+// letters wait for it, their other targets may get them twice. Messages of transactions and delaying exchanges arrive once: a copy for one of
+// several queues ends with that queue.
 //
 // State owned: the held dead letters. Each holds a reference to its message until it has left its line. While it is retried, its copy in `letters.ts`
 // or in the outbox has its own reference, and does not count again towards the length of its queue.
 
 import { type HeldLetter, HeldLetters, lineOf } from './held-letters.ts';
-import { type Letters, policyOf } from './letters.ts';
+import { copyMarkOf, type Letters, policyOf } from './letters.ts';
 import type { Destination, DoneRow, Outbox } from './outbox.ts';
 
 /** The shard's state that these rules need. */
@@ -20,6 +21,8 @@ export interface KeptLettersHost {
   readonly outbox: Outbox;
   /** Milliseconds since 1970. */
   readonly now: number;
+  /** As in `StoreBounds`. */
+  readonly marksCopies: boolean;
   hasQueue(uid: number): boolean;
   retain(index: number, ordinal: number): void;
   release(index: number, ordinal: number): void;
@@ -65,12 +68,14 @@ export class KeptLetters {
     // A dead letter that was held for a queue goes only there: the other targets have it, or it is held for them too.
     const own = targets.find(({ uid }) => uid === heldFor);
     if (own !== undefined) return this.#send(own, letter, true);
+    const isCopied = this.#store.marksCopies && targets.length > 1 && letters.terms(mark).kind !== 'dead';
+    const copy = isCopied ? { ...letter, mark: copyMarkOf(mark) } : letter;
     let sent = 0;
     for (const target of targets) {
-      this.#add(letter);
-      if (this.held.has(target.uid)) this.#hold(target.uid, letter);
+      this.#add(copy);
+      if (this.held.has(target.uid)) this.#hold(target.uid, copy);
       else {
-        this.#send(target, letter, false);
+        this.#send(target, copy, false);
         sent++;
       }
     }

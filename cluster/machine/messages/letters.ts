@@ -25,6 +25,8 @@ const kinds = ['dead', 'relayed', 'redriven', 'postponed', 'moved'] as const;
 const kindShift = 3;
 const keptMark = 4;
 export const isKept = (mark: number): boolean => (mark & keptMark) !== 0;
+/** Messages other than dead letters have no reason. In its place 1 marks a copy for one of several queues. Since machine version 16. */
+export const copyMarkOf = (mark: number): number => mark - (mark % keptMark) + 1;
 export const policyOf = (mark: number): number => Math.floor(mark / marksPerPolicy);
 
 /** Messages that go where they were published. */
@@ -52,8 +54,8 @@ export interface Letter extends LetterPolicy {
   readonly reason: LetterReason;
   /** Present if the dead letter stays until all its targets have it. */
   readonly isKept?: true;
-  /** Present if the dead letter was routed before, and is tried again for this queue. */
-  readonly heldFor?: number;
+  /** Present for a copy that is tried again: the only queue that may get it. */
+  readonly copyFor?: number;
 }
 
 /** A policy with its counters. */
@@ -167,7 +169,7 @@ export class Letters {
         ordinal,
         reason: this.reason(values[0]!),
         ...(isKept(values[0]!) && { isKept: true }),
-        ...((values[2] ?? 0) > 0 && { heldFor: values[2]! }),
+        ...(terms.kind !== 'dead' && copyMarkOf(values[0]!) === values[0] && { copyFor: values[2]! }),
       });
     });
     return letters;

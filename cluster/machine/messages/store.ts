@@ -34,6 +34,7 @@ export interface LetterRoutes {
 export interface MessageHost {
   /** Milliseconds since 1970: the highest stamp of an entry so far. */
   readonly now: number;
+  readonly bounds: { readonly marksCopies?: boolean };
   hasQueue(uid: number): boolean;
   /** Adds a change to the state hash. */
   fold(value: number): void;
@@ -61,6 +62,9 @@ export class MessageStore implements KeptLettersHost {
 
   get now(): number {
     return this.#host.now;
+  }
+  get marksCopies(): boolean {
+    return this.#host.bounds.marksCopies === true;
   }
   hasQueue(uid: number): boolean {
     return this.#host.hasQueue(uid);

@@ -46,6 +46,8 @@ export interface StoreBounds {
   readonly picks?: boolean;
   /** `reject-publish-dlx` makes no dead letter of a message that its source keeps and sends again. Absent: it makes one at each try. */
   readonly sparesKept?: boolean;
+  /** The copies of a relayed or postponed message for several queues are marked, so that each goes to its own queue only. */
+  readonly marksCopies?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -79,3 +81,4 @@ export const eighthStoreBounds: StoreBounds = {
 export const twelfthStoreBounds: StoreBounds = { ...eighthStoreBounds, hidesReserves: true, purgesRepeats: true };
 export const thirteenthStoreBounds: StoreBounds = { ...twelfthStoreBounds, commitsHeedRepeats: true };
 export const fifteenthStoreBounds: StoreBounds = { ...thirteenthStoreBounds, picks: true, sparesKept: true };
+export const sixteenthStoreBounds: StoreBounds = { ...fifteenthStoreBounds, marksCopies: true };

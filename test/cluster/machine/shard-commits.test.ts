@@ -184,6 +184,25 @@ describe('a transaction', () => {
     expect([script.machine.heldLetters, script.machine.letters(9)]).toEqual([0, []]);
   });
 
+  it.each([
+    [15, [40, 41], undefined],
+    [16, [40], undefined],
+    [16, [40, 41], 40],
+  ])('in version %i, for the queues %j, ties a refused message to queue %s', (version, queues, copyFor) => {
+    const script = begun();
+    script.version = version;
+    commit(script, 2, [0]);
+    route(script, [[4, queues]]);
+    script.roundTrip();
+    script.lead({ kind: 'refused', target: 4, row: 1 }, { kind: 'done', target: 4, row: queues.length });
+    script.roundTrip();
+    script.tick(script.machine.due);
+    script.roundTrip();
+    expect(script.machine.letters(9).map((letter) => letter.copyFor)).toEqual([copyFor]);
+    route(script, []);
+    expect([script.machine.heldLetters, script.machine.letters(9)]).toEqual([0, []]);
+  });
+
   it('is carried on when its node ends', () => {
     const script = begun();
     commit(script, 2, [0]);

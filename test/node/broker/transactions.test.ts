@@ -220,6 +220,26 @@ describe('a transaction with a message for queues of several shards', () => {
     expect(other.bodies()).toEqual(['0', '1', '2', '3', '4']);
   });
 
+  test('is refused by a full queue for which it has a message of its own', async () => {
+    for (const body of ['1', '2', '3']) await other.publish('', 'd', body);
+    await client.send(get('d', false), ack(1));
+    await other.publish('', 'd', '4');
+    for (const exchange of ['amq.fanout', '']) await client.publish(exchange, 'd', 'refused');
+    expect(await client.send(commit)).toMatchObject([{ kind: 'channel.close', replyCode: 406 }]);
+  });
+
+  test('gives a message whose only queue is deleted to the queues that are bound then', async () => {
+    await other.send({ kind: 'queue.unbind', ...binding('a') });
+    await other.publish('', 'a', 'job');
+    await client.send(get('a', false), ack(1));
+    for (const body of ['1', '2', '3']) await client.publish('amq.fanout', '', body);
+    await client.send(commit);
+    await other.send(bind('b'));
+    await other.send({ kind: 'queue.delete', ticket: 0, queue: 'd', ifUnused: false, ifEmpty: false, nowait: false });
+    await world.run(5_000);
+    expect(await ready()).toEqual([0, 1, 0]);
+  });
+
   test.each(['deleted', 'unbound'])('doubles nothing if a queue that it waits for is %s', async (what) => {
     for (const body of ['1', '2', '3']) await client.publish('amq.fanout', '', body);
     await client.send(commit);
