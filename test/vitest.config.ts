@@ -31,10 +31,10 @@ const thorough = [
 /** Files that do fewer rounds in "quick", and run again in "full" with all of them. */
 const shortened = filesWith(/\/support\/rounds\.ts'/);
 
-/** Files that measure their own process: its memory, processor time, open files, event loop. Each gets a process. */
+/** Files that measure their own process: its memory, processor time, open files, timers, event loop. Each gets a process. */
 const measuring = [
   'test/cluster/event-loop.test.ts',
-  ...filesWith(/process\.(cpuUsage|memoryUsage)\(|\/dev\/fd/).filter((path) =>
+  ...filesWith(/process\.(cpuUsage|memoryUsage)\(|\/dev\/fd|getTimerCount/).filter((path) =>
     /^test\/(cluster|node|history)/.test(path),
   ),
 ];
