@@ -38,7 +38,7 @@ const checkedFrom = 21;
 /** Kafka's own batches have the magic 2. */
 const amqpMagic = 64;
 /** A block of this size takes no further record. */
-const blockBytesMax = 64 * 1024;
+export const blockBytesMax = 64 * 1024;
 /** Blocks are gathered in memory of this size. */
 const chunkBytes = 512 * 1024;
 

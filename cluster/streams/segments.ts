@@ -16,6 +16,7 @@ import type { StreamRecord } from './api.ts';
 import {
   type BlockRow,
   BlockWriter,
+  blockBytesMax,
   checkHeader,
   checkIdentity,
   decodeTrailer,
@@ -283,7 +284,7 @@ export class Segments {
 
   /**
    * Records of a stream from an offset on, and not before a time, until they have `bytesMax` bytes, and the rest of the last block: the next read would check
-   * that again. Null: the segment is not here, or was found damaged just now.
+   * that again. From half of `bytesMax` on it may end before a large record. Null: the segment is not here, or was found damaged just now.
    */
   async read(id: SegmentId, uid: number, from: number, time: number, bytesMax: number): Promise<StreamRecord[] | null> {
     return this.#using(id, async ({ file, index }) => {
@@ -295,6 +296,9 @@ export class Segments {
       for (let next = first + 1; next < index.length && length < bytesMax; next++) {
         const row = index.row(next);
         if (row.uid !== uid) break;
+        // Kafka's door would drop a large record that exceeds the limit, and read it again for the next answer.
+        const isHalfFull = length - blockBytesMax >= bytesMax / 2;
+        if (isHalfFull && row.bytes > 2 * blockBytesMax && length + row.bytes > bytesMax) break;
         length += row.bytes;
         rows.push(row);
       }

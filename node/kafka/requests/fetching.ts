@@ -163,7 +163,10 @@ class Fetching {
     const bytesMax = this.#bytesLeftFor(wanted);
     // A partition that is read again keeps the first batch that it has.
     const { pieces, bytes, count, nextBytes } = packRecords(sent, bytesMax, this.#bytes === 0 || wanted.count > 0);
-    const taken = count === 0 ? nextBytes : Math.max(bytes, Math.min(bytes + nextBytes, bytesMax));
+    // A read that is half full may end before a batch that would not fit: waiting adds nothing then.
+    const last = sent.at(-1);
+    const isFull = last !== undefined && last.offset + last.count < state!.next && 2 * bytes >= bytesMax;
+    const taken = count === 0 ? nextBytes : Math.max(bytes, isFull ? bytesMax : Math.min(bytes + nextBytes, bytesMax));
     this.#bytes += taken - wanted.bytes;
     wanted.bytes = taken;
     wanted.count = count;

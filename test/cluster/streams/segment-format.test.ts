@@ -99,6 +99,21 @@ async function oneSegment() {
   return { disk, clock, segments, id, damaged };
 }
 
+it.each([
+  [[900, 900], 1],
+  [[300, 300, 300, 300], 3],
+  [[2000, 900], 1],
+  [[70, 2000, 900], 2],
+])('gives a read of 1,000 kB from records of %j kB the first %i', async (sizes, count) => {
+  const { segments } = await oneSegment();
+  const id = { group: 5, range: 2 };
+  await segments.write(id, async ({ blocks }) => {
+    blocks.begin(1, 0);
+    for (const size of sizes) blocks.add(message('x'.repeat(size * 1000)), 1);
+  });
+  expect(await segments.read(id, 1, 0, 0, 1_000_000).then((records) => records!.length)).toBe(count);
+});
+
 it('is removed only once the search for damage has read it', async () => {
   const { disk, clock, segments, id } = await oneSegment();
   let isThere = false;

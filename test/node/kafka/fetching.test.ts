@@ -96,6 +96,19 @@ describe('an answer', () => {
     expect(Date.now() - began).toBeLessThan(30_000);
   });
 
+  it('does not wait if the read has ended before a batch that would not fit', async () => {
+    const { cluster } = world.cluster.node(1);
+    const read = cluster.readStream.bind(cluster);
+    const short = vi
+      .spyOn(cluster, 'readStream')
+      .mockImplementation((group, uid, from, _, ...rest) => read(group, uid, from, 1, ...rest));
+    const waits = vi.spyOn(cluster, 'awaitStream');
+    const { bytes } = await ask(9000, 1500, { bytesMin: 1500, waitMilliseconds: 100 }, [0, 0, 2, 2]);
+    const waited = waits.mock.calls.length;
+    for (const spy of [short, waits]) spy.mockRestore();
+    expect([bytes, waited]).toEqual([[0, 1000, 0, 0], 0]);
+  });
+
   it('reads no further partition once the batches that did not fit exceed its limit', async () => {
     const reads = vi.spyOn(world.cluster.node(1).cluster, 'readStream');
     expect((await ask(1500, 10)).bytes).toEqual([0, 1000, 0, 0]);
