@@ -200,12 +200,17 @@ export class OutboxDriver {
   }
 
   #destinations(letter: Letter, view: MessageView): Destination[] {
-    const { ordinal, reason, copyFor } = letter;
+    const { heldFor } = letter;
     // The other queues have their copies: a new route would double the message there.
-    if (copyFor !== undefined) {
-      const queue = this.#context.metadata.queueByUid(copyFor);
-      return queue === undefined ? [] : [[queue.shard, [copyFor]]];
-    }
+    const routed = heldFor?.isCopy ? [] : this.#routesOf(letter, view);
+    // A message that was routed to a queue stays for it, also when the binding has gone.
+    const queue =
+      routed.length === 0 && heldFor !== undefined ? this.#context.metadata.queueByUid(heldFor.uid) : undefined;
+    return queue === undefined ? routed : [[queue.shard, [queue.uid]]];
+  }
+
+  #routesOf(letter: Letter, view: MessageView): Destination[] {
+    const { ordinal, reason } = letter;
     const made = this.#letterOf({ view, ordinal, policy: letter, reason });
     const { source } = made;
     // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.

@@ -4,7 +4,6 @@
 // State owned: nothing. The broker knows the open *tickets*: a transaction has one until its relayed messages have arrived.
 
 import {
-  type Arguments,
   type Cluster,
   type ConfirmTarget,
   isInForce,
@@ -54,7 +53,7 @@ export function homeOf(
   return takesWhole(cluster, home, held, settlements, furtherQueues) ? home : null;
 }
 
-/** Whether the shard `home` can take the publish without relaying it. Any shard can keep a message for its exchange. */
+/** Whether the shard `home` takes the publish without relaying it. Any shard can keep a message for its exchange. */
 const isLocal = ({ shards }: RoutedPublish, home: number): boolean =>
   isPostponed(shards) || (shards.length === 1 && shards[0]!.shard === home);
 
@@ -76,34 +75,6 @@ export function takesWhole(
   return cluster.pipe(shard).takesWhole(bytes, publishes.length);
 }
 
-/**
- * A relayed message arrives later, also in the shard `home`. So the publishes that follow it to one of its queues are relayed too, unless a queue may refuse
- * them: only a local publish makes the commit fail.
- */
-function divide(
-  { metadata }: Cluster,
-  publishes: readonly RoutedPublish[],
-  home: number,
-): Record<'relayed' | 'local', RoutedPublish[]> {
-  const [relayed, local]: [RoutedPublish[], RoutedPublish[]] = [[], []];
-  const late = new Set<number>();
-  const mayRefuse = (uid: number) => refusesWhenFull(metadata.effectiveArguments(uid) ?? {});
-  for (const publish of publishes) {
-    const queues = publish.shards.find(({ shard }) => shard === home)?.queues ?? [];
-    if (isLocal(publish, home) && (!queues.some((uid) => late.has(uid)) || queues.some(mayRefuse))) local.push(publish);
-    else {
-      relayed.push(publish);
-      for (const uid of queues) late.add(uid);
-    }
-  }
-  return { relayed, local };
-}
-
-/** Whether a queue with these arguments has a limit at which it refuses publishes. */
-export const refusesWhenFull = (terms: Arguments): boolean =>
-  (terms['x-overflow'] ?? 'drop-head') !== 'drop-head' &&
-  (terms['x-max-length'] ?? terms['x-max-length-bytes']) !== undefined;
-
 /** What to commit in the shard `home`. `flags`: `CommitFlag`. `settle`: makes the settlements. */
 export interface WholeCommit {
   readonly home: number;
@@ -121,8 +92,8 @@ export function commitWhole(
 ): void {
   const { machineVersion } = broker.cluster.metadata;
   const pipe = broker.cluster.pipe(home);
-  const { relayed, local } = divide(broker.cluster, publishes, home);
-  const inOrder = [...relayed, ...local];
+  const relayed = publishes.filter((publish) => !isLocal(publish, home));
+  const inOrder = [...relayed, ...publishes.filter((publish) => isLocal(publish, home))];
   const ticket = relayed.length === 0 ? 0 : broker.newConsumerNumber();
   // The result of the commit tells the outcome of all its publishes.
   const target: ConfirmTarget = {

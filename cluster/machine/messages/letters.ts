@@ -54,8 +54,8 @@ export interface Letter extends LetterPolicy {
   readonly reason: LetterReason;
   /** Present if the dead letter stays until all its targets have it. */
   readonly isKept?: true;
-  /** Present for a copy that is tried again: the only queue that may get it. */
-  readonly copyFor?: number;
+  /** Present if a message other than a dead letter is tried again: the queue that it waits for, and whether other queues have copies. */
+  readonly heldFor?: { readonly uid: number; readonly isCopy: boolean };
 }
 
 /** A policy with its counters. */
@@ -162,14 +162,15 @@ export class Letters {
   list(max: number): Letter[] {
     const letters: Letter[] = [];
     this.#rows.read(0, max, (index, ordinal, values) => {
-      const { terms } = this.policy(values[0]!);
+      const [mark, uid] = [values[0]!, values[2] ?? 0];
+      const { terms } = this.policy(mark);
       letters.push({
         ...terms,
         index,
         ordinal,
-        reason: this.reason(values[0]!),
-        ...(isKept(values[0]!) && { isKept: true }),
-        ...(terms.kind !== 'dead' && copyMarkOf(values[0]!) === values[0] && { copyFor: values[2]! }),
+        reason: this.reason(mark),
+        ...(isKept(mark) && { isKept: true }),
+        ...(terms.kind !== 'dead' && uid > 0 && { heldFor: { uid, isCopy: copyMarkOf(mark) === mark } }),
       });
     });
     return letters;

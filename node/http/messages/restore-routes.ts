@@ -7,7 +7,7 @@ import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
 import type { PublishRequest } from '../../broker/api.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
 import { alarmed, metadataUnavailable } from '../../broker/unavailable.ts';
-import { refusesWhenFull, takesWhole } from '../../broker/whole-commits.ts';
+import { takesWhole } from '../../broker/whole-commits.ts';
 import { BrokerError } from '../../errors.ts';
 import { hasMoreBesideBodies, readMoved } from '../../message/moved.ts';
 import { BodyMemory } from '../management/body.ts';
@@ -81,8 +81,8 @@ async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: reado
   const [first, second] = publishes;
   if (first === undefined || takesWhole(cluster, queue.shard, publishes, [])) return;
   const terms = cluster.metadata.effectiveArguments(queue.uid) ?? queue.arguments;
-  const { 'x-overflow': overflow, 'x-max-length': lengthMax, 'x-max-length-bytes': bytesMax } = terms;
-  const isLimited = refusesWhenFull(terms);
+  const { 'x-overflow': overflow = 'drop-head', 'x-max-length': lengthMax, 'x-max-length-bytes': bytesMax } = terms;
+  const isLimited = overflow !== 'drop-head' && (lengthMax ?? bytesMax) !== undefined;
   if (second !== undefined) {
     const status = isLimited ? undefined : await statusOf(cluster, queue);
     if (status === undefined || status.isShortOfIds)

@@ -185,10 +185,10 @@ describe('a transaction', () => {
   });
 
   it.each([
-    [15, [40, 41], undefined],
-    [16, [40], undefined],
-    [16, [40, 41], 40],
-  ])('in version %i, for the queues %j, ties a refused message to queue %s', (version, queues, copyFor) => {
+    [15, [40, 41], false],
+    [16, [40], false],
+    [16, [40, 41], true],
+  ])('in version %i, for the queues %j, marks a refused message as a copy: %s', (version, queues, isCopy) => {
     const script = begun();
     script.version = version;
     commit(script, 2, [0]);
@@ -198,7 +198,7 @@ describe('a transaction', () => {
     script.roundTrip();
     script.tick(script.machine.due);
     script.roundTrip();
-    expect(script.machine.letters(9).map((letter) => letter.copyFor)).toEqual([copyFor]);
+    expect(script.machine.letters(9).map((letter) => letter.heldFor)).toEqual([{ uid: 40, isCopy }]);
     route(script, []);
     expect([script.machine.heldLetters, script.machine.letters(9)]).toEqual([0, []]);
   });

@@ -213,13 +213,6 @@ describe('a transaction with a message for queues of several shards', () => {
     for (const queue of ['a', 'd']) await other.send(bind(queue));
   });
 
-  test('keeps its order with messages for one of these queues', async () => {
-    for (let n = 0; n < 5; n++) await client.publish(n % 2 === 0 ? '' : 'amq.fanout', 'a', `${n}`);
-    await client.send(commit);
-    await other.send(consume('a', 'c'));
-    expect(other.bodies()).toEqual(['0', '1', '2', '3', '4']);
-  });
-
   test('is refused by a full queue for which it has a message of its own', async () => {
     for (const body of ['1', '2', '3']) await other.publish('', 'd', body);
     await client.send(get('d', false), ack(1));
@@ -238,6 +231,19 @@ describe('a transaction with a message for queues of several shards', () => {
     await other.send({ kind: 'queue.delete', ticket: 0, queue: 'd', ifUnused: false, ifEmpty: false, nowait: false });
     await world.run(5_000);
     expect(await ready()).toEqual([0, 1, 0]);
+  });
+
+  test('keeps a message for its only queue if that is unbound while it is full', async () => {
+    await other.send({ kind: 'queue.unbind', ...binding('a') });
+    await other.publish('', 'a', 'job');
+    await client.send(get('a', false), ack(1));
+    for (const body of ['1', '2', '3']) await client.publish('amq.fanout', '', body);
+    await client.send(commit);
+    await other.send({ kind: 'queue.unbind', ...binding('d') });
+    await other.send(get('d'));
+    await world.run(5_000);
+    await other.send(consume('d', 'c'));
+    expect(other.bodies()).toEqual(['1', '2', '3']);
   });
 
   test.each(['deleted', 'unbound'])('doubles nothing if a queue that it waits for is %s', async (what) => {
