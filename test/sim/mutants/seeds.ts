@@ -131,7 +131,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'offsets-of-a-group-are-forgotten': 3,
   'compaction-drops-the-latest-value': 1,
   'deleted-key-comes-back': 2,
-  'reader-stops-at-a-gap': 13,
+  'reader-stops-at-a-gap': 37,
   'topic-takes-a-stream': 13,
   'late-deletion-goes-by-name': 13,
   'new-partition-misses-the-settings': 13,
