@@ -59,13 +59,21 @@ func main() {
 	}
 	found, isKilled := map[string]bool{}, false
 	consumer := member()
-	for len(found) < count {
+	// A member that dials a stopped node several times gives up its partitions. Its next commit sends nothing, without an error, and it reads them again.
+	var committed [3]int64
+	for len(found) < count || committed[0]+committed[1]+committed[2] < count {
 		consumer.PollFetches(ctx).EachRecord(func(record *kgo.Record) { found[string(record.Value)] = true })
 		if len(found) > count/2 && !isKilled {
 			isKilled = true
 			order("kill 2")
 		}
 		check(consumer.CommitUncommittedOffsets(ctx))
+		for partition, at := range consumer.CommittedOffsets()[name] {
+			if max(at.Offset, 0) < committed[partition] {
+				log.Fatal("a committed offset went back: ", committed[partition], " to ", at.Offset)
+			}
+			committed[partition] = max(at.Offset, 0)
+		}
 	}
 	consumer.Close()
 	fmt.Println("consumed")
