@@ -20,6 +20,7 @@ import {
   bindings,
   bodies,
   clusterId,
+  copiesSince,
   deletedQueue,
   exchanges,
   format,
@@ -157,6 +158,17 @@ async function checkTeam(cluster: MemoryCluster): Promise<void> {
   expect(found.map(({ body }) => body)).toEqual(teamBodies);
 }
 
+/** Throws unless the waiting copy goes with its queue, instead of being routed again. */
+async function checkCopies(cluster: MemoryCluster): Promise<void> {
+  const row = cluster.node(1);
+  const queue = (name: string) => row.cluster.metadata.queue('/', name)!;
+  const held = machineOf(row, 1).heldLetters;
+  row.cluster.changeMetadata({ kind: 'deleteQueue', uid: queue('crowded').uid }, () => {});
+  expect(await cluster.until(() => machineOf(row, 1).heldLetters < held, 40_000)).toBe(true);
+  await cluster.clock.run(1_000);
+  expect(statusOf(row, queue('copied'))?.ready).toBe(1);
+}
+
 const allOf = (name: string): string[] => Array.from({ length: workCount }, (_, i) => `${name} ${i + 1}`);
 
 /** Throws unless messages are still grouped, known by their ids, delayed, retried, leased for a time, moved and kept for a full queue. */
@@ -291,6 +303,7 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
 
     if (version >= tenantsSince) await checkTeam(cluster);
     if (version >= workSince) await checkWork(cluster);
+    if (version >= copiesSince) await checkCopies(cluster);
 
     const publisher = new Publisher();
     const after = await declareQueue(cluster, 2, 'after');

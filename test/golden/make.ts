@@ -17,6 +17,7 @@ import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { goldenBytes, goldenConfig, listFiles, writeGolden } from './folders.ts';
 import {
   bindings,
+  copyQueues,
   deadLettered,
   delays,
   deletedQueue,
@@ -72,6 +73,7 @@ class Scene {
     await this.#invite();
     await this.#work();
     await this.#pick();
+    await this.#copy();
     await this.#hold();
     // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
@@ -249,6 +251,26 @@ class Scene {
     await this.#until(() => this.#status('picked')?.unsettled === 2, 'picked messages');
     pipe.settle(SettleOperation.accept, 0, 12, 1, 1);
     await this.#until(() => this.#status('picked')?.unsettled === 1, 'a picked message to leave');
+  }
+
+  async #copy(): Promise<void> {
+    for (const [name, terms] of Object.entries(copyQueues)) {
+      this.queues.set(name, await declareQueue(this.cluster, 1, name, terms));
+      const destination = { kind: 'queue', name } as const;
+      await this.#change({
+        kind: 'bind',
+        vhost: '/',
+        source: 'amq.fanout',
+        destination,
+        routingKey: '',
+        arguments: {},
+      });
+    }
+    const row = this.cluster.node(1);
+    const extras = { delay: 1, keptIn: row.cluster.metadata.vhost('/')!.uid };
+    this.publisher.publish(row, { shard: 1, uid: 0 }, 'copied 1', { extras, key: Buffer.from('\x0aamq.fanout\0') });
+    await this.#confirmed();
+    await this.#until(() => this.#status('copied')?.ready === 1, 'a copy');
   }
 
   /** Publishes message `n` of a queue as that needs it. The queue `once` gets a repeat of its first message each time. */

@@ -4,7 +4,7 @@ import { Buffer } from 'node:buffer';
 import { type ClusterLimits, defaultLimits } from '../../cluster/index.ts';
 
 /** The folder of the version that last changed the layout of data folders. Folders of earlier versions stay beside it. */
-export const goldenVersion = 8;
+export const goldenVersion = 9;
 export const nodes = 3;
 
 /** Small files and frequent snapshots, so that a small folder has files of every kind. */
@@ -168,3 +168,7 @@ export const pickBodies = {
   tight: ['spared 1'],
   spilled: [],
 } as const;
+
+/** In folders from version 9 on, with the feature of machine version 16: a delayed message of `amq.fanout` is in one queue, and its copy waits for the other. */
+export const copiesSince = 9;
+export const copyQueues = { copied: {}, crowded: { 'x-max-length': 0, 'x-overflow': 'reject-publish' } } as const;

@@ -13,6 +13,8 @@ import type { Lease, MemoryCluster, MemoryNode } from './memory-cluster.ts';
 import { newMessage, noExpiration } from './new-message.ts';
 
 export interface PublishOptions {
+  /** Exchange and routing key, as AMQP short strings. */
+  readonly key?: Buffer;
   readonly priority?: number;
   readonly expiration?: number;
   readonly extras?: Partial<Extras>;
@@ -31,14 +33,14 @@ export class Publisher implements ConfirmTarget {
     row: MemoryNode,
     { shard, uid }: { readonly shard: number; readonly uid: number },
     text?: string,
-    { priority = 0, expiration = noExpiration, extras }: PublishOptions = {},
+    { priority = 0, expiration = noExpiration, extras, ...more }: PublishOptions = {},
   ): number {
     const tag = this.#next++;
     const body = Buffer.from(text ?? String(tag));
     const flags = expiration === noExpiration ? 0 : PublishFlag.expiration;
     const pipe = row.cluster.pipe(shard);
     const asked = extras === undefined ? null : { ...noExtras, ...extras };
-    pipe.publish(row, [uid], newMessage(body, { flags, priority, expiration, extras: asked }), this, tag);
+    pipe.publish(row, [uid], newMessage(body, { flags, priority, expiration, extras: asked, ...more }), this, tag);
     return tag;
   }
 }

@@ -230,6 +230,7 @@ describe('a closed version', () => {
     thirteenth,
     thirteenth,
     { ...thirteenth, picks: true, sparesKept: true },
+    { ...thirteenth, picks: true, sparesKept: true, marksCopies: true },
   ];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
@@ -241,7 +242,7 @@ describe('a closed version', () => {
     ...Array(5).fill(metadata),
     ...[sixthMetadata, seventhMetadata, eighthMetadata, ninthMetadata, tenthMetadata],
     ...Array(3).fill({ ...tenthMetadata, hasProcesses: true }),
-    ...Array(2).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true }),
+    ...Array(3).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true }),
   ];
   /** The first version that lists its features (`since`). */
   const firstGated = 5;
