@@ -13,6 +13,7 @@ export { KeyHistory } from './leading/earlier-keys.ts';
 export { sparePath } from './log/spare-room.ts';
 export type { Durations } from './log/time-histogram.ts';
 export type { NewMessage } from './machine/batch-builder.ts';
+export { encodeRoute } from './machine/carried-route.ts';
 export {
   CancelFlag,
   CommitFlag,

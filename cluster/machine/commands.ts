@@ -110,9 +110,9 @@ export const ReceivedFlag = { failed: 1, any: 2, extends: 4 } as const;
 export const TransferFlag = { kept: 1 } as const;
 /**
  * `moves`: the transaction moves messages out of the queue of its first settlement. A message without a queue to go to stays there, or returns. Since
- * machine version 8.
+ * machine version 8. `carriesRoutes`: relayed publishes stand among the others, and name their queues (`carried-route.ts`). Not for moves; since 17.
  */
-export const CommitFlag = { moves: 1 } as const;
+export const CommitFlag = { moves: 1, carriesRoutes: 2 } as const;
 export const CancelFlag = { returnLeases: 1 } as const;
 /** `received`: messages that are leased for a time are dropped too. Since machine version 7; from 12 on also the deduplication ids. */
 export const PurgeFlag = { received: 1 } as const;
@@ -365,7 +365,7 @@ export interface CommitCommand {
   readonly ticket: number;
   /** Uid of the virtual host in which the messages are relayed. */
   readonly vhost: number;
-  /** Publishes that belong to the transaction: the next commands. The first `relayed` of them are for queues of other groups. */
+  /** Publishes that belong to the transaction: the next commands. `relayed` of them are for queues of other groups: the first ones, unless they carry routes. */
   readonly following: number;
   readonly relayed: number;
   /** Where the transaction's settlements begin. They are written as in the settle section. */

@@ -13,6 +13,7 @@ import {
   fourthStoreBounds,
   type StoreBounds,
   secondStoreBounds,
+  seventeenthStoreBounds,
   seventhStoreBounds,
   sixteenthStoreBounds,
   storeBounds,
@@ -71,6 +72,7 @@ export const shardVersions: readonly StoreBounds[] = [
   thirteenthStoreBounds,
   fifteenthStoreBounds,
   sixteenthStoreBounds,
+  seventeenthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -98,6 +100,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eleventhMetadataRules,
   eleventhMetadataRules,
   eleventhMetadataRules,
+  fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
@@ -153,6 +156,8 @@ export const since = {
   offsetQuestions: 14,
   /** `CommandKind.pick`. */
   picks: 15,
+  /** `CommitFlag.carriesRoutes`. */
+  carriedRoutes: 17,
 } as const;
 export type Novelty = keyof typeof since;
 

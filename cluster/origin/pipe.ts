@@ -196,8 +196,8 @@ export class Pipe {
   }
 
   /**
-   * Commits a transaction as a whole or not at all. `settle` makes its settlements. `publish` publishes its messages: first those to relay, whose
-   * only queue is `relayedTo`, then those for queues of this group, as many as `commit` says. `done` gets a result other than ok if nothing has
+   * Commits a transaction as a whole or not at all. `settle` makes its settlements. `publish` publishes its messages, as many as `commit` says.
+   * Those to relay have a route for their queues (`encodeRoute`), or come first with `relayedTo`. `done` gets a result other than ok if nothing has
    * happened, or null if that is unknown.
    */
   commit(

@@ -48,7 +48,7 @@ export function move(
     for (const { consumer, leaseOrdinal } of moves)
       cluster.pipe(home).settle(SettleOperation.accept, 0, consumer, leaseOrdinal, 1);
   };
-  commitWhole(channel, events, { home, flags: CommitFlag.moves, publishes, settle }, (code) => {
+  commitWhole(channel, events, { home, flags: CommitFlag.moves, publishes, routes: null, settle }, (code) => {
     const outcome = code === undefined ? undefined : outcomes.get(code);
     if (outcome === undefined) return reply({ ok: false, error: notStored() });
     if (outcome === 'moved') for (const { consumer } of moves) countAccepted(broker, consumer);

@@ -10,6 +10,8 @@ interface Ticket {
   readonly done: () => void;
   /** Ends the wait. Set once the transaction was applied: from then on the shard knows the ticket until it is done. */
   timer: Timer | null;
+  /** A ticket can end in the entry of its transaction, before the result of that is known. */
+  hasEnded: boolean;
 }
 
 export class Tickets {
@@ -24,20 +26,24 @@ export class Tickets {
   }
 
   open(number: number, shard: number, done: () => void): void {
-    this.#tickets.set(number, { shard, done, timer: null });
+    this.#tickets.set(number, { shard, done, timer: null, hasEnded: false });
   }
 
   committed(number: number): void {
     const ticket = this.#tickets.get(number);
     if (ticket === undefined) return;
     ticket.timer = this.#clock.after(this.#patience, () => this.ended(number));
+    if (ticket.hasEnded) this.ended(number);
   }
 
   /** All messages of the transaction have arrived, or the time for that is over. */
   ended(number: number): void {
     const ticket = this.#tickets.get(number);
+    if (ticket === undefined) return;
+    ticket.hasEnded = true;
+    if (ticket.timer === null) return;
     this.drop(number);
-    ticket?.done();
+    ticket.done();
   }
 
   drop(number: number): void {

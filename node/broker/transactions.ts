@@ -11,7 +11,7 @@ import { shownMessage } from './hidden-headers.ts';
 import { newMessage, targetsOf } from './publishing.ts';
 import type { RouteTally } from './tallies.ts';
 import { metadataUnavailable } from './unavailable.ts';
-import { commitWhole, homeOf, type RoutedPublish } from './whole-commits.ts';
+import { carriedRoutes, commitWhole, homeOf, type RoutedPublish } from './whole-commits.ts';
 
 /** The part of a transaction that concerns one shard. */
 interface Share {
@@ -61,7 +61,8 @@ export function commit(
       for (const { settlement, consumer, first, count } of settlements)
         channel.settleHeld(settlement, consumer, first, count);
     };
-    commitWhole(channel, events, { home, flags: 0, publishes: routed, settle }, (code) =>
+    const routes = carriedRoutes(cluster, home, routed, settlements);
+    commitWhole(channel, events, { home, flags: 0, publishes: routed, routes, settle }, (code) =>
       reply(code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: problemOf(code, publishes) }),
     );
     // The end of a consumer is sent after the commit. Before, it would return the messages that the commit settles.

@@ -5,7 +5,9 @@
 
 import {
   type Cluster,
+  CommitFlag,
   type ConfirmTarget,
+  encodeRoute,
   isInForce,
   isStream,
   isVolatileGroup,
@@ -48,9 +50,36 @@ export function homeOf(
   const [home = publishes.find(mayKeep)?.shards[0]?.shard] = settlementShards;
   if (home === undefined) return null;
   const held = publishes.map(({ held }) => held);
-  let furtherQueues = 0;
-  for (const publish of publishes) if (isLocal(publish, home)) furtherQueues += publish.shards[0]!.queues.length - 1;
-  return takesWhole(cluster, home, held, settlements, furtherQueues) ? home : null;
+  return takesWhole(cluster, home, held, settlements, furtherLocalQueues(publishes, home)) ? home : null;
+}
+
+const furtherLocalQueues = (publishes: readonly RoutedPublish[], home: number): number =>
+  publishes.reduce((sum, publish) => sum + (isLocal(publish, home) ? publish.shards[0]!.queues.length - 1 : 0), 0);
+
+/** Encoded routes. Publishes with the same key share their targets. */
+type CarriedRoutes = ReadonlyMap<Targets, readonly number[]>;
+
+/** The routes for the entry of a transaction. Null: nothing is relayed, or the entry cannot carry them, and the shard's leader routes again. */
+export function carriedRoutes(
+  cluster: Cluster,
+  home: number,
+  publishes: readonly RoutedPublish[],
+  settlements: readonly HeldSettlement[],
+): CarriedRoutes | null {
+  const relayed = publishes.filter((publish) => !isLocal(publish, home));
+  if (relayed.length === 0 || !isInForce('carriedRoutes', cluster.metadata.machineVersion)) return null;
+  const routes = new Map<Targets, readonly number[]>();
+  let further = furtherLocalQueues(publishes, home);
+  for (const { shards } of relayed) {
+    const route = routes.get(shards) ?? encodeRoute(shards);
+    if (route === null) return null;
+    routes.set(shards, route);
+    further += route.length - 1;
+    // Stops early, since many messages for many queues would take long to encode.
+    if (!takesWhole(cluster, home, [], [], further)) return null;
+  }
+  const held = publishes.map(({ held }) => held);
+  return takesWhole(cluster, home, held, settlements, further) ? routes : null;
 }
 
 /** Whether the shard `home` takes the publish without relaying it. Any shard can keep a message for its exchange. */
@@ -80,6 +109,7 @@ export interface WholeCommit {
   readonly home: number;
   readonly flags: number;
   readonly publishes: readonly RoutedPublish[];
+  readonly routes: CarriedRoutes | null;
   readonly settle: () => void;
 }
 
@@ -87,13 +117,14 @@ export interface WholeCommit {
 export function commitWhole(
   { session, broker }: CommitContext,
   events: ChannelEvents,
-  { home, flags, publishes, settle }: WholeCommit,
+  { home, flags: given, publishes, routes, settle }: WholeCommit,
   done: (code: ResultCode | undefined) => void,
 ): void {
   const { machineVersion } = broker.cluster.metadata;
   const pipe = broker.cluster.pipe(home);
   const relayed = publishes.filter((publish) => !isLocal(publish, home));
-  const inOrder = [...relayed, ...publishes.filter((publish) => isLocal(publish, home))];
+  const flags = given | (routes === null ? 0 : CommitFlag.carriesRoutes);
+  const inOrder = routes !== null ? publishes : [...relayed, ...publishes.filter((publish) => isLocal(publish, home))];
   const ticket = relayed.length === 0 ? 0 : broker.newConsumerNumber();
   // The result of the commit tells the outcome of all its publishes.
   const target: ConfirmTarget = {
@@ -109,8 +140,9 @@ export function commitWhole(
     { flags, ticket, vhost: session.vhostUid, following: publishes.length, relayed: relayed.length },
     settle,
     () => {
-      for (const [i, { held, shards }] of inOrder.entries()) {
-        const queues = i < relayed.length ? relayedTo : shards[0]!.queues;
+      for (const [i, publish] of inOrder.entries()) {
+        const { held, shards } = publish;
+        const queues = isLocal(publish, home) ? shards[0]!.queues : (routes?.get(shards) ?? relayedTo);
         const keptIn = isPostponed(shards) ? session.vhostUid : 0;
         pipe.publish(session, queues, newMessage(held, machineVersion, keptIn), target, i + 1);
       }

@@ -33,6 +33,16 @@ export interface KeptLettersHost {
   takeBack(letter: HeldLetter): boolean;
 }
 
+interface Target {
+  readonly group: number;
+  readonly uid: number;
+}
+/** `taken`: the queue is in this shard, and has its copy already. */
+type Offered = 'taken' | 'hold' | 'send';
+
+const targetsOf = (destinations: readonly Destination[]): Target[] =>
+  destinations.flatMap(([group, uids]) => uids.map((uid) => ({ group, uid })));
+
 export class KeptLetters {
   readonly held = new HeldLetters();
   readonly #store: KeptLettersHost;
@@ -63,24 +73,39 @@ export class KeptLetters {
     const { index, ordinal, mark, bytes, heldFor } = letters;
     const letter = { index, ordinal, mark, bytes };
     const wasHeld = heldFor >= 0;
-    const targets = destinations.flatMap(([group, uids]) => uids.map((uid) => ({ group, uid })));
+    const targets = targetsOf(destinations);
     if (targets.length === 0) return this.#keepWithoutTarget(letter, heldFor);
     // A dead letter that was held for a queue goes only there: the other targets have it, or it is held for them too.
     const own = targets.find(({ uid }) => uid === heldFor);
     if (own !== undefined) return this.#send(own, letter, true);
-    const isCopied = this.#store.marksCopies && targets.length > 1 && letters.terms(mark).kind !== 'dead';
-    const copy = isCopied ? { ...letter, mark: copyMarkOf(mark) } : letter;
+    const sent = this.#spread(letter, targets, () => 'send');
+    if (!wasHeld) this.#store.underway(mark, index, sent - 1);
+    if (wasHeld) this.#tried(lineOf(heldFor, policyOf(mark)), letter, true);
+  }
+
+  /** Sends a message of a transaction along the route that it carries. */
+  relay(letter: HeldLetter, destinations: readonly Destination[], offer: (target: Target) => Offered): void {
+    const sent = this.#spread(letter, targetsOf(destinations), offer);
+    this.#store.underway(letter.mark, letter.index, sent - 1);
+  }
+
+  /** Gives each target its copy, behind those that are held for it. Returns the number of new outbox rows. */
+  #spread(letter: HeldLetter, targets: readonly Target[], offer: (target: Target) => Offered): number {
+    const { letters, marksCopies } = this.#store;
+    const isCopied = marksCopies && targets.length > 1 && letters.terms(letter.mark).kind !== 'dead';
+    const copy = isCopied ? { ...letter, mark: copyMarkOf(letter.mark) } : letter;
     let sent = 0;
     for (const target of targets) {
+      const offered = this.held.has(target.uid) ? 'hold' : offer(target);
+      if (offered === 'taken') continue;
       this.#add(copy);
-      if (this.held.has(target.uid)) this.#hold(target.uid, copy);
+      if (offered === 'hold') this.#hold(target.uid, copy);
       else {
         this.#send(target, copy, false);
         sent++;
       }
     }
-    if (!wasHeld) this.#store.underway(mark, index, sent - 1);
-    if (wasHeld) this.#tried(lineOf(heldFor, policyOf(mark)), letter, true);
+    return sent;
   }
 
   /** The target of a row has answered, or has ended. */
@@ -114,7 +139,7 @@ export class KeptLetters {
     }
   }
 
-  #send({ group, uid }: { readonly group: number; readonly uid: number }, letter: HeldLetter, wasHeld: boolean): void {
+  #send({ group, uid }: Target, letter: HeldLetter, wasHeld: boolean): void {
     const { outbox, letters } = this.#store;
     if (wasHeld) {
       this.#store.retain(letter.index, letter.ordinal);

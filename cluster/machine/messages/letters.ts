@@ -136,12 +136,21 @@ export class Letters {
 
   /** Adds a message that goes where it was published, and stays until its queues have it. */
   relay(kind: RelayKind, vhost: string, index: number, ordinal: number, bytes: number): void {
+    this.keep(this.#relayPolicy(kind, vhost), index, ordinal, 'rejected', bytes);
+  }
+
+  /** The mark for relayed messages that carry their route, and so skip this list. */
+  relayedMark(vhost: string): number {
+    return this.#markOf(this.#relayPolicy('relayed', vhost), 'rejected') + keptMark;
+  }
+
+  #relayPolicy(kind: RelayKind, vhost: string): Policy {
     let policy = this.#relays.get(`${kind} ${vhost}`);
     if (policy === undefined) {
       policy = new Policy({ uid: 0, vhost, queueName: '', exchange: '', routingKey: null, kind });
       this.#relays.set(`${kind} ${vhost}`, policy);
     }
-    this.keep(policy, index, ordinal, 'rejected', bytes);
+    return policy;
   }
 
   /** Adds a held dead letter that must be routed again. `uid`: the queue that it was held for, or 0. */

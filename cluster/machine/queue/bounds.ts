@@ -48,6 +48,8 @@ export interface StoreBounds {
   readonly sparesKept?: boolean;
   /** The copies of a relayed or postponed message for several queues are marked, so that each goes to its own queue only. */
   readonly marksCopies?: boolean;
+  /** Absent: `CommitFlag.carriesRoutes` has no effect. */
+  readonly carriesRoutes?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -82,3 +84,4 @@ export const twelfthStoreBounds: StoreBounds = { ...eighthStoreBounds, hidesRese
 export const thirteenthStoreBounds: StoreBounds = { ...twelfthStoreBounds, commitsHeedRepeats: true };
 export const fifteenthStoreBounds: StoreBounds = { ...thirteenthStoreBounds, picks: true, sparesKept: true };
 export const sixteenthStoreBounds: StoreBounds = { ...fifteenthStoreBounds, marksCopies: true };
+export const seventeenthStoreBounds: StoreBounds = { ...sixteenthStoreBounds, carriesRoutes: true };

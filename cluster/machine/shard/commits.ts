@@ -1,10 +1,11 @@
 // Transactions that happen as a whole or not at all: the settlements of one shard's leases, and publishes to any queues. Since machine version 7.
 // PURE.
 //
-//   commit: ticket, settlements, number of commands that belong to it | its publishes: first the relayed ones, then those for queues here
+//   commit: ticket, settlements, number of commands that belong to it | its publishes
 //
 // If a consumer is gone, or a queue here refuses a message, nothing happens. Otherwise everything does, in this one entry: messages for other groups
 // are *relayed*. They are kept here like dead letters of the strategy at-least-once, until all their queues have them (`messages/kept-letters.ts`).
+// A relayed message carries its route, so its queues here get it in its turn. Without routes the relayed ones come first, and the leader routes them.
 //
 // A transaction can also *move* messages out of a queue. Its publishes are then the same messages, so none may be lost with a queue that was deleted
 // in the same moment: if a queue here is gone, nothing happens, and a relayed message without a queue returns to where it was. Nothing happens either if
@@ -12,6 +13,7 @@
 
 import { settlesPerBatchMax } from '../batch.ts';
 import { readU64 } from '../bytes.ts';
+import { carriesRoute, readRoute } from '../carried-route.ts';
 import {
   CommandKind,
   type CommitCommand,
@@ -26,11 +28,17 @@ import {
 import { readExtras } from '../extras.ts';
 import { viewPublish } from '../message-view.ts';
 import { Policy } from '../messages/letters.ts';
+import type { Destination } from '../messages/outbox.ts';
 import { letterVhostOf } from '../metadata/graph.ts';
+import type { PipeTable } from '../pipes.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
 import type { QueueStore } from '../queue/store.ts';
-import type { NodeCommand } from './node-commands.ts';
+import { isGone } from './leader-commands.ts';
+import { enqueueKept, type NodeCommand } from './node-commands.ts';
+
+type Routes = ReadonlyMap<number, readonly Destination[]>;
+const noRoutes: Routes = new Map();
 
 /** What a `commit` means for the commands after it. */
 export interface Committed {
@@ -40,7 +48,9 @@ export interface Committed {
   readonly moved: Policy | null;
   /** Ordinal of the transaction's last command. */
   readonly last: number;
-  /** Ordinal of the last command to relay. */
+  /** The routes that publishes carry, by their ordinals. */
+  readonly routes: Routes;
+  /** Ordinal of the last command to relay without a route. */
   readonly lastRelayed: number;
   /** The transaction's commands have no effect. */
   readonly isSkipped: boolean;
@@ -51,9 +61,14 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
   const { ticket, relayed, following } = commit;
   const vhost = letterVhostOf(commit.vhost);
   const last = ordinal + following;
-  const nothing = { vhost, moved: null, last, lastRelayed: ordinal, isSkipped: true };
+  const nothing = { vhost, moved: null, routes: noRoutes, last, lastRelayed: ordinal, isSkipped: true };
   const refuse = (code: ResultCode): Committed => ({ code, ...nothing });
-  if (!isWellFormed(command, commit)) return { ...refuse(ResultCode.refused), last: ordinal };
+  const hasRoutes = (commit.flags & CommitFlag.carriesRoutes) !== 0 && store.bounds.carriesRoutes === true;
+  // Publishes with routes are skipped, because on their own the numbers of groups would count as queues.
+  if (!isWellFormed(command, commit)) return { ...refuse(ResultCode.refused), last: hasRoutes ? last : ordinal };
+  const routes = hasRoutes ? routesOf(command, commit) : noRoutes;
+  if (routes === null) return refuse(ResultCode.refused);
+  const relays = { routes, last, lastRelayed: hasRoutes ? ordinal : ordinal + relayed };
   const consumers = store.consumers.owners.get(header.id)?.consumers;
   const isMove = (commit.flags & CommitFlag.moves) !== 0 && store.bounds.movesMessages === true;
   const settlements: { readonly consumer: Consumer; readonly at: number }[] = [];
@@ -64,7 +79,7 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
       return refuse(ResultCode.lost);
     settlements.push({ consumer, at });
   }
-  const refusal = refusalOf(command, commit, isMove);
+  const refusal = refusalOf(command, relays, isMove);
   if (refusal !== null) return refuse(refusal);
   // The settlements below may end the consumer.
   const source = isMove ? (settlements[0]?.consumer.queue ?? null) : null;
@@ -81,7 +96,20 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
     store.messages.tickets.add(index, { node, incarnation, number: ticket, left: relayed });
   }
   const moved = source === null || relayed === 0 ? null : movedFrom(source);
-  return { code: ResultCode.ok, vhost, moved, last, lastRelayed: ordinal + relayed, isSkipped: false };
+  return { code: ResultCode.ok, vhost, moved, ...relays, isSkipped: false };
+}
+
+/** Null if the routes are malformed, or are not those that the commit announces. */
+function routesOf({ header, view, ordinal }: NodeCommand, { flags, relayed, following }: CommitCommand): Routes | null {
+  const routes = new Map<number, readonly Destination[]>();
+  for (let i = ordinal + 1; i <= ordinal + following; i++) {
+    const at = view.getUint32(header.tableOffset + 4 * i, true);
+    if (!carriesRoute(view, at)) continue;
+    const route = readRoute(view, at);
+    if (route === null) return null;
+    routes.set(i, route);
+  }
+  return routes.size === relayed && (flags & CommitFlag.moves) === 0 ? routes : null;
 }
 
 function movedFrom({ uid, vhost, name: queueName }: Queue): Policy {
@@ -113,18 +141,23 @@ function isWellFormed({ header, payload, view, ordinal }: NodeCommand, commit: C
  * together: all of them count for each queue, since the node can move them one by one instead.
  */
 function refusalOf(
-  { store, header, payload, view, ordinal }: NodeCommand,
-  { relayed, following }: CommitCommand,
+  { store, header, payload, view }: NodeCommand,
+  { routes, last, lastRelayed }: Pick<Committed, 'routes' | 'last' | 'lastRelayed'>,
   isMove: boolean,
 ): ResultCode | null {
   let [messages, bytes] = [0, 0];
   const ids = new IdRoom(store);
-  for (let i = ordinal + 1 + relayed; i <= ordinal + following; i++) {
+  for (let i = lastRelayed + 1; i <= last; i++) {
     const at = view.getUint32(header.tableOffset + 4 * i, true);
     const size = view.getUint32(at + publishLayout.bodyBytes, true);
     [messages, bytes] = isMove ? [messages + 1, bytes + size] : [1, size];
     const extras = store.bounds.commitsHeedRepeats ? view.getUint8(at + publishLayout.extras) : 0;
     const key = extras === 0 ? null : readExtras(payload, viewPublish(payload, at).bodyEnd, extras).repeatKey;
+    const route = routes.get(i);
+    if (route !== undefined) {
+      if (key !== null) ids.reserve(route, key);
+      continue;
+    }
     const count = view.getUint16(at + publishLayout.queueCount, true);
     for (let q = 0; q < count; q++) {
       const queue = store.openQueue(view.getUint32(at + publishLayout.queues + 4 * q, true));
@@ -146,6 +179,14 @@ class IdRoom {
     this.#store = store;
   }
 
+  /** A relayed message waits if there is no room. Otherwise it takes room from the messages after it. */
+  reserve(route: readonly Destination[], key: Buffer): void {
+    for (const uid of route.flatMap(([, uids]) => uids)) {
+      const queue = this.#store.openQueue(uid);
+      if (queue !== undefined) this.offer(queue, key);
+    }
+  }
+
   offer(queue: Queue, key: Buffer): 'fits' | 'repeat' | 'too many' {
     const { repeats, terms } = queue;
     let room = this.#rooms.get(queue);
@@ -165,4 +206,24 @@ export function relay({ store, index, view, ordinal, at }: NodeCommand, { vhost,
   if (moved === null) store.messages.letters.relay('relayed', vhost, index, ordinal, bytes);
   else store.messages.letters.keep(moved, index, ordinal, 'rejected', bytes);
   store.fold(bytes);
+}
+
+/** Gives a message with a route to its queues in `shard`, and keeps it for those that refuse it, and for those of other groups. */
+export function relayByRoute(
+  command: NodeCommand,
+  { vhost, routes }: Committed,
+  shard: number,
+  pipes: PipeTable,
+): void {
+  const { store, header, index, view, ordinal, at } = command;
+  const { letters, kept } = store.messages;
+  const bytes = view.getUint32(at + publishLayout.bodyBytes, true);
+  const route = routes.get(ordinal)!.filter(([group]) => !isGone(pipes, group));
+  letters.routedBy = Math.max(letters.routedBy, header.metadataVersion);
+  kept.relay({ index, ordinal, mark: letters.relayedMark(vhost), bytes }, route, ({ group, uid }) => {
+    if (group !== shard) return 'send';
+    return enqueueKept(command, uid) ? 'taken' : 'hold';
+  });
+  store.fold(bytes);
+  store.assignment.assign();
 }

@@ -86,7 +86,7 @@ function applyChange(store: QueueStore, pipes: PipeTable, change: ShardChange): 
 }
 
 /** True for a volatile group whose incarnation ended: it will never confirm its rows. */
-function isGone(pipes: PipeTable, group: number): boolean {
+export function isGone(pipes: PipeTable, group: number): boolean {
   if (!isVolatileGroup(group)) return false;
   const node = nodeOfVolatileGroup(group);
   return isEndedVolatileGroup(group, node, pipes.fencedTo(node));

@@ -337,6 +337,21 @@ export function enqueueMessage(
   return isRouted ? ResultCode.ok : ResultCode.noQueue;
 }
 
+/** Adds the message of a publish without parts to one queue. False if that is deleted or refuses it: then the caller keeps the message. */
+export function enqueueKept({ store, index, payload, view, ordinal, at }: NodeCommand, uid: number): boolean {
+  const queue = store.openQueue(uid);
+  if (queue === undefined) return false;
+  const { flags, bodyStart, bodyEnd } = viewPublish(payload, at);
+  const expiration = lifetimeOf(flags, view.getUint32(at + publishLayout.expiration, true));
+  const priority = namedPriority(flags, view.getUint8(at + publishLayout.priority));
+  const extras = readExtras(payload, bodyEnd, view.getUint8(at + publishLayout.extras));
+  const bytes = bodyEnd - bodyStart;
+  store.arrivals.isKept = true;
+  const outcome = enqueueWithExtras(store, queue, { index, ordinal, bytes, expiration, priority, extras });
+  store.arrivals.isKept = false;
+  return outcome !== 'refused';
+}
+
 /** Offers the message to one of its queues. False if that refuses it. */
 function accepts(store: QueueStore, queue: Queue, arrival: Arrival, offer: Offer): boolean {
   const outcome = enqueueWithExtras(store, queue, arrival);

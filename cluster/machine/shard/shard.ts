@@ -60,7 +60,7 @@ import { type WaitingPage, waitingPage } from '../queue/waiting-pages.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
-import { applyCommit, type Committed, relay } from './commits.ts';
+import { applyCommit, type Committed, relay, relayByRoute } from './commits.ts';
 import { LeaderCommands } from './leader-commands.ts';
 import { applyNodeCommand, enqueueMessage } from './node-commands.ts';
 
@@ -451,9 +451,12 @@ export class ShardMachine implements Machine {
     for (let ordinal = 0; ordinal < header.commandCount; ordinal++) {
       const at = view.getUint32(header.tableOffset + 4 * ordinal, true);
       if (committed !== null) {
-        store.arrivals.takesAll = ordinal <= committed.last;
-        if (ordinal <= committed.lastRelayed) {
-          relay({ store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 }, committed);
+        const hasRoute = committed.routes.has(ordinal);
+        store.arrivals.takesAll = ordinal <= committed.last && !hasRoute;
+        if (hasRoute || ordinal <= committed.lastRelayed) {
+          const command = { store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 };
+          if (hasRoute) relayByRoute(command, committed, this.shard, this.#pipes);
+          else relay(command, committed);
           continue;
         }
       }

@@ -215,6 +215,43 @@ describe('a transaction', () => {
   });
 });
 
+describe('a transaction that carries routes', () => {
+  function send(lists: number[][], given: Partial<Commit> = {}) {
+    const script = begun();
+    script.version = 17;
+    const builder = new BatchBuilder();
+    const counts = { following: lists.length, relayed: 1 };
+    builder.addCommit({ flags: CommitFlag.carriesRoutes, ticket: 99, vhost: 1, settles: [], ...counts, ...given });
+    for (const list of lists) builder.addPublish(list, newMessage([]));
+    script.applyPayload(builder.seal(me, 2, 55, 0));
+    return script;
+  }
+
+  it('has its outbox rows at once, for a leader that knows the metadata of its node', () => {
+    const script = send([[8], [0, begun().machine.shard, 1, 8, 44, 2, 40, 41]]);
+    expect(script.sink.take()).toEqual(['applied 2']);
+    script.roundTrip();
+    const { machine } = script;
+    expect([counts(script, 8), machine.letters(9), machine.lettersRoutedBy]).toEqual([[2, 0], [], 55]);
+    expect(machine.outbox.rows(44, 9).map(({ uids }) => uids)).toEqual([[40], [41]]);
+    expect(script.lead({ kind: 'done', target: 44, row: 2 })).toEqual(['cancelled 99']);
+  });
+
+  it.each<[number[], Partial<Commit>]>([
+    [[0, 8], {}],
+    [[0, 8, 2, 8], {}],
+    [[0, 0, 1, 8], {}],
+    [[0, 8, 1, 0], {}],
+    [[0, 8, 1, 8], { relayed: 0 }],
+    [[0, 8, 1, 8], { following: 9 }],
+    [[0, 8, 1, 8], { flags: CommitFlag.carriesRoutes | CommitFlag.moves }],
+  ])('has no effect with the route %j and %j', (route, given) => {
+    const script = send([[8], route], given);
+    expect(script.sink.take()).toEqual([`result 2/0: ${ResultCode.refused} 0 0`, 'applied 2']);
+    expect([counts(script, 8), script.machine.outbox.targets()]).toEqual([[0, 0], []]);
+  });
+});
+
 describe('a transaction that moves messages', () => {
   const settles = [accepted(1, 1)];
   const moves = { flags: CommitFlag.moves, settles };
