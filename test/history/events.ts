@@ -45,7 +45,13 @@ export type Operation =
   | { readonly kind: 'cancel'; readonly consumer: string }
   | { readonly kind: 'get'; readonly queue: string; readonly consumer: string; readonly noAck: boolean }
   /** The end of a transaction: the places of its publishes, and of the deliveries that it acks. `refused`: none of it has happened. */
-  | { readonly kind: 'commit'; readonly publishes: readonly number[]; readonly deliveries: readonly number[] }
+  | {
+      readonly kind: 'commit';
+      readonly publishes: readonly number[];
+      readonly deliveries: readonly number[];
+      /** The queues in which its messages must keep their order. */
+      readonly ordered?: readonly string[];
+    }
   /** Any other request that must be answered while its channel is open. */
   | { readonly kind: 'other'; readonly name: string };
 

@@ -1,9 +1,9 @@
 // Checks that a consumer gets first deliveries in the order of the queue. Pure.
 //
 // Messages of one publishing channel (and priority, and ordered group) keep the order in which they were sent; and a message that was confirmed
-// before another was sent comes first. Messages that were sent twice or in a transaction, delayed, delivered before, or are dead letters have no
+// before another was sent comes first. Messages that were sent twice, delayed, delivered before, or are dead letters have no
 // fixed place. Messages that a consumer was leased and not shown return to their old places without a trace when it stops: others may have got later
-// messages meanwhile.
+// messages meanwhile. Messages of a transaction have a place only among each other, in the queues that its commit names.
 
 import type { Copy, Gathered, Message } from './copies.ts';
 import type { HistoryEvent } from './events.ts';
@@ -19,21 +19,29 @@ interface Reached {
 
 export function checkOrder(
   events: readonly HistoryEvent[],
-  { copyAt }: Gathered,
+  { attempts, copyAt }: Gathered,
   lifetimes: Lifetimes,
   report: ReportViolation,
 ): void {
   const consumers = new Map<string, Reached>();
+  /** A number for the transaction of each copy that must keep its order. */
+  const transactions = new Map<Copy, number>();
+  for (const [number, { operation }] of lifetimes.invocations.entries()) {
+    if (operation.kind !== 'commit') continue;
+    for (const copy of operation.publishes.flatMap((place) => attempts.get(place)!.message.copies))
+      if (operation.ordered?.includes(copy.queue)) transactions.set(copy, number);
+  }
   for (const [place, copy] of copyAt) {
     const event = events[place]!;
     if (event.kind !== 'deliver' || event.redelivered || !hasPlace(copy, place)) continue;
+    if (copy.message.inTransaction && !transactions.has(copy)) continue;
     let reached = consumers.get(event.consumer);
     if (reached === undefined) {
       reached = { latest: new Map(), ofChannel: new Map() };
       consumers.set(event.consumer, reached);
     }
     const { message } = copy;
-    const key = `${message.priority} ${message.group ?? ''}`;
+    const key = `${message.priority} ${message.group ?? ''} ${transactions.get(copy) ?? ''}`;
     const channelKey = `${key} ${message.channel}`;
     const before = reached.ofChannel.get(channelKey);
     const latest = reached.latest.get(key);
@@ -51,7 +59,7 @@ export function checkOrder(
 }
 
 function hasPlace({ message, isDeadLetter, deliveries }: Copy, place: number): boolean {
-  const isPlain = message.attempts === 1 && message.delay === 0 && !message.inTransaction && !isDeadLetter;
+  const isPlain = message.attempts === 1 && message.delay === 0 && !isDeadLetter;
   return isPlain && deliveries[0]?.place === place;
 }
 

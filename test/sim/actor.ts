@@ -35,8 +35,8 @@ export interface ClientWorld {
   inProcess(node: number, run: (cluster: Cluster) => void): boolean;
   /** The limits that this node's replica of a stream applies. Null: it has no replica of the group. Undefined: the replica lacks the stream. */
   limitsAt(node: number, group: number, uid: number): Retention | null | undefined;
-  /** Whether this node serves, and knows that the latest machine version of the first start is in force: before that, new features do nothing. */
-  hasNewFeatures(node: number): boolean;
+  /** Whether this node serves, and knows that the machine version is in force, by default the latest of the first start: before that, new features do nothing. */
+  hasNewFeatures(node: number, version?: number): boolean;
 }
 
 export interface ActorOptions {

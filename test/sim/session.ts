@@ -247,13 +247,13 @@ export class Session {
     this.#call({ kind: 'other', name: 'tx.select' }, { kind: 'tx.select' }, () => {});
   }
 
-  commit(done: (answer: Answer) => void = () => {}): void {
+  commit(ordered: readonly string[], done: (answer: Answer) => void = () => {}): void {
     const { publishes, settled } = this.#transaction!;
     this.#transaction = { publishes: [], settled: [] };
     const deliveries = settled.map((tag) => this.#unsettled.get(tag)!);
     for (const place of deliveries) this.#history.settle(place, 'ack');
     for (const tag of settled) this.#unsettled.delete(tag);
-    this.#call({ kind: 'commit', publishes, deliveries }, { kind: 'tx.commit' }, (answer) => {
+    this.#call({ kind: 'commit', ordered, publishes, deliveries }, { kind: 'tx.commit' }, (answer) => {
       const outcome = answer === 'ok' ? 'confirmed' : answer === 'unknown' ? 'unknown' : 'refused';
       for (const place of publishes) this.#history.outcome(place, outcome);
       done(answer);

@@ -1,12 +1,15 @@
 // A consumer with transactions: takes some messages, processes them, and commits that together with their acks. State owned: its channel, the taken
 // messages, and whether a commit is pending.
 
+import { since } from '../../cluster/machine/versions.ts';
 import type { Actor } from './actor.ts';
 import type { Received, Session } from './session.ts';
 import type { WorkloadContext } from './workload.ts';
 
 export interface WorkerOptions {
   readonly queue: string;
+  /** Queues for results that are never full, and so keep the order of a transaction. */
+  readonly ordered: readonly string[];
   /** Called on each new channel, before it consumes. */
   prepare(session: Session, start: () => void): void;
   /** Publishes the results of one message. */
@@ -107,7 +110,8 @@ export class Worker {
     if (drops && context.oneIn(2)) return this.#drop(session);
     this.#isCommitting = true;
     this.#taken.splice(0, count);
-    session.commit(() => {
+    const keepsOrder = context.world.hasNewFeatures(this.#actor.node, since.carriedRoutes);
+    session.commit(keepsOrder ? this.#options.ordered : [], () => {
       if (this.#session !== session) return;
       this.#isCommitting = false;
       if (this.#taken.length > 0) this.#workLater(session);

@@ -310,12 +310,9 @@ export class World implements FaultTarget, ClientWorld {
     return true;
   }
 
-  hasNewFeatures(node: number): boolean {
+  hasNewFeatures(node: number, version = latestVersion(this.#firstVersions)): boolean {
     const process = this.#machines.get(node)?.process;
-    return (
-      process?.isServing === true &&
-      (process.cluster?.metadata.machineVersion ?? 0) >= latestVersion(this.#firstVersions)
-    );
+    return process?.isServing === true && (process.cluster?.metadata.machineVersion ?? 0) >= version;
   }
 
   limitsAt(node: number, group: number, uid: number): Retention | null | undefined {

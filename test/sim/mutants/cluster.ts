@@ -425,6 +425,16 @@ const reserves: readonly Row[] = [
 
 const workFeatures: readonly Row[] = [
   {
+    name: 'copy-for-the-own-shard-is-relayed',
+    pitfall: 'order',
+    mistake: 'a message for several shards reaches the queues of its own shard after the rest of its transaction',
+    file: 'cluster/machine/shard/commits.ts',
+    find: "if (group !== shard) return 'send';",
+    replace: "if (group > 0) return 'send';",
+    seedsMax: 100,
+    workloads: ['transactions'],
+  },
+  {
     name: 'refused-transaction-publishes',
     pitfall: 'uncommitted',
     mistake: 'a transaction that a full queue refuses still publishes to the other queues of its shard',

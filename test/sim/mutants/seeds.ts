@@ -86,6 +86,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'dead-letter-is-taken-twice': 14,
   'group-has-two-holders': 15,
   'leased-message-stays-in-the-queue': 2,
+  'copy-for-the-own-shard-is-relayed': 10,
   'refused-transaction-publishes': 23,
   'repeat-enters-an-empty-queue': 3,
   'redriven-message-stays-behind': 1,

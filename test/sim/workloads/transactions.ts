@@ -21,7 +21,11 @@ export const transactions: Workload = {
     const prepare = (session: Session, start: () => void) => {
       let missing = results.length + 1;
       const declared = () => --missing === 0 && start();
-      for (const queue of results) declareResult(session, queue, declared);
+      session.declareExchange(context.name, 'fanout');
+      for (const { queue, binding } of targetsOf(context, results))
+        declareResult(session, queue, () =>
+          session.bind(binding, queue, context.name, '', (answer) => answer === 'ok' && declared()),
+        );
       session.declare(input, {}, {}, (answer) => answer === 'ok' && declared());
     };
     const publisher = new Publisher(context, {
@@ -34,7 +38,12 @@ export const transactions: Workload = {
     const workers = Array.from(
       { length: context.between(1, 3) },
       () =>
-        new Worker(context, { prepare, queue: input, process: (session) => publishResults(context, session, results) }),
+        new Worker(context, {
+          prepare,
+          queue: input,
+          ordered: results.filter((queue) => queue !== full),
+          process: (session) => publishResults(context, session, results),
+        }),
     );
     const consumers = results.map(
       (queue) =>
@@ -49,12 +58,16 @@ export const transactions: Workload = {
   },
 };
 
-/** Publishes one message to each of two queues or more. */
+const targetsOf = ({ name }: WorkloadContext, queues: readonly string[]) =>
+  queues.map((queue) => ({ queue, binding: `${name}/${queue}` }));
+
+/** Publishes one message to each of two queues or more, and sometimes one to all of them before. */
 function publishResults(context: WorkloadContext, session: Session, queues: readonly string[]): void {
+  const newId = () => messageId(session.name, session.published, context.between(40, 1_000));
+  if (context.oneIn(3)) session.publish(newId(), context.name, '', targetsOf(context, queues));
   const skipped = queues.length > 2 && context.oneIn(2) ? context.pick(queues) : null;
   for (const queue of queues) {
     if (queue === skipped) continue;
-    const id = messageId(session.name, session.published, context.between(40, 1_000));
-    session.publish(id, '', queue, [{ queue, binding: null }]);
+    session.publish(newId(), '', queue, [{ queue, binding: null }]);
   }
 }
