@@ -26,7 +26,7 @@ import type { OutboxOptions } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import { type DeadLetter, type DeadMessage, deadLetterOf, type PropertyFormat } from './dead-letter.ts';
 import type { LeaderBatches } from './leader-batches.ts';
-import { movedMessage, postponedMessage, redrivenMessage, relayedMessage } from './relayed.ts';
+import { committedMessage, movedMessage, postponedMessage, redrivenMessage } from './relayed.ts';
 
 export interface OutboxContext {
   readonly limits: OutboxOptions;
@@ -148,25 +148,31 @@ export class OutboxDriver {
   }
 
   /**
-   * Reads a message and calls `done`, if this node still leads the group in this term. `done` gets null if the message was no longer owed when it was
-   * read.
+   * Returns a function that reads one of these messages and calls `done`, if this node still leads the group in this term. `done` gets null if the
+   * message is no longer owed. The messages of an entry are read together, since each read can take the whole entry from the disk.
    */
-  #read(
-    group: Group,
-    driven: Driven,
-    { index, ordinal }: { readonly index: number; readonly ordinal: number },
-    isOwed: () => boolean,
-    done: (view: MessageView | null) => void,
-  ): void {
+  #readerOf(group: Group, driven: Driven, places: readonly Pick<Letter, 'index' | 'ordinal'>[]) {
     const isWanted = () => this.#isCurrent(group, driven);
-    this.#context.read(group.id, index, [ordinal], isWanted, (views) => {
-      if (!isWanted()) return;
-      const view = views[0] ?? null;
-      // An owed message is live. If it is missing here, this replica is damaged and must not decide about it.
-      if (view === null && isOwed())
-        group.halt(new Error(`message ${ordinal} of entry ${index} is owed to others and cannot be read`));
-      else done(view);
-    });
+    let last = { index: 0, views: new Map<number, MessageView | null>() };
+    return (at: number, isOwed: () => boolean, done: (view: MessageView | null) => void): void => {
+      const { index, ordinal } = places[at]!;
+      const answer = () => {
+        if (!isWanted()) return;
+        const view = last.views.get(ordinal) ?? null;
+        // An owed message is live. If it is missing here, this replica is damaged and must not decide about it.
+        if (view === null && isOwed())
+          group.halt(new Error(`message ${ordinal} of entry ${index} is owed to others and cannot be read`));
+        else done(view);
+      };
+      if (last.index === index && last.views.has(ordinal)) return answer();
+      const ordinals = [ordinal];
+      for (let i = at + 1; places[i]?.index === index; i++)
+        if (places[i]!.ordinal !== ordinals.at(-1)) ordinals.push(places[i]!.ordinal);
+      this.#context.read(group.id, index, ordinals, isWanted, (views) => {
+        last = { index, views: new Map(views.map((view, i) => [ordinals[i]!, view])) };
+        answer();
+      });
+    };
   }
 
   // ---- routes ----
@@ -188,8 +194,9 @@ export class OutboxDriver {
       for (const { kind, reason } of letters.slice(0, routes.length)) if (kind === 'dead') this.deadLetters[reason]++;
     };
     const isOwed = () => true;
-    inOrder(letters, propose, (letter, next) =>
-      this.#read(group, driven, letter, isOwed, (view) => {
+    const read = this.#readerOf(group, driven, letters);
+    inOrder(letters, propose, (letter, at, next) =>
+      read(at, isOwed, (view) => {
         const destinations = this.#destinations(letter, view!);
         routes.push(destinations);
         for (const [, uids] of destinations) queues += uids.length;
@@ -239,7 +246,7 @@ export class OutboxDriver {
 
   #letterOf(message: DeadMessage): DeadLetter {
     const { metadata, format } = this.#context;
-    if (message.policy.kind === 'relayed') return relayedMessage(message, format);
+    if (message.policy.kind === 'relayed') return committedMessage(message, format);
     if (message.policy.kind === 'moved') return movedMessage(message, format);
     if (message.policy.kind === 'postponed') return postponedMessage(message, format);
     if (message.policy.kind === 'redriven') return redrivenMessage(message, format);
@@ -302,9 +309,10 @@ export class OutboxDriver {
     const stop = () => {
       if (flow.attempt === attempt) flow.isReading = false;
     };
-    inOrder(rows, stop, (row, next) => {
+    const read = this.#readerOf(group, driven, rows);
+    inOrder(rows, stop, (row, at, next) => {
       const isOwed = () => shard.outbox.rows(target, 1, row.row - 1)[0]?.row === row.row;
-      this.#read(group, driven, row, isOwed, (view) => {
+      read(at, isOwed, (view) => {
         if (flow.attempt !== attempt) return;
         if (view === null) flow.sentTo = row.row;
         else this.#transfer(group, shard, target, flow, row, view);
@@ -356,7 +364,7 @@ export const owesSomething = (shard: ShardMachine): boolean =>
  * Calls `act` for each item in turn, then `done`. `act` may finish at once or later. A loop, because recursion would grow the stack when most finish
  * at once.
  */
-function inOrder<T>(items: readonly T[], done: () => void, act: (item: T, next: () => void) => void): void {
+function inOrder<T>(items: readonly T[], done: () => void, act: (item: T, at: number, next: () => void) => void): void {
   let at = 0;
   let isActing = false;
   let isDone = false;
@@ -366,7 +374,7 @@ function inOrder<T>(items: readonly T[], done: () => void, act: (item: T, next: 
     while (isDone && at < items.length) {
       isDone = false;
       isActing = true;
-      act(items[at++]!, next);
+      act(items[at]!, at++, next);
       isActing = false;
     }
     if (isDone) done();

@@ -13,7 +13,7 @@ import { KeyHistory } from './earlier-keys.ts';
 const nowhere: ReadonlySet<string> = new Set();
 const redrivenFlags = PublishFlag.persistent | PublishFlag.prioritised;
 
-export function relayedMessage({ view, ordinal }: DeadMessage, format: PropertyFormat): DeadLetter {
+function relayedMessage({ view, ordinal }: DeadMessage, format: PropertyFormat): DeadLetter {
   const { payload, flags, keyStart, propertiesStart, bodyStart, bodyEnd, before } = view;
   const at = publishOffset(payload, commandOffset(payload, ordinal));
   const properties = payload.subarray(propertiesStart, bodyStart);
@@ -35,6 +35,13 @@ export function relayedMessage({ view, ordinal }: DeadMessage, format: PropertyF
       extras: extraFlags === 0 ? null : readExtras(payload, bodyEnd, extraFlags),
     },
   };
+}
+
+/** Returns the message of a transaction. Its header `x-delay` is stored negated, and routes as it was published. */
+export function committedMessage(dead: DeadMessage, format: PropertyFormat): DeadLetter {
+  const relayed = relayedMessage(dead, format);
+  const delay = relayed.message.extras?.delay ?? 0;
+  return delay === 0 ? relayed : { ...relayed, headers: { ...relayed.headers, 'x-delay': delay } };
 }
 
 /** Returns the message for the queue that it was moved to. Other queues that its headers name do not get it. */

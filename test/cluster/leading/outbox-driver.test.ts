@@ -41,6 +41,7 @@ class World {
   readonly replies: CommandReply[] = [];
   /** Reads that wait for `answer`; null: they are answered at once. */
   held: ((views: MessageViews) => void)[] | null = null;
+  reads = 0;
   halted: Error | null = null;
   readonly group: Group;
   driver: OutboxDriver;
@@ -100,8 +101,9 @@ class World {
             this.replies.push(reply);
           },
         }) as unknown as Pipe,
-      read: (_group, _entry, _ordinals, _isWanted, done) => {
-        if (this.held === null) done([letter]);
+      read: (_group, _entry, ordinals, _isWanted, done) => {
+        this.reads++;
+        if (this.held === null) done(ordinals.slice(0, 2).map(() => letter));
         else this.held.push(done);
       },
       format: {
@@ -131,6 +133,14 @@ class World {
 }
 
 describe('the driver of dead letters', () => {
+  test('reads the messages of an entry together, as far as an answer holds them', () => {
+    const world = new World();
+    world.refuse(4);
+    world.drive();
+    // Two reads for the routes, and two for the rows.
+    expect([world.sent.length, world.reads]).toEqual([4, 4]);
+  });
+
   test('sends nothing with older metadata than a dead letter was routed by: its queue might not exist there yet', () => {
     const world = new World();
     world.held = [];
