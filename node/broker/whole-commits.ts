@@ -44,17 +44,24 @@ export function homeOf(
 ): number | null {
   const { cluster } = broker;
   if (settlementShards.size > 1) return null;
-  // A group of streams keeps no messages for others, but others keep messages for it.
-  const mayKeep = ({ shards }: RoutedPublish) =>
-    shards[0] !== undefined && !isStream(cluster.metadata, shards[0].shard);
-  const [home = publishes.find(mayKeep)?.shards[0]?.shard] = settlementShards;
+  const [home = keeperOf(cluster, publishes)] = settlementShards;
   if (home === undefined) return null;
   const held = publishes.map(({ held }) => held);
-  return takesWhole(cluster, home, held, settlements, furtherLocalQueues(publishes, home)) ? home : null;
+  let furtherQueues = 0;
+  for (const publish of publishes) if (isLocal(publish, home)) furtherQueues += publish.shards[0]!.queues.length - 1;
+  return takesWhole(cluster, home, held, settlements, furtherQueues) ? home : null;
 }
 
-const furtherLocalQueues = (publishes: readonly RoutedPublish[], home: number): number =>
-  publishes.reduce((sum, publish) => sum + (isLocal(publish, home) ? publish.shards[0]!.queues.length - 1 : 0), 0);
+/** The shard for a transaction without settlements. Groups of streams and volatile groups keep no messages for others, but others keep messages for them. */
+function keeperOf({ metadata }: Cluster, publishes: readonly RoutedPublish[]): number | undefined {
+  const first = publishes.map(({ shards }) => shards[0]!.shard).find((shard) => !isStream(metadata, shard));
+  // Without carried routes a transaction would pay for a later shard with its order.
+  if (!isInForce('carriedRoutes', metadata.machineVersion) || (first !== undefined && !isVolatileGroup(first)))
+    return first;
+  for (const { shards } of publishes)
+    for (const { shard } of shards) if (!isStream(metadata, shard) && !isVolatileGroup(shard)) return shard;
+  return undefined;
+}
 
 /** Encoded routes. Publishes with the same key share their targets. */
 type CarriedRoutes = ReadonlyMap<Targets, readonly number[]>;
@@ -64,22 +71,20 @@ export function carriedRoutes(
   cluster: Cluster,
   home: number,
   publishes: readonly RoutedPublish[],
-  settlements: readonly HeldSettlement[],
 ): CarriedRoutes | null {
   const relayed = publishes.filter((publish) => !isLocal(publish, home));
   if (relayed.length === 0 || !isInForce('carriedRoutes', cluster.metadata.machineVersion)) return null;
   const routes = new Map<Targets, readonly number[]>();
-  let further = furtherLocalQueues(publishes, home);
+  let bytes = 0;
   for (const { shards } of relayed) {
     const route = routes.get(shards) ?? encodeRoute(shards);
     if (route === null) return null;
     routes.set(shards, route);
-    further += route.length - 1;
-    // Stops early, since many messages for many queues would take long to encode.
-    if (!takesWhole(cluster, home, [], [], further)) return null;
+    bytes += queueBytes * (route.length - 1);
+    // Routes have as much room again as the messages, so that many small messages keep their order too.
+    if (!cluster.pipe(home).takesWhole(bytes, 0)) return null;
   }
-  const held = publishes.map(({ held }) => held);
-  return takesWhole(cluster, home, held, settlements, further) ? routes : null;
+  return routes;
 }
 
 /** Whether the shard `home` takes the publish without relaying it. Any shard can keep a message for its exchange. */

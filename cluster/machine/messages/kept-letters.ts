@@ -22,7 +22,7 @@ export interface KeptLettersHost {
   /** Milliseconds since 1970. */
   readonly now: number;
   /** As in `StoreBounds`. */
-  readonly marksCopies: boolean;
+  readonly bounds: { readonly marksCopies?: boolean; readonly countsRerouted?: boolean };
   hasQueue(uid: number): boolean;
   retain(index: number, ordinal: number): void;
   release(index: number, ordinal: number): void;
@@ -80,6 +80,7 @@ export class KeptLetters {
     if (own !== undefined) return this.#send(own, letter, true);
     const sent = this.#spread(letter, targets, () => 'send');
     if (!wasHeld) this.#store.underway(mark, index, sent - 1);
+    else if (this.#store.bounds.countsRerouted) this.#store.underway(mark, index, sent);
     if (wasHeld) this.#tried(lineOf(heldFor, policyOf(mark)), letter, true);
   }
 
@@ -91,8 +92,8 @@ export class KeptLetters {
 
   /** Gives each target its copy, behind those that are held for it. Returns the number of new outbox rows. */
   #spread(letter: HeldLetter, targets: readonly Target[], offer: (target: Target) => Offered): number {
-    const { letters, marksCopies } = this.#store;
-    const isCopied = marksCopies && targets.length > 1 && letters.terms(letter.mark).kind !== 'dead';
+    const { letters, bounds } = this.#store;
+    const isCopied = bounds.marksCopies && targets.length > 1 && letters.terms(letter.mark).kind !== 'dead';
     const copy = isCopied ? { ...letter, mark: copyMarkOf(letter.mark) } : letter;
     let sent = 0;
     for (const target of targets) {

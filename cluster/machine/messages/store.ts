@@ -34,7 +34,7 @@ export interface LetterRoutes {
 export interface MessageHost {
   /** Milliseconds since 1970: the highest stamp of an entry so far. */
   readonly now: number;
-  readonly bounds: { readonly marksCopies?: boolean };
+  readonly bounds: KeptLettersHost['bounds'];
   hasQueue(uid: number): boolean;
   /** Adds a change to the state hash. */
   fold(value: number): void;
@@ -63,8 +63,8 @@ export class MessageStore implements KeptLettersHost {
   get now(): number {
     return this.#host.now;
   }
-  get marksCopies(): boolean {
-    return this.#host.bounds.marksCopies === true;
+  get bounds(): KeptLettersHost['bounds'] {
+    return this.#host.bounds;
   }
   hasQueue(uid: number): boolean {
     return this.#host.hasQueue(uid);

@@ -43,7 +43,7 @@ export class Arrivals {
   ): boolean {
     if (queue.lastIndex === index && queue.lastOrdinal === ordinal) return true;
     const { keepsLimits } = this.#host.bounds;
-    if (keepsLimits && !this.takesAll && queue.refuses(bytes)) {
+    if (keepsLimits && !this.takesAll && queue.refuses(bytes) && !this.#takesOversized(queue, bytes)) {
       this.#refuse(queue, index, ordinal, bytes);
       return false;
     }
@@ -83,6 +83,13 @@ export class Arrivals {
       if (queue.stamps !== null || queue.expirations !== null) this.#host.expiry.updateDue(queue);
     }
     return true;
+  }
+
+  /** A kept message that can never fit counts as one that fills the queue. A limit of 0 closes a queue. */
+  #takesOversized(queue: Queue, bytes: number): boolean {
+    const { bytesMax } = queue.terms;
+    if (!this.isKept || !this.#host.bounds.takesOversized) return false;
+    return bytesMax > 0 && bytes > bytesMax && !queue.refuses(bytesMax);
   }
 
   /** The consumer whose reserve gets a new message that nobody may have at once. */

@@ -50,6 +50,10 @@ export interface StoreBounds {
   readonly marksCopies?: boolean;
   /** Absent: `CommitFlag.carriesRoutes` has no effect. */
   readonly carriesRoutes?: boolean;
+  /** A held message that goes to other queues counts for its ticket again. Absent: the ticket ends too early. */
+  readonly countsRerouted?: boolean;
+  /** An empty queue takes a kept message that exceeds its limit of bytes. Absent: that waits for ever, with all behind it. */
+  readonly takesOversized?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -84,4 +88,9 @@ export const twelfthStoreBounds: StoreBounds = { ...eighthStoreBounds, hidesRese
 export const thirteenthStoreBounds: StoreBounds = { ...twelfthStoreBounds, commitsHeedRepeats: true };
 export const fifteenthStoreBounds: StoreBounds = { ...thirteenthStoreBounds, picks: true, sparesKept: true };
 export const sixteenthStoreBounds: StoreBounds = { ...fifteenthStoreBounds, marksCopies: true };
-export const seventeenthStoreBounds: StoreBounds = { ...sixteenthStoreBounds, carriesRoutes: true };
+export const seventeenthStoreBounds: StoreBounds = {
+  ...sixteenthStoreBounds,
+  carriesRoutes: true,
+  countsRerouted: true,
+  takesOversized: true,
+};

@@ -237,6 +237,21 @@ describe('a transaction that carries routes', () => {
     expect(script.lead({ kind: 'done', target: 44, row: 2 })).toEqual(['cancelled 99']);
   });
 
+  it('waits for a slow group while a held message goes to another queue', () => {
+    const script = send(
+      [
+        [0, 44, 1, 40],
+        [0, 55, 1, 50],
+      ],
+      { relayed: 2 },
+    );
+    script.lead({ kind: 'refused', target: 44, row: 1 }, { kind: 'done', target: 44, row: 1 });
+    script.tick(script.machine.due);
+    route(script, [[44, [41]]]);
+    expect(script.lead({ kind: 'done', target: 44, row: 2 })).toEqual([]);
+    expect(script.lead({ kind: 'done', target: 55, row: 1 })).toEqual(['cancelled 99']);
+  });
+
   it.each<[number[], Partial<Commit>]>([
     [[0, 8], {}],
     [[0, 8, 2, 8], {}],

@@ -3,8 +3,9 @@
 import { describe, expect, test } from 'vitest';
 import { machineVersions } from '../../../cluster/machine/versions.ts';
 import type { Method } from '../../../node/amqp/methods.ts';
+import { carriedRoutes } from '../../../node/broker/whole-commits.ts';
 import { AmqpWorld, declareQueue, get, headers } from '../../support/amqp-world.ts';
-import { consume } from '../amqp/harness.ts';
+import { consume, publishFrames } from '../amqp/harness.ts';
 
 const commit: Method = { kind: 'tx.commit' };
 const committed = [{ kind: 'tx.commit-ok' }];
@@ -94,6 +95,63 @@ describe('a transaction with relayed messages', () => {
     await client.publish('', 'near', '2', headers({ 'x-deduplication-id': '2' }));
     expect(await client.send(commit)).toMatchObject([{ replyCode: 406 }]);
     expect([await read('far'), await read('near')]).toEqual([[], ['job']]);
+  });
+
+  test.each(['near', 'far'])(
+    'holds nothing up for ever by a message that is larger than the %s queue',
+    async (queue) => {
+      const { client, read } = await begun({ [queue]: { 'x-max-length-bytes': 5, 'x-overflow': 'reject-publish' } });
+      for (const body of ['1', 'too large', '3']) {
+        await client.publish('amq.fanout', '', body);
+        expect(await client.send(commit)).toEqual(committed);
+      }
+      expect(await read(queue)).toEqual(['1', 'too large', '3']);
+    },
+  );
+
+  test('routes a waiting message by the delay that it was published with', async () => {
+    const { client, other, read } = await begun({ far: full(1) });
+    await other.send(bind('far', 'amq.headers', { 'x-match': 'all-with-x', 'x-delay': 10 }));
+    await other.send(bind('near', 'amq.headers', { 'x-match': 'all-with-x', 'x-delay': -10 }));
+    await other.publish('', 'far', 'first');
+    await client.publish('amq.headers', '', 'delayed', headers({ 'x-delay': 10 }));
+    await client.send(commit);
+    expect([await read('far'), await read('near')]).toEqual([['first', 'delayed'], []]);
+  });
+
+  test('happens as a whole if its first message is for an exclusive queue', async () => {
+    const { client, other } = await begun({ near: full(1) });
+    await other.send(declareQueue('reply', {}, { exclusive: true, durable: false }));
+    await client.send(commit);
+    for (const answer of ['tx.commit-ok', 'channel.close']) {
+      for (const queue of ['reply', 'near', 'far']) await client.publish('', queue, 'x');
+      expect(await client.send(commit)).toMatchObject([{ kind: answer }]);
+    }
+    const counts = await other.send(...['reply', 'far'].map((queue) => declareQueue(queue, {}, { passive: true })));
+    expect(counts).toMatchObject([{ messageCount: 1 }, { messageCount: 1 }]);
+  });
+
+  test('keeps its order if its messages alone fill the entry', async () => {
+    const { client, read } = await begun();
+    const bodies = Array.from({ length: 9_500 }, (_, i) => `${i}`);
+    for (const [i, body] of bodies.entries())
+      client.client.bytes(publishFrames(1, i % 2 === 0 ? 'amq.fanout' : '', 'near', Buffer.from(body)));
+    await client.send(commit);
+    expect(await read('near')).toEqual(bodies);
+  });
+
+  test('leaves routes to the leader that are too long for an entry', async () => {
+    const { world, home } = await begun();
+    const carries = (messages: number, queues: number) => {
+      const shards = [{ shard: home + 1, queues: Array(queues).fill(7) }];
+      return carriedRoutes(world.cluster.node(1).cluster, home, Array(messages).fill({ shards })) !== null;
+    };
+    expect([carries(190, 1_000), carries(200, 1_000), carries(1, 65_532), carries(1, 65_533)]).toEqual([
+      true,
+      false,
+      true,
+      false,
+    ]);
   });
 
   test('arrives while machine version 16 is in force', async () => {
