@@ -45,6 +45,8 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly lettersMilliseconds: number;
   /** Longest wait of a commit or a move for its messages to reach other shards. */
   readonly relayMilliseconds: number;
+  /** Room for routes in the entry of a transaction, beside that for its messages. */
+  readonly routesBytesMax: number;
   /** What is unpacked of Kafka's batches for readers of other protocols. */
   readonly batchLimits: BatchLimits;
   /** Largest arguments of a queue, exchange or binding. */

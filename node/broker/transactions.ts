@@ -61,7 +61,7 @@ export function commit(
       for (const { settlement, consumer, first, count } of settlements)
         channel.settleHeld(settlement, consumer, first, count);
     };
-    const routes = carriedRoutes(cluster, home, routed);
+    const routes = carriedRoutes(cluster, home, routed, channel.broker.options.routesBytesMax);
     commitWhole(channel, events, { home, flags: 0, publishes: routed, routes, settle }, (code) =>
       reply(code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: problemOf(code, publishes) }),
     );

@@ -71,6 +71,7 @@ export function carriedRoutes(
   cluster: Cluster,
   home: number,
   publishes: readonly RoutedPublish[],
+  bytesMax: number,
 ): CarriedRoutes | null {
   const relayed = publishes.filter((publish) => !isLocal(publish, home));
   if (relayed.length === 0 || !isInForce('carriedRoutes', cluster.metadata.machineVersion)) return null;
@@ -81,8 +82,7 @@ export function carriedRoutes(
     if (route === null) return null;
     routes.set(shards, route);
     bytes += queueBytes * (route.length - 1);
-    // Routes have as much room again as the messages, so that many small messages keep their order too.
-    if (!cluster.pipe(home).takesWhole(bytes, 0)) return null;
+    if (bytes > bytesMax) return null;
   }
   return routes;
 }

@@ -267,6 +267,11 @@ class Parts implements NodeParts {
       reserveWaitMilliseconds: settings['node.dead.milliseconds'] + settings['consumer.reserve.wait.milliseconds'],
       parkedMilliseconds: settings['consumer.parked.milliseconds'],
       relayMilliseconds: settings['commit.relay.milliseconds'],
+      // The entry of a transaction must fit into a frame, and its messages can take as much as four batches.
+      routesBytesMax: Math.min(
+        settings['commit.routes.bytes.max'],
+        settings['peer.frame.bytes.max'] - 4 * settings['publish.batch.bytes.max'],
+      ),
       lettersMilliseconds: settings['get.letters.milliseconds'],
       argumentsBytesMax: settings['arguments.bytes.max'],
       consumerTimeoutMilliseconds: settings['consumer.timeout.milliseconds'],

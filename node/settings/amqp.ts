@@ -144,6 +144,12 @@ export const amqpSettings = {
     60_000,
     'after a client rejected messages, basic.get on an empty queue waits up to this time for dead letters that are on their way',
   ),
+  'commit.routes.bytes.max': bytes(
+    768 * KiB,
+    0,
+    4 * MiB,
+    'routes of the messages of a transaction for other shards; beyond it they lose their order. At most peer.frame.bytes.max minus four times publish.batch.bytes.max applies',
+  ),
   'commit.relay.milliseconds': integer(
     30_000,
     0,

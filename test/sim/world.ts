@@ -454,6 +454,7 @@ export class World implements FaultTarget, ClientWorld {
       parkedMilliseconds: 100 * stretch,
       lettersMilliseconds: 100,
       relayMilliseconds: 30_000,
+      routesBytesMax: 768 * 1024,
       batchLimits: testLimits,
       argumentsBytesMax: 64 * 1024,
       consumerTimeoutMilliseconds: 0,

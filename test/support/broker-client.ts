@@ -50,6 +50,7 @@ export const createBroker = (
       parkedMilliseconds: 100,
       lettersMilliseconds: 100,
       relayMilliseconds: 30_000,
+      routesBytesMax: 768 * 1024,
       batchLimits: testLimits,
       argumentsBytesMax: 64 * 1024,
       consumerTimeoutMilliseconds: 0,

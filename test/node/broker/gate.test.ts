@@ -31,6 +31,7 @@ const options = {
   parkedMilliseconds: 100,
   lettersMilliseconds: 100,
   relayMilliseconds: 30_000,
+  routesBytesMax: 768 * 1024,
   batchLimits: testLimits,
   argumentsBytesMax: 64 * 1024,
   consumerTimeoutMilliseconds: 0,

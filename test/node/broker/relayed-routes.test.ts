@@ -144,7 +144,7 @@ describe('a transaction with relayed messages', () => {
     const { world, home } = await begun();
     const carries = (messages: number, queues: number) => {
       const shards = [{ shard: home + 1, queues: Array(queues).fill(7) }];
-      return carriedRoutes(world.cluster.node(1).cluster, home, Array(messages).fill({ shards })) !== null;
+      return carriedRoutes(world.cluster.node(1).cluster, home, Array(messages).fill({ shards }), 768 * 1024) !== null;
     };
     expect([carries(190, 1_000), carries(200, 1_000), carries(1, 65_532), carries(1, 65_533)]).toEqual([
       true,
