@@ -44,23 +44,15 @@ export function homeOf(
 ): number | null {
   const { cluster } = broker;
   if (settlementShards.size > 1) return null;
-  const [home = keeperOf(cluster, publishes)] = settlementShards;
+  // A group of streams keeps no messages for others, but others keep messages for it.
+  const mayKeep = ({ shards }: RoutedPublish) =>
+    shards[0] !== undefined && !isStream(cluster.metadata, shards[0].shard);
+  const [home = publishes.find(mayKeep)?.shards[0]?.shard] = settlementShards;
   if (home === undefined) return null;
   const held = publishes.map(({ held }) => held);
   let furtherQueues = 0;
   for (const publish of publishes) if (isLocal(publish, home)) furtherQueues += publish.shards[0]!.queues.length - 1;
   return takesWhole(cluster, home, held, settlements, furtherQueues) ? home : null;
-}
-
-/** The shard for a transaction without settlements. Groups of streams and volatile groups keep no messages for others, but others keep messages for them. */
-function keeperOf({ metadata }: Cluster, publishes: readonly RoutedPublish[]): number | undefined {
-  const first = publishes.map(({ shards }) => shards[0]!.shard).find((shard) => !isStream(metadata, shard));
-  // Without carried routes a transaction would pay for a later shard with its order.
-  if (!isInForce('carriedRoutes', metadata.machineVersion) || (first !== undefined && !isVolatileGroup(first)))
-    return first;
-  for (const { shards } of publishes)
-    for (const { shard } of shards) if (!isStream(metadata, shard) && !isVolatileGroup(shard)) return shard;
-  return undefined;
 }
 
 /** Encoded routes. Publishes with the same key share their targets. */

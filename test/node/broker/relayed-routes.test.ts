@@ -119,18 +119,6 @@ describe('a transaction with relayed messages', () => {
     expect([await read('far'), await read('near')]).toEqual([['first', 'delayed'], []]);
   });
 
-  test('happens as a whole if its first message is for an exclusive queue', async () => {
-    const { client, other } = await begun({ near: full(1) });
-    await other.send(declareQueue('reply', {}, { exclusive: true, durable: false }));
-    await client.send(commit);
-    for (const answer of ['tx.commit-ok', 'channel.close']) {
-      for (const queue of ['reply', 'near', 'far']) await client.publish('', queue, 'x');
-      expect(await client.send(commit)).toMatchObject([{ kind: answer }]);
-    }
-    const counts = await other.send(...['reply', 'far'].map((queue) => declareQueue(queue, {}, { passive: true })));
-    expect(counts).toMatchObject([{ messageCount: 1 }, { messageCount: 1 }]);
-  });
-
   test('keeps its order if its messages alone fill the entry', async () => {
     const { client, read } = await begun();
     const bodies = Array.from({ length: 9_500 }, (_, i) => `${i}`);
