@@ -36,6 +36,8 @@ import {
   pickBodies,
   picksSince,
   repeatKey,
+  routeBodies,
+  routesSince,
   team,
   teamBodies,
   tenantsSince,
@@ -284,6 +286,7 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
       ...bodies,
       ...(version < laterSince ? {} : laterBodies(version)),
       ...(version < picksSince ? {} : pickBodies),
+      ...(version < routesSince ? {} : routeBodies),
     };
     for (const name of version < laterSince ? [] : Object.keys(laterQueues))
       expect(metadata.queue('/', name)!.arguments).toEqual(laterQueues[name as keyof typeof laterQueues]);

@@ -9,11 +9,19 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
-import { ConsumeFlag, type Extras, SettleOperation, settleFailed } from '../../cluster/index.ts';
+import {
+  CommitFlag,
+  ConsumeFlag,
+  type Extras,
+  encodeRoute,
+  SettleOperation,
+  settleFailed,
+} from '../../cluster/index.ts';
 import type { MetadataCommand, QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { openDataFolder, storeFolder } from '../../node/process/data-folder.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
+import { newMessage } from '../support/new-message.ts';
 import { goldenBytes, goldenConfig, listFiles, writeGolden } from './folders.ts';
 import {
   bindings,
@@ -42,6 +50,8 @@ import {
   queueNames,
   rankedReturned,
   repeatKey,
+  routeBodies,
+  routeQueues,
   sparseCount,
   sparseLeft,
   team,
@@ -74,6 +84,7 @@ class Scene {
     await this.#work();
     await this.#pick();
     await this.#copy();
+    await this.#relay();
     await this.#hold();
     // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
@@ -271,6 +282,30 @@ class Scene {
     this.publisher.publish(row, { shard: 1, uid: 0 }, 'copied 1', { extras, key: Buffer.from('\x0aamq.fanout\0') });
     await this.#confirmed();
     await this.#until(() => this.#status('copied')?.ready === 1, 'a copy');
+  }
+
+  async #relay(): Promise<void> {
+    for (const [name, terms] of Object.entries(routeQueues))
+      this.queues.set(name, await declareQueue(this.cluster, 1, name, terms));
+    const targets = Object.keys(routeQueues).map((name) => this.queue(name));
+    const route = encodeRoute(targets.map(({ shard, uid }) => ({ shard, queues: [uid] })))!;
+    const { cluster } = this.cluster.node(1);
+    const { shard, uid } = this.queue('home');
+    const pipe = cluster.pipe(shard);
+    const vhost = cluster.metadata.vhost('/')!.uid;
+    const publish = () => {
+      for (const [i, body] of routeBodies.home.entries())
+        pipe.publish(this, body === 'relayed' ? route : [uid], newMessage(Buffer.from(body)), new Publisher(), i + 1);
+    };
+    const ignore = () => {};
+    pipe.commit(
+      this,
+      { flags: CommitFlag.carriesRoutes, ticket: 0, vhost, following: 3, relayed: 1 },
+      ignore,
+      publish,
+      ignore,
+    );
+    await this.#until(() => this.#status('away')?.ready === 1 && this.#status('narrow')?.ready === 1, 'relayed copies');
   }
 
   /** Publishes message `n` of a queue as that needs it. The queue `once` gets a repeat of its first message each time. */

@@ -4,7 +4,7 @@ import { Buffer } from 'node:buffer';
 import { type ClusterLimits, defaultLimits } from '../../cluster/index.ts';
 
 /** The folder of the version that last changed the layout of data folders. Folders of earlier versions stay beside it. */
-export const goldenVersion = 9;
+export const goldenVersion = 10;
 export const nodes = 3;
 
 /** Small files and frequent snapshots, so that a small folder has files of every kind. */
@@ -172,3 +172,12 @@ export const pickBodies = {
 /** In folders from version 9 on, with the feature of machine version 16: a delayed message of `amq.fanout` is in one queue, and its copy waits for the other. */
 export const copiesSince = 9;
 export const copyQueues = { copied: {}, crowded: { 'x-max-length': 0, 'x-overflow': 'reject-publish' } } as const;
+
+/** In folders from version 10 on, with the features of machine version 17: the second message of a transaction carries its route, and exceeds the limit of `narrow`. */
+export const routesSince = 10;
+export const routeQueues = {
+  home: {},
+  away: {},
+  narrow: { 'x-max-length-bytes': 4, 'x-overflow': 'reject-publish' },
+} as const;
+export const routeBodies = { home: ['before', 'relayed', 'after'], away: ['relayed'], narrow: ['relayed'] } as const;

@@ -217,6 +217,7 @@ describe('a closed version', () => {
   const eighth = { ...seventh, fillsFromOneGroup: true, postpones: true, movesMessages: true, fillsReserves: true };
   const twelfth = { ...eighth, hidesReserves: true, purgesRepeats: true };
   const thirteenth = { ...twelfth, commitsHeedRepeats: true };
+  const sixteenth = { ...thirteenth, picks: true, sparesKept: true, marksCopies: true };
   const closed = [
     first,
     second,
@@ -230,7 +231,8 @@ describe('a closed version', () => {
     thirteenth,
     thirteenth,
     { ...thirteenth, picks: true, sparesKept: true },
-    { ...thirteenth, picks: true, sparesKept: true, marksCopies: true },
+    sixteenth,
+    { ...sixteenth, carriesRoutes: true, countsRerouted: true, takesOversized: true },
   ];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
@@ -242,7 +244,7 @@ describe('a closed version', () => {
     ...Array(5).fill(metadata),
     ...[sixthMetadata, seventhMetadata, eighthMetadata, ninthMetadata, tenthMetadata],
     ...Array(3).fill({ ...tenthMetadata, hasProcesses: true }),
-    ...Array(3).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true }),
+    ...Array(4).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true }),
   ];
   /** The first version that lists its features (`since`). */
   const firstGated = 5;
