@@ -34,8 +34,9 @@ import type { PipeTable } from '../pipes.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
 import type { QueueStore } from '../queue/store.ts';
+import type { NodeCommand } from './command-types.ts';
 import { isGone } from './leader-commands.ts';
-import { enqueueKept, type NodeCommand } from './node-commands.ts';
+import { enqueueKept } from './publishes.ts';
 
 type Routes = ReadonlyMap<number, readonly Destination[]>;
 const noRoutes: Routes = new Map();

@@ -62,7 +62,8 @@ import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
 import { applyCommit, type Committed, relay, relayByRoute } from './commits.ts';
 import { LeaderCommands } from './leader-commands.ts';
-import { applyNodeCommand, enqueueMessage } from './node-commands.ts';
+import { applyNodeCommand } from './node-commands.ts';
+import { enqueueMessage } from './publishes.ts';
 
 const snapshotMagic = 0x52534857;
 const snapshotVersion = 2;
