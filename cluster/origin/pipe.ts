@@ -197,7 +197,7 @@ export class Pipe {
 
   /**
    * Commits a transaction as a whole or not at all. `settle` makes its settlements. `publish` publishes its messages, as many as `commit` says.
-   * Those to relay have a route for their queues (`encodeRoute`), or come first with `relayedTo`. `done` gets a result other than ok if nothing has
+   * Relayed publishes have a route for their queues (`encodeRoute`), or come first with `relayedTo`. `done` gets a result other than ok if nothing has
    * happened, or null if that is unknown.
    */
   commit(

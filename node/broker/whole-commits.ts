@@ -65,7 +65,7 @@ export function carriedRoutes(
   publishes: readonly RoutedPublish[],
   bytesMax: number,
 ): CarriedRoutes | null {
-  const relayed = publishes.filter((publish) => !isLocal(publish, home));
+  const relayed = relayedOf(publishes, home);
   if (relayed.length === 0 || !isInForce('carriedRoutes', cluster.metadata.machineVersion)) return null;
   const routes = new Map<Targets, readonly number[]>();
   let bytes = 0;
@@ -82,6 +82,9 @@ export function carriedRoutes(
 /** Whether the shard `home` takes the publish without relaying it. Any shard can keep a message for its exchange. */
 const isLocal = ({ shards }: RoutedPublish, home: number): boolean =>
   isPostponed(shards) || (shards.length === 1 && shards[0]!.shard === home);
+
+const relayedOf = (publishes: readonly RoutedPublish[], home: number): RoutedPublish[] =>
+  publishes.filter((publish) => !isLocal(publish, home));
 
 /** Whether this shard can apply these operations in one entry. `furtherQueues`: those that the publishes name beyond one each. */
 export function takesWhole(
@@ -119,7 +122,7 @@ export function commitWhole(
 ): void {
   const { machineVersion } = broker.cluster.metadata;
   const pipe = broker.cluster.pipe(home);
-  const relayed = publishes.filter((publish) => !isLocal(publish, home));
+  const relayed = relayedOf(publishes, home);
   const flags = given | (routes === null ? 0 : CommitFlag.carriesRoutes);
   const inOrder = routes !== null ? publishes : [...relayed, ...publishes.filter((publish) => isLocal(publish, home))];
   const ticket = relayed.length === 0 ? 0 : broker.newConsumerNumber();
