@@ -17,14 +17,16 @@ import { bytesOf } from '../machine/batch-builder.ts';
 import { ResultCode } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import { isKept, type Letter, type LetterPolicy, type LetterReason } from '../machine/messages/letters.ts';
-import { type Destination, type OutboxRow, rowsAheadMax } from '../machine/messages/outbox.ts';
+import { type Destination, rowsAheadMax } from '../machine/messages/outbox.ts';
 import type { LetterRoutes } from '../machine/messages/store.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { OutboxOptions } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
+import { isStream } from '../streams/stream-service.ts';
 import { type DeadLetter, type DeadMessage, deadLetterOf, type PropertyFormat } from './dead-letter.ts';
+import { type JoinedRows, joinRows, refusedRows } from './joined-rows.ts';
 import type { LeaderBatches } from './leader-batches.ts';
 import { committedMessage, movedMessage, postponedMessage, redrivenMessage } from './relayed.ts';
 
@@ -302,7 +304,12 @@ export class OutboxDriver {
     if (pipe.isStalled || pipe.isCongestedFor()) return;
     // The target remembers refusals for this many rows only.
     const ahead = shard.outbox.lastDone(target) + rowsAheadMax - flow.sentTo;
-    const rows = shard.outbox.rows(target, Math.min(rowsInFlightMax - flow.rows, ahead), flow.sentTo);
+    // Each stream stores its own copy.
+    const mayJoin = isInForce('joinedRows', metadata.machineVersion) && !isStream(metadata, target);
+    const rows = joinRows(
+      shard.outbox.rows(target, Math.min(rowsInFlightMax - flow.rows, ahead), flow.sentTo),
+      mayJoin,
+    );
     if (rows.length === 0) return;
     const { attempt } = flow;
     flow.isReading = true;
@@ -322,25 +329,27 @@ export class OutboxDriver {
     });
   }
 
-  #transfer(group: Group, shard: ShardMachine, target: number, flow: Flow, row: OutboxRow, view: MessageView): void {
-    const { mark, ordinal } = row;
+  #transfer(group: Group, shard: ShardMachine, target: number, flow: Flow, row: JoinedRows, view: MessageView): void {
+    const { mark, ordinal, after } = row;
+    const count = row.row - after;
     const [policy, reason] = [shard.letterTerms(mark), shard.letterReason(mark)];
     const { message } = this.#letterOf({ view, ordinal, policy, reason });
     const { attempt } = flow;
     const bytes = bytesOf([message.properties, ...message.body]);
     flow.sentTo = row.row;
-    flow.rows++;
+    flow.rows += count;
     flow.bytes += bytes;
-    const place = { source: group.id, after: row.row - 1, number: row.row, queues: row.uids, isKept: isKept(mark) };
+    const place = { source: group.id, after, number: row.row, queues: row.uids, isKept: isKept(mark) };
     const transfer = { ...place, ...message };
     this.#context.pipe(target).transfer(transfer, (result) => {
       if (flow.attempt !== attempt) return;
-      flow.rows--;
+      flow.rows -= count;
       flow.bytes -= bytes;
       // `refused` means that the target misses an earlier row. Any other result is final, also that the queue is full or deleted.
       if (result !== null && result.code !== ResultCode.refused) {
-        if (result.code === ResultCode.ok && policy.kind === 'dead') this.deadLetters.confirmed++;
-        if (isKept(mark) && result.code !== ResultCode.ok) flow.refused.push(row.row);
+        const refused = refusedRows(row, result);
+        if (policy.kind === 'dead') this.deadLetters.confirmed += count - refused.length;
+        if (isKept(mark)) flow.refused.push(...refused);
         flow.appliedTo = Math.max(flow.appliedTo, row.row);
       } else this.#resendAll(shard, target, flow);
       this.applied(group);

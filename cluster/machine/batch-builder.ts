@@ -33,7 +33,7 @@ export interface NewMessage {
   readonly extras: Extras | null;
 }
 
-/** A row of another group's outbox. `source`: that group; `number`: the row's number; `after`: the row before it for the same target. */
+/** The rows (after, number] of the outbox of the group `source`: one, or several that are joined (`shard/transfers.ts`). */
 export interface TransferRow extends Omit<NewMessage, 'bodyBytes'> {
   readonly source: number;
   readonly after: number;

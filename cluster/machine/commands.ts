@@ -134,7 +134,7 @@ export const ResultCode = {
   empty: 5,
   /** Get: `value` is the lease's ordinal, `extra` the messages still ready. */
   leased: 6,
-  /** A queue refused the publish because of a limit. Its other queues have the message. */
+  /** A queue refused the publish because of a limit. Its other queues have the message. Transfer: `value` has a bit for each row that was taken. */
   rejected: 7,
   /** This machine version does not know the command, or it is invalid here. */
   refused: 8,

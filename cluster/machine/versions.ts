@@ -7,6 +7,7 @@
 
 import { type HeldView, isUpgradeHeld } from './metadata/upgrade-hold.ts';
 import {
+  eighteenthStoreBounds,
   eighthStoreBounds,
   fifteenthStoreBounds,
   fifthStoreBounds,
@@ -73,6 +74,7 @@ export const shardVersions: readonly StoreBounds[] = [
   fifteenthStoreBounds,
   sixteenthStoreBounds,
   seventeenthStoreBounds,
+  eighteenthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -100,6 +102,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eleventhMetadataRules,
   eleventhMetadataRules,
   eleventhMetadataRules,
+  fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
@@ -158,6 +161,8 @@ export const since = {
   picks: 15,
   /** `CommitFlag.carriesRoutes`. */
   carriedRoutes: 17,
+  /** Transfers with several rows, to groups of queues. */
+  joinedRows: 18,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -215,6 +215,8 @@ export type Refusal = typeof ResultCode.noQueue | typeof ResultCode.rejected;
  * than this behind the last one.
  */
 export const rowsAheadMax = 4_096;
+/** Rows that one transfer can join: its result has a bit for each. */
+export const rowsJoinedMax = 32;
 
 interface Source {
   /** Number of the last row taken. */

@@ -54,6 +54,8 @@ export interface StoreBounds {
   readonly countsRerouted?: boolean;
   /** An empty queue takes a kept message that exceeds its limit of bytes. Absent: that waits for ever, with all behind it. */
   readonly takesOversized?: boolean;
+  /** A transfer of a kept message can hold several rows. */
+  readonly joinsRows?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -94,3 +96,4 @@ export const seventeenthStoreBounds: StoreBounds = {
   countsRerouted: true,
   takesOversized: true,
 };
+export const eighteenthStoreBounds: StoreBounds = { ...seventeenthStoreBounds, joinsRows: true };

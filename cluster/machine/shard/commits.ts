@@ -223,7 +223,7 @@ export function relayByRoute(
   letters.routedBy = Math.max(letters.routedBy, header.metadataVersion);
   kept.relay({ index, ordinal, mark: letters.relayedMark(vhost), bytes }, route, ({ group, uid }) => {
     if (group !== shard) return 'send';
-    return enqueueKept(command, uid) ? 'taken' : 'hold';
+    return enqueueKept(command, at, 0, uid) ? 'taken' : 'hold';
   });
   store.fold(bytes);
   store.assignment.assign();

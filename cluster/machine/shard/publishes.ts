@@ -9,14 +9,14 @@ import type { Queue } from '../queue/queue.ts';
 import type { QueueStore } from '../queue/store.ts';
 import type { NodeCommand } from './command-types.ts';
 
-/** Applies the publish at `at`, joined with its earlier parts if it has any. */
-export function publish(command: NodeCommand, at: number): ResultCode {
+/** Applies the publish at `at`, joined with its earlier parts if it has any. `add` puts the whole message into its queues. */
+export function publish(command: NodeCommand, at: number, add = enqueue): ResultCode {
   const { store, header, index, view, ordinal } = command;
-  if ((view.getUint8(at + publishLayout.flags) & PublishFlag.parts) === 0) return enqueue(command, at, 0);
+  if ((view.getUint8(at + publishLayout.flags) & PublishFlag.parts) === 0) return add(command, at, 0);
   const { parts } = store.messages;
   const bytesBefore = parts.join(header.id, index, ordinal);
   if (bytesBefore < 0) return ResultCode.refused;
-  const code = enqueue(command, at, bytesBefore);
+  const code = add(command, at, bytesBefore);
   // From here on only queues and dead letters refer to the message.
   parts.release(index, ordinal);
   return code;
@@ -93,15 +93,20 @@ export function enqueueMessage(
   return isRouted ? ResultCode.ok : ResultCode.noQueue;
 }
 
-/** Adds the message of a publish without parts to one queue. False if that is deleted or refuses it: then the caller keeps the message. */
-export function enqueueKept({ store, index, payload, view, ordinal, at }: NodeCommand, uid: number): boolean {
+/** Adds the message of the publish at `at` to one queue. False if that is deleted or refuses it: then its sender keeps the message. */
+export function enqueueKept(
+  { store, index, payload, view, ordinal }: NodeCommand,
+  at: number,
+  bytesBefore: number,
+  uid: number,
+): boolean {
   const queue = store.openQueue(uid);
   if (queue === undefined) return false;
   const { flags, bodyStart, bodyEnd } = viewPublish(payload, at);
   const expiration = lifetimeOf(flags, view.getUint32(at + publishLayout.expiration, true));
   const priority = namedPriority(flags, view.getUint8(at + publishLayout.priority));
   const extras = readExtras(payload, bodyEnd, view.getUint8(at + publishLayout.extras));
-  const bytes = bodyEnd - bodyStart;
+  const bytes = bytesBefore + bodyEnd - bodyStart;
   store.arrivals.isKept = true;
   const outcome = enqueueWithExtras(store, queue, { index, ordinal, bytes, expiration, priority, extras });
   store.arrivals.isKept = false;

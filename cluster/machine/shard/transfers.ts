@@ -1,21 +1,25 @@
 // Takes the rows of another group's outbox, each once (`messages/outbox.ts`). PURE, without state.
+//
+// A kept message has a row for each queue. Since machine version 18 one transfer can *join* such rows, so that their queues share the body. Each row is
+// still taken or refused on its own, and another leader of the source may join them differently.
 
-import { publishOffset, ResultCode, readTransfer, TransferFlag } from '../commands.ts';
-import type { Refusal } from '../messages/outbox.ts';
+import { publishLayout, publishOffset, ResultCode, readTransfer, TransferFlag } from '../commands.ts';
+import { type Refusal, rowsJoinedMax } from '../messages/outbox.ts';
 import type { NodeCommand } from './command-types.ts';
-import { publish } from './publishes.ts';
+import { enqueueKept, publish } from './publishes.ts';
 
 /** A plain ok, even if the queues are deleted or full, unless the source keeps the message. */
 export function transfer(command: NodeCommand): ResultCode {
   const { store, header, payload, at } = command;
   const { flags, source, after, row } = readTransfer(payload, at);
   const publishAt = publishOffset(payload, at);
+  const isKept = (flags & TransferFlag.kept) !== 0 && store.bounds.keepsLetters;
+  if (isKept && row > after + 1 && store.bounds.joinsRows) return transferJoined(command, publishAt);
   const verdict = store.messages.inbox.judge(source, after, row);
   if (verdict !== 'apply') {
     store.messages.parts.drop(header.id);
     return verdict === 'repeat' ? (store.messages.inbox.refusalOf(source, row) ?? ResultCode.ok) : ResultCode.refused;
   }
-  const isKept = (flags & TransferFlag.kept) !== 0 && store.bounds.keepsLetters;
   store.arrivals.isKept = isKept && store.bounds.sparesKept === true;
   const code = publish(command, publishAt);
   store.arrivals.isKept = false;
@@ -23,4 +27,30 @@ export function transfer(command: NodeCommand): ResultCode {
   store.messages.inbox.take(source, row, isKept && code !== ResultCode.ok ? (code as Refusal) : null);
   store.fold(row);
   return isKept ? code : ResultCode.ok;
+}
+
+/** Queue `i` of the publish at `at` belongs to row `after + 1 + i`. */
+function transferJoined(command: NodeCommand, at: number): ResultCode {
+  const { store, header, payload, view } = command;
+  const { inbox, parts } = store.messages;
+  const { source, after, row: last } = readTransfer(payload, command.at);
+  const count = view.getUint16(at + publishLayout.queueCount, true);
+  if (count !== last - after || count > rowsJoinedMax || inbox.judge(source, after, last) === 'gap') {
+    parts.drop(header.id);
+    return ResultCode.refused;
+  }
+  return publish(command, at, (_command, _at, bytesBefore) => {
+    let code: ResultCode = ResultCode.ok;
+    for (let i = 0; i < count; i++) {
+      const row = after + 1 + i;
+      if (inbox.judge(source, row - 1, row) === 'apply') {
+        const uid = view.getUint32(at + publishLayout.queues + 4 * i, true);
+        inbox.take(source, row, enqueueKept(command, at, bytesBefore, uid) ? null : ResultCode.rejected);
+        store.fold(row);
+      }
+      if (inbox.refusalOf(source, row) === null) command.value += 2 ** i;
+      else code = ResultCode.rejected;
+    }
+    return code;
+  });
 }

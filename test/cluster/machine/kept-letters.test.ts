@@ -227,6 +227,57 @@ describe('a target', () => {
   });
 });
 
+describe('joined rows', () => {
+  const joined = (after: number, queues: number[], other = {}): FurtherCommand => {
+    const place = { source: 9, after, row: after + queues.length, queues };
+    return { kind: 'transfer', ...place, bytes: 10, parts: false, isKept: true, ...other };
+  };
+  /** Queue 2 has room for one message, and there is no queue 4. */
+  function target() {
+    const script = new Script({ node: 1, incarnation: 1 }, shardVersions.at(-1)!);
+    const full = { 'x-max-length': 1, 'x-overflow': 'reject-publish' };
+    script.changes(3, create(1, 1), create(2, 2, false, full), create(3, 3));
+    const send = (...commands: FurtherCommand[]) =>
+      /^result \S+ (\d+) (\d+)/m.exec(script.send(me, commands).join('\n'))?.slice(1).map(Number) ?? 'ok';
+    return { script, send, bytes: () => [1, 2, 3].map((uid) => script.machine.queueStatus(uid)!.bytes) };
+  }
+
+  it('are taken once and answered as before, however another leader joins them', () => {
+    const { script, send, bytes } = target();
+    script.publish(2, 1);
+    expect(send(joined(0, [1, 2]))).toEqual([ResultCode.rejected, 0b01]);
+    script.send(me, [{ kind: 'purge', queue: 2 }]);
+    script.roundTrip();
+    expect(send(joined(0, [1, 2, 3, 4]))).toEqual([ResultCode.rejected, 0b0101]);
+    expect(send(joined(1, [2, 3]))).toEqual([ResultCode.rejected, 0b10]);
+    expect([send(joined(1, [2])), send(joined(2, [3]))]).toEqual([[ResultCode.rejected, 0], 'ok']);
+    expect(bytes()).toEqual([10, 0, 10]);
+  });
+
+  const part: FurtherCommand = { kind: 'part', first: true, bytes: 100 };
+
+  it('share the parts of a large message, and a repeat keeps none', () => {
+    const { script, send, bytes } = target();
+    for (let time = 0; time < 2; time++) expect(send(part, joined(0, [1, 3], { parts: true }))).toBe('ok');
+    script.roundTrip();
+    expect(bytes()).toEqual([110, 0, 110]);
+    for (const queue of [1, 3]) script.send(me, [{ kind: 'purge', queue }]);
+    script.tick(1_000);
+    expect(isAlive(script)).toBe(false);
+  });
+
+  it.each([
+    ['after a gap', [part, joined(1, [1, 3], { parts: true })]],
+    ['without their parts', [joined(0, [1, 3], { parts: true })]],
+    ['with too few queues', [joined(0, [1, 3], { row: 3 })]],
+    ['beyond the bits of a result', [joined(0, Array(33).fill(1))]],
+  ])('are refused %s', (_, commands) => {
+    const { script, send } = target();
+    expect(send(...commands)).toEqual([ResultCode.refused, 0]);
+    expect(isAlive(script)).toBe(false);
+  });
+});
+
 /** A source and a target shard, and the leader of the source: sometimes it forgets everything, as a new leader would. */
 class World {
   readonly source = started();

@@ -435,6 +435,16 @@ const workFeatures: readonly Row[] = [
     workloads: ['transactions'],
   },
   {
+    name: 'joined-rows-are-refused-together',
+    pitfall: 'A6',
+    mistake: 'a message that one of its queues refuses is sent to the others again',
+    file: 'cluster/leading/joined-rows.ts',
+    find: 'code === ResultCode.rejected ? value : 0',
+    replace: '0',
+    seedsMax: 200,
+    workloads: ['transactions'],
+  },
+  {
     name: 'refused-transaction-publishes',
     pitfall: 'uncommitted',
     mistake: 'a transaction that a full queue refuses still publishes to the other queues of its shard',

@@ -87,6 +87,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'group-has-two-holders': 15,
   'leased-message-stays-in-the-queue': 2,
   'copy-for-the-own-shard-is-relayed': 10,
+  'joined-rows-are-refused-together': 18,
   'refused-transaction-publishes': 23,
   'repeat-enters-an-empty-queue': 3,
   'redriven-message-stays-behind': 1,
