@@ -59,6 +59,15 @@ test('a change names a setting that does not exist, and a limit that a policy sh
   await warren('topics delete capped');
 });
 
+test('commands for queues say that a name is that of a topic', async () => {
+  await warren('topics create visits --partitions 2');
+  for (const command of ['purge', 'queues show', 'queues delete']) {
+    expect(await said(`${command} visits`)).toContain("'visits' is a topic, not a queue: `warren topics");
+    expect(await said(`${command} visit`)).not.toContain('topic');
+  }
+  await warren('topics delete visits');
+});
+
 test('a declaration says that it adds partitions, and a deletion takes the whole topic', async () => {
   await warren('streams declare parts --partitions 2');
   expect((await warren('streams declare parts --partitions 4')).out).toBe("stream 'parts' has got 2 more partitions\n");

@@ -1,9 +1,11 @@
 // `warren queues` and `warren purge`.
 
 import { printable } from '../../text.ts';
-import { pathOf } from '../api.ts';
-import type { Programs } from '../command.ts';
+import { type Answer, pathOf, type Question } from '../api.ts';
+import type { Call, Programs } from '../command.ts';
+import { ApiRefusal } from '../errors.ts';
 import { bytesText, counted, countOf, durationText, rateText } from '../format.ts';
+import { findTopic } from '../partitions.ts';
 import type { Column } from '../table.ts';
 import { readPairs } from '../values.ts';
 import { readRows, wantedBy } from './rows.ts';
@@ -56,6 +58,18 @@ export function queueColumns(rows: readonly QueueRow[]): Column<QueueRow>[] {
   ];
 }
 
+/** Asks a route of the queue that the command names. */
+async function askQueue({ api, words: [name = ''], vhost }: Call, part = '', question: Question = {}): Promise<Answer> {
+  const node = await api();
+  try {
+    return await node.ask(`${pathOf('queues', vhost, name)}${part}`, question);
+  } catch (error) {
+    if (!(error instanceof ApiRefusal) || error.status !== 404 || (await findTopic(node, vhost, name)) === null)
+      throw error;
+    throw new ApiRefusal(`'${name}' is a topic, not a queue: \`warren topics\` shows, limits and deletes it`, 404);
+  }
+}
+
 export const queues: Programs = {
   list: async ({ api, given, isJson, printer }) => {
     const vhost = given.text('vhost');
@@ -68,8 +82,9 @@ export const queues: Programs = {
     return 0;
   },
 
-  show: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
-    const queue = await (await api()).read<QueueRow & Readonly<Record<string, unknown>>>(pathOf('queues', vhost, name));
+  show: async (call) => {
+    const { isJson, printer } = call;
+    const queue = (await askQueue(call)).value as QueueRow & Readonly<Record<string, unknown>>;
     if (isJson) {
       printer.json(queue);
       return 0;
@@ -106,12 +121,14 @@ export const queues: Programs = {
     return 0;
   },
 
-  delete: async ({ api, words: [name = ''], vhost, given, isJson, printer }) => {
+  delete: async (call) => {
+    const { words, vhost, given, isJson, printer } = call;
+    const [name] = words;
     const query = {
       'if-empty': given.has('if-empty') ? 'true' : undefined,
       'if-unused': given.has('if-unused') ? 'true' : undefined,
     };
-    await (await api()).ask(pathOf('queues', vhost, name), { method: 'DELETE', query });
+    await askQueue(call, '', { method: 'DELETE', query });
     if (isJson) printer.json({ queue: name, vhost, deleted: true });
     else printer.line(`queue '${name}' is deleted`);
     return 0;
@@ -119,8 +136,10 @@ export const queues: Programs = {
 };
 
 export const purge: Programs = {
-  '': async ({ api, words: [name = ''], vhost, isJson, printer }) => {
-    const { headers } = await (await api()).ask(`${pathOf('queues', vhost, name)}/contents`, { method: 'DELETE' });
+  '': async (call) => {
+    const { words, vhost, isJson, printer } = call;
+    const [name] = words;
+    const { headers } = await askQueue(call, '/contents', { method: 'DELETE' });
     // An older node does not report this number.
     const purged = headers['x-purged-messages'];
     const messages = purged === undefined ? undefined : Number(purged);
