@@ -5,7 +5,7 @@ import { BrokerError } from '../errors.ts';
 import type { ChannelEvents, Move, MoveOutcome, Reply } from './api.ts';
 import type { BrokerContext, CommitContext } from './context.ts';
 import type { RouteTally } from './tallies.ts';
-import { metadataUnavailable, notStored } from './unavailable.ts';
+import { notStored, shardUnavailable } from './unavailable.ts';
 import { commitWhole, homeOf, type RoutedPublish } from './whole-commits.ts';
 
 const outcomes: ReadonlyMap<ResultCode, MoveOutcome> = new Map<ResultCode, MoveOutcome>([
@@ -42,7 +42,7 @@ export function move(
   const home = homeOf(channel, publishes, settlementsOf(moves), sources);
   if (home === null) return answer('divided');
   for (const shard of [home, ...publishes.map(({ shards }) => shards[0]!.shard)])
-    if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: metadataUnavailable() });
+    if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: shardUnavailable(shard) });
   for (const tally of routes) if (tally.publishes++ === 0) tallies.listRoute(tally);
   const settle = () => {
     for (const { consumer, leaseOrdinal } of moves)

@@ -10,7 +10,7 @@ import type { CommitContext } from './context.ts';
 import { shownMessage } from './hidden-headers.ts';
 import { newMessage, targetsOf } from './publishing.ts';
 import type { RouteTally } from './tallies.ts';
-import { metadataUnavailable } from './unavailable.ts';
+import { shardUnavailable } from './unavailable.ts';
 import { carriedRoutes, commitWhole, homeOf, type RoutedPublish } from './whole-commits.ts';
 
 /** The part of a transaction that concerns one shard. */
@@ -48,7 +48,7 @@ export function commit(
     settled.add(shard);
   }
   for (const shard of shares.keys())
-    if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: metadataUnavailable() });
+    if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: shardUnavailable(shard) });
   for (const tally of tallies) if (tally.publishes++ === 0) channel.broker.tallies.listRoute(tally);
   for (const { publication, properties, body } of unroutable) {
     channel.countUnroutable(publication);

@@ -6,6 +6,9 @@ import { BrokerError } from '../errors.ts';
 export const metadataUnavailable = () =>
   new BrokerError('unavailable', 'the cluster has no majority of its nodes at the moment');
 
+export const shardUnavailable = (shard: number) =>
+  new BrokerError('unavailable', `shard ${shard} has no majority of its replicas at the moment`);
+
 /** The error for a purge or a get that has waited too long for messages to come back to their queue. */
 export const notReturned = ({ name, vhost }: QueueRecord) =>
   new BrokerError(

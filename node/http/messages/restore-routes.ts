@@ -6,7 +6,7 @@
 import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
 import type { PublishRequest } from '../../broker/api.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
-import { alarmed, metadataUnavailable } from '../../broker/unavailable.ts';
+import { alarmed, shardUnavailable } from '../../broker/unavailable.ts';
 import { takesWhole } from '../../broker/whole-commits.ts';
 import { BrokerError } from '../../errors.ts';
 import { hasMoreBesideBodies, readMoved } from '../../message/moved.ts';
@@ -89,7 +89,7 @@ async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: reado
       throw new BrokerError('content-too-large', 'the queue could take only a part of this batch: send smaller ones');
   } else if (isLimited && overflow === 'reject-publish-dlx') {
     const status = await statusOf(cluster, queue);
-    if (status === undefined) throw metadataUnavailable();
+    if (status === undefined) throw shardUnavailable(queue.shard);
     // Unacknowledged messages count, because they may return meanwhile.
     const messages = status.ready + status.unsettled + (status.delayed ?? 0);
     if (messages >= Number(lengthMax ?? Infinity) || status.bytes + first.bodyBytes > Number(bytesMax ?? Infinity))

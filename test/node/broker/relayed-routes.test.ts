@@ -1,6 +1,6 @@
 // Messages of a transaction for other shards keep their place among its messages, and the route that they had at the commit.
 
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { machineVersions } from '../../../cluster/machine/versions.ts';
 import type { Method } from '../../../node/amqp/methods.ts';
 import { carriedRoutes } from '../../../node/broker/whole-commits.ts';
@@ -140,6 +140,16 @@ describe('a transaction with relayed messages', () => {
       true,
       false,
     ]);
+  });
+
+  test('names the shard that has no majority', async () => {
+    const { world, client } = await begun();
+    const { cluster } = world.cluster.node(1);
+    const { shard } = cluster.metadata.queue('/', 'far')!;
+    vi.spyOn(cluster.pipe(shard), 'isStalled', 'get').mockReturnValue(true);
+    await client.publish('amq.fanout', '', '1');
+    const replyText = expect.stringContaining(`shard ${shard} has no majority`);
+    expect(await client.send(commit)).toMatchObject([{ replyCode: 541, replyText }]);
   });
 
   test('arrives while machine version 16 is in force', async () => {
