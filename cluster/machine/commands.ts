@@ -200,6 +200,10 @@ export function publishOffset(payload: Buffer, at: number): number {
   return payload[at] === CommandKind.transfer ? at + transferBytes : at;
 }
 
+/** Whether the body of the publish or transfer at `at` began in parts. Small commands of other clients can stand between those. */
+export const hasParts = (payload: Buffer, at: number): boolean =>
+  (payload[publishOffset(payload, at) + publishLayout.flags]! & PublishFlag.parts) !== 0;
+
 /** Bytes of a transfer before its publish. */
 export const transferBytes = 24;
 

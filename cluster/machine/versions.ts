@@ -163,6 +163,8 @@ export const since = {
   carriedRoutes: 17,
   /** Transfers with several rows, to groups of queues. */
   joinedRows: 18,
+  /** `StoreBounds.sparesParts`, for streams. */
+  sparedParts: 18,
 } as const;
 export type Novelty = keyof typeof since;
 

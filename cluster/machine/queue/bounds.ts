@@ -56,6 +56,8 @@ export interface StoreBounds {
   readonly takesOversized?: boolean;
   /** A transfer of a kept message can hold several rows. */
   readonly joinsRows?: boolean;
+  /** A transfer that is not applied drops only its own parts. Absent: also those of a publish of its node, which is then refused. */
+  readonly sparesParts?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -96,4 +98,4 @@ export const seventeenthStoreBounds: StoreBounds = {
   countsRerouted: true,
   takesOversized: true,
 };
-export const eighteenthStoreBounds: StoreBounds = { ...seventeenthStoreBounds, joinsRows: true };
+export const eighteenthStoreBounds: StoreBounds = { ...seventeenthStoreBounds, joinsRows: true, sparesParts: true };

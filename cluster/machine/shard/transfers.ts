@@ -3,21 +3,21 @@
 // A kept message has a row for each queue. Since machine version 18 one transfer can *join* such rows, so that their queues share the body. Each row is
 // still taken or refused on its own, and another leader of the source may join them differently.
 
-import { publishLayout, publishOffset, ResultCode, readTransfer, TransferFlag } from '../commands.ts';
+import { hasParts, publishLayout, publishOffset, ResultCode, readTransfer, TransferFlag } from '../commands.ts';
 import { type Refusal, rowsJoinedMax } from '../messages/outbox.ts';
 import type { NodeCommand } from './command-types.ts';
 import { enqueueKept, publish } from './publishes.ts';
 
 /** A plain ok, even if the queues are deleted or full, unless the source keeps the message. */
 export function transfer(command: NodeCommand): ResultCode {
-  const { store, header, payload, at } = command;
+  const { store, payload, at } = command;
   const { flags, source, after, row } = readTransfer(payload, at);
   const publishAt = publishOffset(payload, at);
   const isKept = (flags & TransferFlag.kept) !== 0 && store.bounds.keepsLetters;
   if (isKept && row > after + 1 && store.bounds.joinsRows) return transferJoined(command, publishAt);
   const verdict = store.messages.inbox.judge(source, after, row);
   if (verdict !== 'apply') {
-    store.messages.parts.drop(header.id);
+    dropParts(command);
     return verdict === 'repeat' ? (store.messages.inbox.refusalOf(source, row) ?? ResultCode.ok) : ResultCode.refused;
   }
   store.arrivals.isKept = isKept && store.bounds.sparesKept === true;
@@ -31,12 +31,12 @@ export function transfer(command: NodeCommand): ResultCode {
 
 /** Queue `i` of the publish at `at` belongs to row `after + 1 + i`. */
 function transferJoined(command: NodeCommand, at: number): ResultCode {
-  const { store, header, payload, view } = command;
-  const { inbox, parts } = store.messages;
+  const { store, payload, view } = command;
+  const { inbox } = store.messages;
   const { source, after, row: last } = readTransfer(payload, command.at);
   const count = view.getUint16(at + publishLayout.queueCount, true);
   if (count !== last - after || count > rowsJoinedMax || inbox.judge(source, after, last) === 'gap') {
-    parts.drop(header.id);
+    dropParts(command);
     return ResultCode.refused;
   }
   return publish(command, at, (_command, _at, bytesBefore) => {
@@ -53,4 +53,9 @@ function transferJoined(command: NodeCommand, at: number): ResultCode {
     }
     return code;
   });
+}
+
+/** Drops the parts of a transfer that is not applied. */
+function dropParts({ store, header, payload, at }: NodeCommand): void {
+  if (hasParts(payload, at) || !store.bounds.sparesParts) store.messages.parts.drop(header.id);
 }

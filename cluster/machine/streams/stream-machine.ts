@@ -15,6 +15,7 @@ import { type BatchHeader, checkBatch, commandOffset, OriginKind, readBatchHeade
 import { ByteReader, ByteWriter, dataViewOf, foldHash, type Steps } from '../bytes.ts';
 import {
   CommandKind,
+  hasParts,
   PartFlag,
   PlaceFlag,
   PublishFlag,
@@ -562,7 +563,7 @@ export class StreamMachine implements Machine {
     const { flags, source, after, row } = readTransfer(batch.payload, at);
     const verdict = inbox.judge(source, after, row);
     if (verdict !== 'apply') {
-      parts.drop(batch.node);
+      if (hasParts(batch.payload, at) || !isInForce('sparedParts', this.#version)) parts.drop(batch.node);
       range.refusals++;
       return verdict === 'repeat' ? (inbox.refusalOf(source, row) ?? ResultCode.ok) : ResultCode.refused;
     }

@@ -267,6 +267,18 @@ describe('joined rows', () => {
   });
 
   it.each([
+    ['a repeated row', joined(0, [1])],
+    ['a row after a gap', joined(5, [1])],
+    ['repeated rows', joined(0, [1, 2])],
+    ['rows after a gap', joined(5, [1, 2])],
+  ])('leave the parts of a large publish of the same node alone: %s', (_, between) => {
+    const { send, bytes } = target();
+    send(joined(0, [1, 2]), part, between);
+    expect(send({ kind: 'last', queues: [3], bytes: 5 })).toBe('ok');
+    expect(bytes()).toEqual([10, 10, 105]);
+  });
+
+  it.each([
     ['after a gap', [part, joined(1, [1, 3], { parts: true })]],
     ['without their parts', [joined(0, [1, 3], { parts: true })]],
     ['with too few queues', [joined(0, [1, 3], { row: 3 })]],

@@ -46,7 +46,7 @@ class Script {
   }
 
   #newMachine(): StreamMachine {
-    const machine = new StreamMachine(30, 12, this.#bounds);
+    const machine = new StreamMachine(30, 18, this.#bounds);
     machine.watch({ node: 1, incarnation: 1 }, this.sink);
     return machine;
   }
@@ -108,6 +108,22 @@ const bodyOf = (number: number, bytes: number) => Buffer.alloc(bytes, `${number}
 const stream = (uid: number, further = {}) => create(0, uid, false, { 'x-queue-type': 'stream', ...further });
 
 describe('a stream', () => {
+  it.each([
+    [17, [`result 2/0: ${ResultCode.refused} 0 0`]],
+    [18, []],
+  ])('in version %i answers %j to a large publish with a repeated transfer among its parts', (version, results) => {
+    const script = new Script();
+    script.machineVersion = version;
+    script.change(stream(7));
+    const transfer = { ...newMessage(Buffer.from('a')), source: 3, after: 0, number: 1, isKept: false, queues: [7] };
+    script.send(1, (builder) => {
+      builder.addPart(PartFlag.first, [bodyOf(1, partBytes)], partBytes);
+      for (let time = 0; time < 2; time++) builder.addTransfer(transfer);
+    });
+    const last = newMessage(Buffer.from('b'), { flags: PublishFlag.parts });
+    expect(script.send(1, (builder) => void builder.addPublish([7], last))).toEqual(results);
+  });
+
   it('gives offsets from 0 without gaps, to whatever comes in whichever way', () => {
     const script = new Script();
     script.change(stream(7), stream(8));
