@@ -1,11 +1,14 @@
 // Which policies apply to a queue or an exchange: patterns are matched here, on the nodes, and the replicated state holds the result.
 //
 //   declaration → the policies that match are named in the command → the machine refuses them if they are not the latest → matched again
+//   change of a stream's limits → a step of the sweep for it, if that is still due → the change names the version → refused and repeated likewise
 
 import { ResultCode } from './machine/commands.ts';
 import { Refusal } from './machine/metadata/refusals.ts';
+import { orderArgument } from './machine/metadata/topic-parts.ts';
 import { partitionName } from './machine/metadata/topics.ts';
 import type {
+  AppliedPolicies,
   Arguments,
   MetadataCommand,
   MetadataView,
@@ -13,6 +16,7 @@ import type {
   PolicyMatch,
   PolicyRecord,
   PolicyTarget,
+  QueueRecord,
 } from './machine/metadata-types.ts';
 import { isInForce } from './machine/versions.ts';
 import type { CommandReply } from './origin/pipe-types.ts';
@@ -20,6 +24,8 @@ import { createPattern, type Pattern } from './patterns.ts';
 
 /** How often a declaration matches the policies again if they change meanwhile. */
 const attemptsMax = 32;
+/** Queues, and exchanges, that one step changes: about a millisecond of work for each replica. At most half of `sweptMax`. */
+export const stepMax = 128;
 
 /** The kinds of objects that a policy can apply to: `exchanges`, or a type of queues. */
 export type PolicySubject = Exclude<PolicyTarget, 'all' | 'queues'>;
@@ -66,6 +72,13 @@ export class PolicyFinder {
   }
 }
 
+/** True if other policies than the applied ones were found, or those have changed. */
+export function isOther(found: ReturnType<PolicyFinder['find']>, applied: AppliedPolicies): boolean {
+  const differs = (record: PolicyRecord | undefined, name: string | null) =>
+    (record?.name ?? null) !== name || (record !== undefined && record.version > applied.version);
+  return differs(found.policy, applied.policy) || differs(found.operatorPolicy, applied.operatorPolicy);
+}
+
 function candidatesOf(records: Iterable<PolicyRecord>): Candidate[] {
   const candidates: Candidate[] = [];
   for (const record of records) {
@@ -78,21 +91,24 @@ function candidatesOf(records: Iterable<PolicyRecord>): Candidate[] {
   );
 }
 
+type View = Pick<MetadataView, 'policies' | 'topics' | 'vhost' | 'machineVersion' | 'queue' | 'queueByUid'>;
+type Change = (command: MetadataCommand, reply: CommandReply) => void;
+
 /**
  * Adds the uid of the virtual host and the matching policies to a declaration, and matches again if the policies have changed meanwhile. Repeats a command
- * about a topic that an entry had no room for. Passes other commands on unchanged.
+ * about a topic that an entry had no room for. Matches streams before their limits change. Passes other commands on unchanged.
  */
 export function changeWithPolicies(
-  metadata: Pick<MetadataView, 'policies' | 'topics' | 'vhost' | 'machineVersion'>,
+  metadata: View,
   command: MetadataCommand,
-  change: (command: MetadataCommand, reply: CommandReply) => void,
+  change: Change,
   reply: CommandReply,
 ): void {
   if (!isInForce('tenants', metadata.machineVersion)) return change(command, reply);
   const vhostUid = isInVhost(command) ? metadata.vhost(command.vhost)?.uid : undefined;
   const placed = vhostUid === undefined ? command : { ...command, vhostUid };
   const attempt = (left: number) =>
-    change(withPolicies(metadata, placed), (result) => {
+    changeMatched(metadata, withPolicies(metadata, placed), change, (result) => {
       const refusal = result?.code === ResultCode.refused ? result.value : 0;
       // Each entry takes its first command about a topic, so the commands that wait get fewer.
       if (refusal === Refusal.busy) attempt(left);
@@ -100,6 +116,44 @@ export function changeWithPolicies(
       else reply(result);
     });
   attempt(attemptsMax);
+}
+
+/** Sends a command after the streams whose limits it changes have got the present policies. A step that fails gives `reply` its result. */
+function changeMatched(metadata: View, command: MetadataCommand, change: Change, reply: CommandReply): void {
+  const { policies } = metadata;
+  const streams = limitedBy(metadata, command);
+  const home = streams[0] && metadata.vhost(streams[0].vhost);
+  if (home === undefined) return change(command, reply);
+  const { uid, name: vhost } = home;
+  const version = policies.versionOf(vhost);
+  const isChecked = command.kind !== 'configureQueue' && isInForce('matchedStreams', metadata.machineVersion);
+  const checked = isChecked ? { ...command, policiesVersion: version } : command;
+  if (policies.isSwept(vhost)) return change(checked, reply);
+  const finder = finderOf(policies, vhost, version);
+  const step = (from: number): void => {
+    if (from >= streams.length) return change(checked, reply);
+    const queues = streams.slice(from, from + stepMax).flatMap((stream) => {
+      const found = finder.find('streams', stream.name);
+      const match = [stream.uid, found.policy?.name ?? null, found.operatorPolicy?.name ?? null] as const;
+      return isOther(found, policies.appliedToQueue(stream.uid)) ? [match] : [];
+    });
+    if (queues.length === 0) return step(from + stepMax);
+    change({ kind: 'applyPolicies', vhost: uid, version, isLast: false, queues, exchanges: [] }, (result) =>
+      result?.code === ResultCode.ok ? step(from + stepMax) : reply(result),
+    );
+  };
+  step(0);
+}
+
+/** The streams whose limits a command can change. */
+function limitedBy(metadata: View, command: MetadataCommand): readonly QueueRecord[] {
+  if (command.kind === 'configureTopic')
+    return metadata.topics.withId(command.id)?.partitions.map(({ stream }) => stream) ?? [];
+  let queue: QueueRecord | undefined;
+  if (command.kind === 'configureQueue') queue = metadata.queueByUid(command.uid);
+  else if (command.kind === 'bind' && Object.hasOwn(command.arguments, orderArgument))
+    queue = metadata.queue(command.vhost, command.destination.name);
+  return queue !== undefined && queueSubject(queue.arguments) === 'streams' ? [queue] : [];
 }
 
 type InVhost = Extract<MetadataCommand, { readonly vhostUid?: number }>;

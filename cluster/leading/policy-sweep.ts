@@ -13,9 +13,9 @@
 // Invariant: a virtual host is reported as swept only if this node has matched all its queues and exchanges in one term, with one version of the
 // policies.
 
-import type { AppliedPolicies, MetadataCommand, MetadataView, PolicyRecord } from '../machine/metadata-types.ts';
+import type { MetadataCommand, MetadataView } from '../machine/metadata-types.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
-import { PolicyFinder, queueSubject } from '../policies.ts';
+import { isOther, PolicyFinder, queueSubject, stepMax } from '../policies.ts';
 import type { Clock } from '../ports.ts';
 
 export interface PolicySweepContext {
@@ -30,8 +30,6 @@ export interface PolicySweepContext {
 
 /** Patterns matched in one turn of the event loop: a few milliseconds at most. */
 const matchesPerTurn = 1_024;
-/** Queues, and exchanges, that one step changes: about a millisecond of work for each replica. At most half of `sweptMax`. */
-export const stepMax = 128;
 /** After a step, the sweep pauses this many times as long as the step took. All nodes apply a step at the same time, and clients need them meanwhile. */
 const restsPerStep = 6;
 const restMillisecondsMax = 100;
@@ -41,7 +39,6 @@ const othersPerLook = 64;
 type ApplyPolicies = Extract<MetadataCommand, { readonly kind: 'applyPolicies' }>;
 type QueueChange = ApplyPolicies['queues'][number];
 type ExchangeChange = ApplyPolicies['exchanges'][number];
-type Found = ReturnType<PolicyFinder['find']>;
 
 interface Sweep {
   readonly term: number;
@@ -191,10 +188,4 @@ function takeStep(sweep: Sweep): [queues: QueueChange[], exchanges: ExchangeChan
   }
   sweep.full = null;
   return [queues, exchanges];
-}
-
-function isOther(found: Found, applied: AppliedPolicies): boolean {
-  const differs = (record: PolicyRecord | undefined, name: string | null) =>
-    (record?.name ?? null) !== name || (record !== undefined && record.version > applied.version);
-  return differs(found.policy, applied.policy) || differs(found.operatorPolicy, applied.operatorPolicy);
 }

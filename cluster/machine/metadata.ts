@@ -173,7 +173,8 @@ export class MetadataMachine implements Machine, MetadataView {
     }
     this.#appliedIndex = entry.index;
     this.#rows.version = entry.index;
-    if (this.#rules.hasTopics === true && !this.topics.hasRecords) this.#topics.convert(this.#rows);
+    if (this.#rules.hasTopics === true && !this.topics.hasRecords)
+      this.#topics.convert(this.#rows, this.#rules.awaitsSweep === true);
     this.#topics.beginEntry();
     this.#uidBefore = this.#topology.lastUid;
     this.#applyPayload(entry.payload);

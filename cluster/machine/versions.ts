@@ -46,6 +46,8 @@ export interface MetadataRules {
   readonly hasProcesses?: boolean;
   /** Each topic has a record, which decides the limits of its streams (`metadata/topics.ts`). The first entry of this version makes the records. */
   readonly hasTopics?: boolean;
+  /** The entry that makes the records adds no row for a stream whose policy has changed: the sweep does. */
+  readonly awaitsSweep?: boolean;
 }
 
 /** The rules of each version, from version 1 on. */
@@ -106,7 +108,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
-  fourteenthMetadataRules,
+  { ...fourteenthMetadataRules, awaitsSweep: true },
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
 
@@ -165,6 +167,8 @@ export const since = {
   joinedRows: 18,
   /** `StoreBounds.sparesParts`, for streams. */
   sparedParts: 18,
+  /** `policiesVersion` in commands that change the limits of streams. */
+  matchedStreams: 18,
 } as const;
 export type Novelty = keyof typeof since;
 

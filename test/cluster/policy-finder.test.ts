@@ -64,6 +64,8 @@ describe('a declaration', () => {
       policies: machine.policies,
       topics: machine.topics,
       machineVersion: 6,
+      queue: () => undefined,
+      queueByUid: () => undefined,
       vhost: (name: string) => machine.vhost(name),
     };
     const codes: unknown[] = [];

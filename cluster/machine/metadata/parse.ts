@@ -6,7 +6,7 @@
 // PURE.
 
 import type { MetadataCommand } from '../metadata-types.ts';
-import { isNode, isObject } from './checks.ts';
+import { type Fields, isCount, isNode, isObject } from './checks.ts';
 import { parseGroupCommand } from './group-parse.ts';
 import { parseMemberCommand } from './member-parse.ts';
 import { parseTenantCommand } from './tenant-parse.ts';
@@ -30,6 +30,18 @@ export function parseMetadataCommand(
     return null;
   }
   if (!isObject(value)) return null;
+  const command = parseFields(value, hasTenants, hasGroups, hasTopics);
+  const { policiesVersion } = value;
+  const setsLimits = command?.kind === 'bind' || command?.kind === 'configureTopic';
+  return setsLimits && isCount(policiesVersion) ? { ...command, policiesVersion } : command;
+}
+
+function parseFields(
+  value: Fields,
+  hasTenants: boolean,
+  hasGroups: boolean,
+  hasTopics: boolean,
+): MetadataCommand | null {
   const declared = parseTopologyCommand(value, hasTenants);
   const { vhostUid } = value;
   if (hasTenants && declared !== null && 'vhost' in declared && isNode(vhostUid)) return { ...declared, vhostUid };

@@ -8,7 +8,8 @@
 // State owned: the policies; for each virtual host, the version of its policies, and whether all its queues and exchanges were matched with that
 // version. The topology stores which policies apply to a queue, so that this is deleted with the queue.
 //
-// Invariant: a queue has the policies that it was matched with, with their definitions of that version or a later one.
+// Invariant: a queue has the policies that it was matched with, with their definitions of that version or a later one. A later one may not be meant for that queue, so
+// no row is made from it: a node matches a stream again before it changes its limits (`cluster/policies.ts`).
 //
 // PURE.
 
@@ -81,6 +82,10 @@ export class Policies implements PoliciesView {
   policies(isOperator: boolean, vhost?: string): Iterable<PolicyRecord> {
     const table = this.#table(isOperator);
     return vhost === undefined ? table.all() : table.of(this.#topology.vhost(vhost)?.record.uid ?? 0);
+  }
+
+  isSwept(vhost: string): boolean {
+    return !this.#unswept.has(this.#topology.vhost(vhost)?.record.uid ?? 0);
   }
 
   *unswept(): Generator<string> {
@@ -175,6 +180,14 @@ export class Policies implements PoliciesView {
     const definition = (table: RecordTable<PolicyRecord>, name: string | null = null) =>
       (name === null ? undefined : table.get(vhost.record.uid, name)?.definition) ?? noDefinition;
     return [definition(this.ofUsers, applied?.policy), definition(this.ofOperators, applied?.operatorPolicy)];
+  }
+
+  /** True if a policy of the queue was changed or deleted after they were matched. The sweep will then add a row for the queue. */
+  isOutdated({ vhost, applied }: QueueNode): boolean {
+    if (applied === undefined) return false;
+    const hasChanged = (table: RecordTable<PolicyRecord>, name: string | null) =>
+      name !== null && (table.get(vhost.record.uid, name)?.version ?? Number.POSITIVE_INFINITY) > applied.version;
+    return hasChanged(this.ofUsers, applied.policy) || hasChanged(this.ofOperators, applied.operatorPolicy);
   }
 
   /** Deletes all policies of a virtual host. */

@@ -217,6 +217,7 @@ export interface PoliciesView {
   policies(isOperator: boolean, vhost?: string): Iterable<PolicyRecord>;
   /** Virtual hosts whose policies have changed, and whose sweep is not complete. */
   unswept(): Iterable<string>;
+  isSwept(vhost: string): boolean;
   appliedToQueue(uid: number): AppliedPolicies;
   appliedToExchange(vhost: string, name: string): AppliedPolicies;
 }

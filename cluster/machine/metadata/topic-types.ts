@@ -72,6 +72,8 @@ export type TopicCommand =
       readonly changes: Readonly<Record<string, string | null>>;
       /** True: the settings that `changes` does not name are removed. */
       readonly replacesAll: boolean;
+      /** The version of the policies that the streams are matched with. An outdated one is refused. `cluster/` adds this field, its callers do not. */
+      readonly policiesVersion?: number;
     }
   | { readonly kind: 'deleteTopic'; readonly id: number };
 

@@ -169,7 +169,9 @@ export class Topics implements TopologyWatcher {
     }
   }
 
-  #configure(topic: TopicState, { changes, replacesAll }: CommandOf<'configureTopic'>, rows: GroupRows): Outcome {
+  #configure(topic: TopicState, command: CommandOf<'configureTopic'>, rows: GroupRows): Outcome {
+    const { changes, replacesAll, policiesVersion } = command;
+    if (this.#isStale(topic.vhost, policiesVersion)) return refusedFor(Refusal.stalePolicies);
     const { id, name, isPartitioned, defaults, partitions } = topic;
     const settings = withChanges(replacesAll ? {} : topic.settings, changes);
     if (settingsBytes(settings) > topicBounds.settingsBytes) return refusedFor(Refusal.settingsTooLarge);
@@ -190,6 +192,10 @@ export class Topics implements TopologyWatcher {
     return done;
   }
 
+  #isStale(vhost: string, policiesVersion: number | undefined): boolean {
+    return policiesVersion !== undefined && policiesVersion !== this.#context.policies.versionOf(vhost);
+  }
+
   /** Runs a change of the table, and adds rows for the streams whose limits it changes. */
   #changing(streams: readonly QueueNode[], rows: GroupRows, change: () => void): void {
     const retention = ({ record }: QueueNode) => this.table.retention(record.uid)!;
@@ -206,6 +212,7 @@ export class Topics implements TopologyWatcher {
     const { topology } = this.#context;
     const joining = this.table.hasRecords ? this.#joining(command) : null;
     if (joining === null) return { code: topology.bind(command), value: 0 };
+    if (this.#isStale(command.vhost, command.policiesVersion)) return refusedFor(Refusal.stalePolicies);
     const { source, queue, number } = joining;
     const [topic, own] = [this.table.topicOf(source), this.table.recordOf(queue)];
     if (topic === undefined && (this.table.count >= topicBounds.topics || !topology.hasUids(1)))
@@ -277,11 +284,12 @@ export class Topics implements TopologyWatcher {
 
   // ---- from older versions ----
 
-  /** Gives every topic its record. Deletes no stream, and shortens no limit. */
-  convert(rows: GroupRows): void {
-    const { topology, parameters } = this.#context;
+  /** Gives every topic its record. Deletes no stream, and shortens no limit. `awaitsSweep`: as in `MetadataRules`. */
+  convert(rows: GroupRows, awaitsSweep: boolean): void {
+    const { topology, parameters, policies } = this.#context;
     const streams = [...topology.queues()].filter((queue) => live(queue) !== undefined && this.table.isStream(queue));
-    this.#changing(streams, rows, () => {
+    const matched = awaitsSweep ? streams.filter((queue) => !policies.isOutdated(queue)) : streams;
+    this.#changing(matched, rows, () => {
       for (const vhost of topology.vhosts.values()) this.#convertVhost(vhost);
       for (const { record } of streams) topology.forgetConfigured(record.uid);
       for (const { vhost, component, name } of [...parameters.parameters()])

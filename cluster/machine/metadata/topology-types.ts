@@ -81,6 +81,8 @@ export type TopologyCommand =
     }
   | {
       readonly kind: 'bind' | 'unbind';
+      /** For a binding that makes a stream a partition, as in `configureTopic`. */
+      readonly policiesVersion?: number;
       readonly vhost: string;
       readonly vhostUid?: number;
       readonly source: string;

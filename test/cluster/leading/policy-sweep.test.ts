@@ -1,9 +1,10 @@
 // The steps of a policy sweep, with the real metadata machine and without a cluster.
 
 import { expect, test } from 'vitest';
-import { PolicySweep, stepMax } from '../../../cluster/leading/policy-sweep.ts';
+import { PolicySweep } from '../../../cluster/leading/policy-sweep.ts';
 import type { ResultCode } from '../../../cluster/machine/commands.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
+import { stepMax } from '../../../cluster/policies.ts';
 import { declareExchange, declareQueue } from '../machine/metadata-support.ts';
 import { setPolicy, tenantsBench } from '../machine/tenants-support.ts';
 

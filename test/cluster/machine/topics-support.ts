@@ -3,6 +3,7 @@
 import type { Arguments, MetadataCommand, Retention, TopicSettings } from '../../../cluster/index.ts';
 import { kafkaDefaults, retentionIn } from '../../../cluster/machine/metadata/topic-limits.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
+import { metadataVersions } from '../../../cluster/machine/versions.ts';
 import { Bench, bind, type CommandOf, declareExchange, declareQueue, formedOf, openNode } from './metadata-support.ts';
 
 export const day = 24 * 3600 * 1000;
@@ -17,7 +18,7 @@ export class TopicBench extends Bench {
   constructor(version = withRecords) {
     super(2, { initial: formedOf(3) });
     for (let node = 1; node <= 3; node++)
-      this.run({ ...openNode(1, node), machineVersion: withRecords } as MetadataCommand);
+      this.run({ ...openNode(1, node), machineVersion: metadataVersions.length } as MetadataCommand);
     this.upgrade(version);
     const after = this.machine.lastGroup;
     const voters = [1, 2, 3];
