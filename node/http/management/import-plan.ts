@@ -229,10 +229,13 @@ export class ImportPlan {
     return undefined;
   }
 
+  /** True if the definitions have a topic in partitions of this name. */
+  makesPartitions(vhost: string, name: string): boolean {
+    return this.#topics.makes(vhost, 'exchange', name) || this.#assembled.has(keyOf(vhost, name));
+  }
+
   readonly #makesTopic = (vhost: string, name: string): boolean =>
-    this.#topics.makes(vhost, 'exchange', name) ||
-    this.#assembled.has(keyOf(vhost, name)) ||
-    this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream';
+    this.makesPartitions(vhost, name) || this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream';
 
   #readExchange(item: Given, what: string): void {
     const vhost = this.#tenants.vhostOf(item, what);

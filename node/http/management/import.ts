@@ -16,6 +16,7 @@ import { BrokerError } from '../../errors.ts';
 import type { Document } from './body.ts';
 import type { Context } from './context.ts';
 import type { Item } from './definitions.ts';
+import { earlySettings, policyVhostOf, withPoliciesTogether } from './import-order.ts';
 import { ImportPlan } from './import-plan.ts';
 import type { ApiRequest } from './requests.ts';
 import { badRequest, type Description } from './values.ts';
@@ -33,6 +34,8 @@ interface Step {
   readonly what: string;
   /** Length as JSON. */
   readonly length: number;
+  /** Consecutive steps with the same name of a set are never divided among batches. */
+  readonly set?: string | undefined;
   run(): Promise<unknown>;
 }
 
@@ -73,13 +76,17 @@ export async function carryOut(
     }
   }
   function* changesOf(changes: ImportPlan['changes']) {
-    for (const { what, command } of changes)
-      yield { what, length: JSON.stringify(command).length, run: () => change(command) };
+    for (const one of withPoliciesTogether(changes)) {
+      const { what, command } = one;
+      yield { what, length: JSON.stringify(command).length, set: policyVhostOf(one), run: () => change(command) };
+    }
   }
   const changeTopic = (client: RequestClient, wanted: TopicChange) =>
     client.ask<unknown>((channel, reply) => channel.changeTopic(wanted, reply));
+  const early = earlySettings(context.cluster.metadata, plan);
   /** Groups of steps in the order in which they run, because each group needs the ones before it. */
   const groups: readonly Iterable<Step>[] = [
+    stepsOf(early, changeTopic),
     changesOf(plan.changes),
     stepsOf(plan.topics, changeTopic),
     stepsOf(plan.exchanges, (client, wanted) =>
@@ -93,7 +100,7 @@ export async function carryOut(
     changesOf(plan.late),
   ];
   const all = [plan.changes, plan.topics, plan.exchanges, plan.queues, plan.bindings, plan.settings, plan.late];
-  const total = all.reduce((sum, { length }) => sum + length, 0);
+  const total = all.reduce((sum, { length }) => sum + length, early.length);
   let done = 0;
   for (const steps of groups)
     for (const some of batchesOf(steps)) {
@@ -108,7 +115,8 @@ function* batchesOf(steps: Iterable<Step>): Generator<readonly Step[]> {
   let batch: Step[] = [];
   let length = 0;
   for (const step of steps) {
-    if (batch.length === changesAtOnce || (batch.length > 0 && length + step.length > lengthAtOnce)) {
+    const isFull = batch.length >= changesAtOnce || (batch.length > 0 && length + step.length > lengthAtOnce);
+    if (isFull && (step.set === undefined || step.set !== batch.at(-1)!.set)) {
       yield batch;
       [batch, length] = [[], 0];
     }

@@ -1,0 +1,64 @@
+// An import of policies gives no stream, even for a moment, a limit that it has neither before nor afterwards.
+
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { ShardRows } from '../../../cluster/machine/metadata/rows.ts';
+import { HttpWorld } from '../../support/http-world.ts';
+
+let world: HttpWorld;
+const api = async (method: string, path: string, body?: unknown) =>
+  expect((await world.ask(method, `../../${path}`, body)).status).toBeLessThan(300);
+const cluster = () => world.cluster.node(1).cluster;
+const swept = () => vi.waitFor(() => expect([...cluster().metadata.policies.unswept()]).toEqual([]), 30_000);
+const policy = (name: string, pattern: string, age: string, priority = 0) => ({
+  name,
+  pattern,
+  priority,
+  definition: { 'max-age': age },
+});
+
+beforeAll(async () => {
+  world = await HttpWorld.start(1, 49);
+  await vi.waitFor(() => api('PUT', 'topics/%2F/first', {}), 30_000);
+  await new Promise((resolve) => cluster().changeMetadata({ kind: 'setUser', name: 'somebody', tags: [] }, resolve));
+}, 60_000);
+afterAll(() => world.close());
+
+/** The ages that groups are told during an import. */
+async function agesBy(definitions: object): Promise<unknown[]> {
+  await swept();
+  const pushed = vi.spyOn(ShardRows.prototype, 'push');
+  onTestFinished(() => pushed.mockRestore());
+  await api('POST', 'definitions/%2F', definitions);
+  await swept();
+  return pushed.mock.calls.flatMap(([row]) => (row.kind === 'configure' ? [row.arguments['x-max-age'] ?? 'none'] : []));
+}
+
+it.each([
+  ['aged', { 'retention.ms': '-1' }],
+  ['compacted', { 'cleanup.policy': 'compact' }],
+])('the setting of topic %s comes before its policy leaves', async (name, settings) => {
+  const topic = { name, partitions: 1, defaults: { 'retention.ms': '5000' } };
+  await api('POST', 'definitions/%2F', { policies: [policy(name, `^${name}`, '1h')], topics: [topic] });
+  const ages = await agesBy({ policies: [policy(name, '^other', '1m')], topics: [{ ...topic, settings }] });
+  expect(new Set(ages)).toEqual(new Set(['none']));
+});
+
+it('a compacted topic begins to delete only after its policy has left', async () => {
+  const topic = (cleanup: string) => ({ name: 'table', partitions: 1, settings: { 'cleanup.policy': cleanup } });
+  await api('POST', 'definitions/%2F', { policies: [policy('table', '^table', '1m')], topics: [topic('compact')] });
+  const ages = await agesBy({ policies: [policy('table', '^other', '1m')], topics: [topic('delete')] });
+  expect(new Set(ages)).toEqual(new Set(['none']));
+});
+
+it('the policies of a virtual host are set together, however many they are', async () => {
+  await api('PUT', 'topics/%2F/kept', {});
+  const others = Array.from({ length: 150 }, (_, i) => policy(`p${i}`, '^other', '1m'));
+  // The import waits for each batch, and here the sweep is faster.
+  const change = cluster().changeMetadata.bind(cluster());
+  const slow = vi
+    .spyOn(cluster(), 'changeMetadata')
+    .mockImplementation((command, reply) => change(command, (result) => void swept().then(() => reply(result))));
+  onTestFinished(() => slow.mockRestore());
+  const policies = [policy('short', '^kept', '1m'), ...others, policy('long', '^kept', '1h', 1)];
+  expect(await agesBy({ policies })).toEqual(['3600s']);
+});
