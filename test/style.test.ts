@@ -267,7 +267,7 @@ const zones: readonly Zone[] = [
   // What a node and the commands have in common.
   {
     name: 'plain',
-    files: /^node\/(exit-codes|hosts|quantities|text|settings\/nearest)\.ts$/,
+    files: /^node\/(exit-codes|hosts|quantities|topic-names|text|settings\/nearest)\.ts$/,
     imports: [],
     modules: 'all',
     globals: 'all',

@@ -91,7 +91,7 @@ export function changeTopic(
     }
     if (result.code === ResultCode.notFound) return fail(noTopic(session.vhost, change.name));
     if (attempts > 1 && outdated.includes(result.value)) return changeTopic(session, change, reply, attempts - 1);
-    const text = `${topicText(session.vhost, change.name)} was not changed: ${refusalText(result.value)}`;
+    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${refusalText(result.value)}`;
     fail(new BrokerError(errorOfRefusals.get(result.value) ?? 'precondition-failed', text));
   });
 }

@@ -5,6 +5,7 @@ import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
 import { noTopic } from '../../broker/topics/changes.ts';
 import { GroupQuestions } from '../../broker/topics/group-questions.ts';
 import { partitionsBeforeGap } from '../../broker/topics/table.ts';
+import { topicNameProblem } from '../../topic-names.ts';
 import type { Context, Requester } from './context.ts';
 import { list } from './lists.ts';
 import type { ApiRequest } from './requests.ts';
@@ -108,6 +109,8 @@ async function putTopic(context: Context, request: ApiRequest, vhost: string, na
     isOfKafka: false,
   } as const;
   const topic = context.cluster.metadata.topics.find(context.vhost(vhost), name);
+  const problem = topic === undefined ? topicNameProblem(name) : null;
+  if (problem !== null) throw badRequest(problem);
   const present = partitionsBeforeGap(topic).length;
   const configure = { kind: 'configure', name, changes } as const;
   let changed: TopicChanged = { isNew: false, added: 0 };

@@ -2,6 +2,7 @@
 
 import type { NewTopic, TopicChange, TopicChanged, TopicSettings } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
+import { topicNameProblem } from '../../topic-names.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';
@@ -9,12 +10,6 @@ import type { createPartitions, createTopics, deleteTopics } from '../messages/t
 import { encodeTopicId, resolveTopicId } from '../topic-ids.ts';
 import { repeatsIn } from './lists.ts';
 import { describeSettings } from './settings.ts';
-
-const nameLengthMax = 249;
-
-/** The names that Kafka allows. */
-export const isTopicName = (name: string): boolean =>
-  name.length <= nameLengthMax && /^[A-Za-z0-9._-]+$/.test(name) && name !== '.' && name !== '..';
 
 /** An error for one topic of a request. */
 class TopicError extends Error {
@@ -79,11 +74,8 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
     const { name, replicas, assignments, settings } = wanted;
     // The cluster places partitions itself, so assignments only say how many there are.
     const partitions = assignments.length || (wanted.partitions === -1 ? options.partitions : wanted.partitions);
-    if (!isTopicName(name))
-      throw new TopicError(
-        ErrorCode.invalidTopic,
-        `'${name}' is no topic's name: use up to ${nameLengthMax} letters, digits, dots, dashes and underscores`,
-      );
+    const problem = topicNameProblem(name);
+    if (problem !== null) throw new TopicError(ErrorCode.invalidTopic, problem);
     if (repeated.has(name)) throw namedTwice(name);
     const given = settings.flatMap(({ name: key, value }) => (value === null ? [] : [[key, value.trim()] as const]));
     const change = newTopic(client, name, partitions, Object.fromEntries(given));

@@ -2,13 +2,14 @@
 
 import type { Topic } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
+import { topicNameProblem } from '../../topic-names.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause, operationsUnknown } from '../messages/api.ts';
 import { type describeCluster, type metadata, metadataByIdSince, ofBrokers } from '../messages/connecting.ts';
 import { encodeTopicId } from '../topic-ids.ts';
 import { type Broker, brokersFor, leaderAmong } from './brokers.ts';
-import { attempt, changeTopic, isTopicName, limitPartitions, newTopic } from './creating.ts';
+import { attempt, changeTopic, limitPartitions, newTopic } from './creating.ts';
 import { findById } from './lists.ts';
 import { clusterOperations, topicOperations } from './operations.ts';
 
@@ -21,7 +22,7 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
   const find = async (name: string): Promise<Topic | ErrorCode> => {
     let topic = topics.find(name, 'see');
     const isMissing = topic instanceof BrokerError && topic.code === 'not-found';
-    if (isMissing && !isTopicName(name)) return ErrorCode.invalidTopic;
+    if (isMissing && topicNameProblem(name) !== null) return ErrorCode.invalidTopic;
     if (isMissing && mayCreate) {
       // The client asks again, and that request creates the topic.
       if (!mayAdd(Math.min(options.partitions, options.requestPartitionsMax))) return ErrorCode.leaderNotAvailable;

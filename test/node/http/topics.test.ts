@@ -98,6 +98,7 @@ describe.each([
     ],
     ['an unknown setting', 'new', { settings: { retention: 1 } }, "there is no topic setting 'retention'"],
     ['a line break in the name', 'a%0Ab', {}, 'line break'],
+    ['a name that Kafka forbids', 'a%20b', {}, 'use up to 249 letters'],
     ['an unknown field', 'new', { partition: 1 }, 'there is no field partition'],
     ['the name of an exchange', 'direct', {}, 'needs the name of an exchange that exists'],
     ['the name of a stream for a partition', 'taken', { partitions: 2 }, "needs the name 'taken-1' for a partition"],
