@@ -1,6 +1,5 @@
 // Receives messages, and describes them as SQS does. Stateless.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
 import type { LeasedMessage, ReceiveRequest, RenewedLease } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
@@ -23,8 +22,6 @@ import { numberIn, textsIn } from './values.ts';
 const receivedMax = 10;
 /** Ten messages of SQS's largest size. One message of an AMQP client may be larger. */
 const answerBytesMax = 10 * 1_048_576;
-/** The rest of a long poll that has met only messages which it could not move before. */
-const retryMilliseconds = 250;
 /** What the client wants to know of each message. */
 interface Wanted {
   readonly isXml: boolean;
@@ -90,7 +87,6 @@ async function receiveNew(
     const { size } = tried;
     for (const { place } of received) tried.add(sequenceOf(place));
     if (received.length === 0 || (tried.size === size && left === 0)) return [];
-    if (tried.size === size) await sleep(Math.min(left, retryMilliseconds));
   }
 }
 

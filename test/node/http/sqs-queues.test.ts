@@ -161,19 +161,6 @@ it('a receive ends if the dead-letter queue refuses a message whose lease is sho
   expect(late.mock.calls.length).toBeLessThanOrEqual(2);
 });
 
-it('a long poll rests between its tries to move a message that the dead-letter queue refuses', async () => {
-  await world.ask('PUT', 'closed', { durable: true, arguments: { 'x-max-length': 0, 'x-overflow': 'reject-publish' } });
-  const { QueueUrl: letters } = await world.sqs('GetQueueUrl', { QueueName: 'closed' });
-  const QueueUrl = await created('polled', redriveTo(await arnOf(letters)));
-  await world.sqs('SendMessage', { QueueUrl, MessageBody: 'fails' });
-  await world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0 });
-  const receives = vi.spyOn(RequestClient.prototype, 'receive');
-  onTestFinished(() => receives.mockRestore());
-  const began = performance.now();
-  expect(await world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0, WaitTimeSeconds: 2 })).toEqual({});
-  expect(receives.mock.calls.length).toBeLessThan(5 + (performance.now() - began) / 200);
-});
-
 it('a move chooses dead letters by the queue that they came from', async () => {
   const QueueUrl = await created('chosen', redriveTo(await arnOf(await created('chosen-letters'))));
   await world.sqs('SendMessage', { QueueUrl, MessageBody: 'fails' });
