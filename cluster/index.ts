@@ -58,7 +58,7 @@ export {
   withChanges,
   withRetention,
 } from './machine/metadata/topic-limits.ts';
-export { orderArgument, settingsComponent, settingsIn } from './machine/metadata/topic-parts.ts';
+export { ofKafkaArgument, orderArgument, settingsComponent, settingsIn } from './machine/metadata/topic-parts.ts';
 export type * from './machine/metadata/topic-types.ts';
 export { partitionBinding, partitionName, topicExchange } from './machine/metadata/topics.ts';
 export { predeclaredExchanges } from './machine/metadata/topology.ts';

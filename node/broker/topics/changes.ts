@@ -61,6 +61,7 @@ const errorOfRefusals: ReadonlyMap<number, ErrorCode> = new Map([
   [Refusal.tooManyTopics, 'limit-reached'],
   [Refusal.tooManyParameters, 'limit-reached'],
   [Refusal.queueLimit, 'limit-reached'],
+  [Refusal.stalePolicies, 'unavailable'],
 ]);
 const nameBytesMax = 255;
 const plainStream: Arguments = { 'x-queue-type': 'stream' };

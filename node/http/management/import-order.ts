@@ -1,31 +1,93 @@
 // The order in which an import sets policies and the retention of topics. A limit deletes at once, so no step may leave one that is stricter than both the
 // old and the new one.
 
-import type { MetadataView } from '../../../cluster/index.ts';
+import type { MetadataView, PolicyRecord } from '../../../cluster/index.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
 import type { Item } from './definitions.ts';
-import type { ImportPlan } from './import-plan.ts';
 import type { TenantChange } from './import-tenants.ts';
+
+/** A binding of the definitions that makes a stream a partition. `isOfKafka`: its exchange gives a new topic Kafka's defaults. */
+export interface PartitionBinding {
+  readonly item: Item<{ readonly source: string; readonly destination: { readonly name: string } }>;
+  readonly isOfKafka: boolean;
+}
+
+interface Planned {
+  readonly changes: readonly TenantChange[];
+  readonly settings: readonly Item<TopicChange>[];
+  readonly partitionBindings: readonly PartitionBinding[];
+  makesPartitions(vhost: string, name: string): boolean;
+}
+
+const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
 
 /** The virtual host whose policies a change belongs to; undefined: it sets no policy. */
 export const policyVhostOf = ({ command }: TenantChange): string | undefined =>
   command.kind === 'setPolicy' ? command.vhost : undefined;
 
-/** Moves the policies of each virtual host up to its first one, so that they can be set together. */
+/** Moves the policies of each virtual host up to its first one, so that they can be set together: the highest priority first, and of one name only the last. */
 export function withPoliciesTogether(changes: readonly TenantChange[]): TenantChange[] {
-  const sets = new Map<string | TenantChange, TenantChange[]>();
+  const sets = new Map<string | TenantChange, Map<string, TenantChange>>();
   for (const change of changes) {
+    const { command } = change;
     const key = policyVhostOf(change) ?? change;
-    const set = sets.get(key);
-    if (set === undefined) sets.set(key, [change]);
-    else set.push(change);
+    const name = command.kind === 'setPolicy' ? `${command.isOperator} ${command.name}` : '';
+    sets.set(key, (sets.get(key) ?? new Map()).set(name, change));
   }
-  return [...sets.values()].flat();
+  const priority = ({ command }: TenantChange) => (command.kind === 'setPolicy' ? command.priority : 0);
+  return [...sets.values()].flatMap((set) => [...set.values()].sort((left, right) => priority(right) - priority(left)));
+}
+
+/** The virtual hosts in which the import changes a policy, and in which some policy limits age or size before or afterwards. */
+function changingRetention({ policies }: MetadataView, { changes }: Planned): Set<string> {
+  const limits = ({ definition }: Pick<PolicyRecord, 'definition'>) =>
+    'max-age' in definition || 'max-length-bytes' in definition;
+  const [changed, limited] = [new Set<string>(), new Set<string>()];
+  for (const { command } of changes) {
+    if (command.kind !== 'setPolicy') continue;
+    const known = policies.policy(command.vhost, command.name, command.isOperator);
+    const fields = ['pattern', 'applyTo', 'priority', 'definition'] as const;
+    if (fields.some((field) => JSON.stringify(command[field]) !== JSON.stringify(known?.[field])))
+      changed.add(command.vhost);
+    if (limits(command)) limited.add(command.vhost);
+  }
+  const hasLimits = (vhost: string) =>
+    [...policies.policies(false, vhost), ...policies.policies(true, vhost)].some(limits);
+  return new Set([...changed].filter((vhost) => limited.has(vhost) || hasLimits(vhost)));
+}
+
+/** The plain topic that a binding makes a partition. Undefined: the stream is new or a partition already, or topics have no records yet. */
+const joining = (metadata: MetadataView, { vhost, wanted }: PartitionBinding['item']) =>
+  metadata.topics.withId(metadata.queue(vhost, wanted.destination.name)?.uid ?? 0);
+
+/** The bindings that come after the settings: those of existing streams without terms of their own. The first binding of a new topic makes it, so that stays. */
+export function lateBindings(metadata: MetadataView, plan: Planned): ReadonlySet<object> {
+  const [late, begun] = [new Set<object>(), new Set<string>()];
+  for (const { item } of plan.partitionBindings) {
+    const [key, own] = [keyOf(item.vhost, item.wanted.source), joining(metadata, item)];
+    const isBegun = begun.has(key) || metadata.topics.find(item.vhost, item.wanted.source)?.isPartitioned;
+    if (isBegun && own?.defaults === null && Object.keys(own.settings).length === 0) late.add(item);
+    begun.add(key);
+  }
+  return late;
+}
+
+/** No order is safe in every case for a stream that gets both other policies and the terms of a topic. */
+export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
+  const vhosts = changingRetention(metadata, plan);
+  const configured = new Set(plan.settings.map(({ vhost, wanted }) => keyOf(vhost, wanted.name)));
+  return plan.partitionBindings.flatMap(({ item, isOfKafka }) => {
+    const { vhost, what, wanted } = item;
+    if (!vhosts.has(vhost) || joining(metadata, item) === undefined) return [];
+    const { settings = {} } = metadata.topics.find(vhost, wanted.source) ?? {};
+    if (!isOfKafka && !configured.has(keyOf(vhost, wanted.source)) && Object.keys(settings).length === 0) return [];
+    return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, and a limit in between could delete records. Import the policies and the rest as two files, first the one that keeps records longer`;
+  });
 }
 
 /** The settings of existing topics that come before the policies: a topic whose policy leaves must not fall back to its default meanwhile. */
-export function earlySettings(metadata: MetadataView, plan: ImportPlan): Item<TopicChange>[] {
-  const vhosts = new Set(plan.changes.map(policyVhostOf));
+export function earlySettings(metadata: MetadataView, plan: Planned): Item<TopicChange>[] {
+  const vhosts = changingRetention(metadata, plan);
   return plan.settings.flatMap(({ vhost, what, wanted }) => {
     if (wanted.kind !== 'configure' || wanted.replacesAll || !vhosts.has(vhost)) return [];
     const { name, isPlain, changes: all } = wanted;

@@ -6,6 +6,7 @@
 import {
   type Arguments,
   type MetadataView,
+  ofKafkaArgument,
   orderArgument,
   partitionName,
   predeclaredExchanges,
@@ -30,6 +31,7 @@ import type { Context } from './context.ts';
 import { type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
+import { orderProblems, type PartitionBinding } from './import-order.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { TopicPlan } from './import-topics.ts';
 import { asText, badRequest, isObject, restoredArguments, throwIfAny, Unsupported, wellFormed } from './values.ts';
@@ -78,6 +80,8 @@ export class ImportPlan {
   readonly exchanges: Item<ExchangeDeclaration>[] = [];
   readonly queues: Item<QueueDeclaration>[] = [];
   readonly bindings: Item<Binding>[] = [];
+  /** The items of `bindings` that make streams partitions. */
+  readonly partitionBindings: PartitionBinding[] = [];
   /** Changes of the settings of topics, which come after the bindings. */
   settings: readonly Item<TopicChange>[] = [];
   /** Changes of virtual hosts, users and so on; `late` ones come after the queues. */
@@ -127,6 +131,7 @@ export class ImportPlan {
       }
     plan.settings = plan.#topics.configurations(plan.#makesTopic, (problem) => plan.leftOut.push(problem));
     await plan.#checkLimits();
+    for (const problem of orderProblems(plan.#metadata, plan)) plan.#wrong.push(problem);
     return plan;
   }
 
@@ -329,8 +334,12 @@ export class ImportPlan {
     throwIfAny(invalidBinding(wanted, routingTypeOf(from.type, from.arguments), this.#context.options));
     const isPartition =
       Object.hasOwn(wanted.arguments, orderArgument) && destination.name.startsWith(partitionName(source, ''));
-    if (isPartition && from.arguments['x-super-stream'] === true) this.#assembled.add(keyOf(vhost, source));
-    this.bindings.push({ vhost, what, wanted });
+    const binding = { vhost, what, wanted };
+    this.bindings.push(binding);
+    if (!isPartition || from.arguments['x-super-stream'] !== true) return;
+    this.#assembled.add(keyOf(vhost, source));
+    if (kind === 'queue')
+      this.partitionBindings.push({ item: binding, isOfKafka: from.arguments[ofKafkaArgument] === true });
   }
 }
 

@@ -139,7 +139,7 @@ export class TopicPlan {
     if (existing?.isPartitioned === false && wanted.isOfKafka) throw new Unsupported(`a stream has the name '${name}'`);
     this.#inOnePiece.add(keyOf(vhost, name));
     for (const stream of streams) this.streams.set(keyOf(vhost, stream), { vhost, what, wanted: { name: stream } });
-    this.declarations.push({ vhost, what, wanted: { kind: 'declare', ...wanted } });
+    this.declarations.push({ vhost, what, wanted: { kind: 'declare', ...wanted, settings: isThere ? {} : settings } });
     if (isThere) this.#configure(vhost, what, name, settings, false);
   }
 

@@ -11,12 +11,12 @@
 
 import type { TenantCommand } from '../../../cluster/index.ts';
 import type { RequestClient } from '../../broker/client.ts';
-import type { TopicChange } from '../../broker/topics/api.ts';
+import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { Document } from './body.ts';
 import type { Context } from './context.ts';
 import type { Item } from './definitions.ts';
-import { earlySettings, policyVhostOf, withPoliciesTogether } from './import-order.ts';
+import { earlySettings, lateBindings, policyVhostOf, withPoliciesTogether } from './import-order.ts';
 import { ImportPlan } from './import-plan.ts';
 import type { ApiRequest } from './requests.ts';
 import { badRequest, type Description } from './values.ts';
@@ -81,8 +81,12 @@ export async function carryOut(
       yield { what, length: JSON.stringify(command).length, set: policyVhostOf(one), run: () => change(command) };
     }
   }
-  const changeTopic = (client: RequestClient, wanted: TopicChange) =>
-    client.ask<unknown>((channel, reply) => channel.changeTopic(wanted, reply));
+  const late = lateBindings(context.cluster.metadata, plan);
+  const bindings = (areLate: boolean) =>
+    stepsOf(
+      plan.bindings.filter((binding) => late.has(binding) === areLate),
+      (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply)),
+    );
   const early = earlySettings(context.cluster.metadata, plan);
   /** Groups of steps in the order in which they run, because each group needs the ones before it. */
   const groups: readonly Iterable<Step>[] = [
@@ -95,8 +99,9 @@ export async function carryOut(
     stepsOf(plan.queues, (client, wanted) =>
       client.ask<unknown>((channel, reply) => channel.declareQueue(wanted, reply)),
     ),
-    stepsOf(plan.bindings, (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply))),
+    bindings(false),
     stepsOf(plan.settings, changeTopic),
+    bindings(true),
     changesOf(plan.late),
   ];
   const all = [plan.changes, plan.topics, plan.exchanges, plan.queues, plan.bindings, plan.settings, plan.late];
@@ -109,6 +114,13 @@ export async function carryOut(
       done += some.length - problems.length;
       if (problems.length > 0) throw interrupted(problems[0]!, done, total);
     }
+}
+
+/** A declaration also gives its settings to a topic that exists, which a client may have made since the import began. */
+async function changeTopic(client: RequestClient, wanted: TopicChange): Promise<void> {
+  const { isNew } = await client.ask<TopicChanged>((channel, reply) => channel.changeTopic(wanted, reply));
+  if (wanted.kind === 'declare' && !isNew && Object.keys(wanted.settings).length > 0)
+    await changeTopic(client, { kind: 'configure', name: wanted.name, changes: wanted.settings });
 }
 
 function* batchesOf(steps: Iterable<Step>): Generator<readonly Step[]> {

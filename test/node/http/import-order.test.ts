@@ -62,3 +62,61 @@ it('the policies of a virtual host are set together, however many they are', asy
   const policies = [policy('short', '^kept', '1m'), ...others, policy('long', '^kept', '1h', 1)];
   expect(await agesBy({ policies })).toEqual(['3600s']);
 });
+
+it('an exception comes before the general policy, also if one entry cannot hold both', async () => {
+  await api('PUT', 'topics/%2F/wide', {});
+  const changes = vi.spyOn(cluster(), 'changeMetadata');
+  onTestFinished(() => changes.mockRestore());
+  const policies = [policy('all', '^wide', '1m'), policy('some', '^wide', '2m'), policy('some', '^wide', '1h', 1)];
+  expect(await agesBy({ policies })).toEqual(['3600s']);
+  expect(changes.mock.calls.flatMap(([one]) => (one.kind === 'setPolicy' ? one.name : []))).toEqual(['some', 'all']);
+});
+
+const ofStream = { 'x-queue-type': 'stream' };
+/** A topic as release 0.2 exports it. `bound`: the partitions, of two, that have a binding. */
+const inParts = (name: string, bound: number[], age?: string) => ({
+  exchanges: [{ name, type: 'direct', durable: true, arguments: { 'x-super-stream': true, 'x-kafka-topic': true } }],
+  queues: [{ ...ofStream, 'x-max-age': '7D' }, ofStream].map((table, i) => ({
+    name: `${name}-${i}`,
+    durable: true,
+    arguments: table,
+  })),
+  bindings: bound.map((i) => ({
+    source: name,
+    destination: `${name}-${i}`,
+    routing_key: `${i}`,
+    arguments: { 'x-stream-partition-order': i },
+  })),
+  parameters: age === undefined ? [] : [{ component: 'kafka', name, value: { 'retention.ms': age } }],
+});
+
+it.each([
+  ['existing', [0]],
+  ['new', []],
+])('a stream joins the %s topic after that has its settings', async (name, bound) => {
+  await api('POST', 'definitions/%2F', inParts(name, bound));
+  expect(await agesBy(inParts(name, [0, 1], '-1'))).toEqual(['none']);
+  expect(cluster().metadata.topics.find('/', name)!.partitions).toHaveLength(2);
+});
+
+it('a file is refused that lets a stream join a topic and changes the policies of retention', async () => {
+  const policies = [policy('joined', '^joined', '1Y')];
+  await api('POST', 'definitions/%2F', { ...inParts('joined', [0]), policies });
+  const file = { ...inParts('joined', [0, 1], '-1'), policies: [policy('joined', '^other', '1Y')] };
+  const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining("stream 'joined-1'")]);
+  await api('POST', 'definitions/%2F', { ...file, policies });
+  await api('POST', 'definitions/%2F', file);
+});
+
+it('a topic that a client makes during the import gets the settings of the file', async () => {
+  const change = cluster().changeMetadata.bind(cluster());
+  const raced = vi.spyOn(cluster(), 'changeMetadata').mockImplementation((command, reply) => {
+    if (command.kind === 'createTopic') change({ ...command, settings: {} }, () => {});
+    change(command, reply);
+  });
+  onTestFinished(() => raced.mockRestore());
+  const settings = { 'retention.ms': '-1' };
+  await api('POST', 'definitions/%2F', { topics: [{ name: 'raced', partitions: 1, settings }] });
+  expect(cluster().metadata.topics.find('/', 'raced')!.settings).toEqual(settings);
+});
