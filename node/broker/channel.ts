@@ -597,6 +597,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.endSettled(number);
   }
 
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
   get #mayReserve(): boolean {
     return this.#windows.limit === 0 && !this.#transacts;
   }

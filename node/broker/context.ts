@@ -212,6 +212,7 @@ export interface Consumer {
 /** A channel, as the transaction that it commits sees it. */
 export interface CommitContext extends ChannelContext {
   readonly broker: BrokerContext;
+  readonly isClosed: boolean;
   route(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError;
   countUnroutable(publication: Publication): void;
   returnUnroutable(publication: Publication, properties: Buffer, body: readonly Buffer[]): void;

@@ -1,4 +1,5 @@
-// Commits a transaction: each shard gets its part of the held operations as one.
+// Commits a transaction: in one entry if possible (`whole-commits.ts`). Otherwise its messages are stored before it settles any, so that a failure in
+// between can repeat a job, and loses none.
 //
 // Nothing is sent before every message is routed, and a shard without a majority refuses the whole transaction first. The answer waits for all
 // shards: then everything is on a majority's disks. If a part was refused (a full queue) or its result is unknown, the client gets an error.
@@ -11,7 +12,7 @@ import { shownMessage } from './hidden-headers.ts';
 import { newMessage, targetsOf } from './publishing.ts';
 import type { RouteTally } from './tallies.ts';
 import { shardUnavailable } from './unavailable.ts';
-import { carriedRoutes, commitWhole, homeOf, type RoutedPublish } from './whole-commits.ts';
+import { carriedRoutes, commitWhole, fitsEntry, homeOf, type RoutedPublish } from './whole-commits.ts';
 
 /** The part of a transaction that concerns one shard. */
 interface Share {
@@ -55,7 +56,7 @@ export function commit(
     if (publication.mandatory) channel.returnUnroutable(publication, properties, body);
   }
   const home = homeOf(channel, routed, settlements, settled);
-  if (home === null) send(channel, events, shares, reply);
+  if (home === null) sendDivided(channel, events, shares, reply);
   else {
     const settle = () => {
       for (const { settlement, consumer, first, count } of settlements)
@@ -70,8 +71,10 @@ export function commit(
   }
 }
 
+const partial = () => new BrokerError('precondition-failed', 'partial tx completion');
+
 function problemOf(code: ResultCode | undefined, publishes: readonly PublishRequest[]): BrokerError {
-  if (code === undefined) return new BrokerError('precondition-failed', 'partial tx completion');
+  if (code === undefined) return partial();
   // The machine has one code for both causes of a refusal.
   const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
     ? ', or has no room for more deduplication ids: try later, or shorten its x-deduplication-window'
@@ -83,6 +86,30 @@ function problemOf(code: ResultCode | undefined, publishes: readonly PublishRequ
   return new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
 }
 
+function sendDivided(
+  channel: CommitContext,
+  events: ChannelEvents,
+  shares: ReadonlyMap<number, Share>,
+  reply: Reply<void>,
+): void {
+  const [first, second] = [new Map<number, Share>(), new Map<number, Share>()];
+  for (const [shard, { publishes, settlements }] of shares) {
+    const held = publishes.map(({ held }) => held);
+    const furtherQueues = publishes.reduce((sum, { queues }) => sum + queues.length - 1, 0);
+    if (shares.size === 1 && fitsEntry(channel.broker.cluster, shard, held, settlements, furtherQueues))
+      return send(channel, events, shares, reply);
+    if (publishes.length > 0) first.set(shard, { publishes, settlements: [] });
+    if (settlements.length > 0) second.set(shard, { publishes: [], settlements });
+  }
+  send(channel, events, first, (outcome) => {
+    if (!outcome.ok || second.size === 0) reply(outcome);
+    // The end of the channel has returned its messages.
+    else if (channel.isClosed) reply({ ok: false, error: partial() });
+    else send(channel, events, second, reply);
+  });
+}
+
+/** Gives each shard its share, in one batch as far as that holds it. */
 function send(
   channel: CommitContext,
   events: ChannelEvents,
@@ -97,8 +124,7 @@ function send(
     isWhole &&= ok;
     waiting -= count;
     if (waiting > 0) return;
-    const error = () => new BrokerError('precondition-failed', 'partial tx completion');
-    reply(isWhole ? { ok: true, value: undefined } : { ok: false, error: error() });
+    reply(isWhole ? { ok: true, value: undefined } : { ok: false, error: partial() });
   };
   const target: ConfirmTarget = {
     confirmed: (first, last, ok) => answered(last - first + 1, ok),

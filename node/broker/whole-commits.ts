@@ -95,6 +95,17 @@ export function takesWhole(
   furtherQueues = 0,
 ): boolean {
   if (!isInForce('workFeatures', cluster.metadata.machineVersion) || isVolatileGroup(shard)) return false;
+  return fitsEntry(cluster, shard, publishes, settlements, furtherQueues);
+}
+
+/** Whether one entry of the shard has room for these operations. */
+export function fitsEntry(
+  cluster: Cluster,
+  shard: number,
+  publishes: readonly PublishRequest[],
+  settlements: readonly HeldSettlement[],
+  furtherQueues: number,
+): boolean {
   if (settlements.reduce((sum, { count }) => sum + count, 0) > settlementsMax) return false;
   let bytes = settlementBytes * settlements.length + queueBytes * furtherQueues;
   for (const { bodyBytes, properties, publication, traits } of publishes) {
