@@ -32,6 +32,8 @@ export function checkDelays(events: readonly HistoryEvent[], { messages }: Gathe
         const isReturned = before?.settlement === 'requeue' || before?.settlement === 'reject';
         // If the message was sent twice, the queue may have it twice.
         if (!isReturned || attempts > 1) continue;
+        // A client whose node is cut off does not know that its message was taken back.
+        if (before.settled > place) continue;
         const since = passed(before.settled, place);
         if (isEarly(since, retry))
           report(

@@ -129,7 +129,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'snapshot-replaces-a-log-with-ranges': 56,
   'reader-is-not-told-of-new-records': 1,
   'offset-of-a-group-moves-back': 31,
-  'coordinators-count-the-same-versions': 120,
+  'coordinators-count-the-same-versions': 124,
   'offsets-of-a-group-are-forgotten': 3,
   'compaction-drops-the-latest-value': 1,
   'deleted-key-comes-back': 2,
