@@ -11,6 +11,7 @@ import {
   createTopic,
   day,
   declareStream,
+  declareSuperStream,
   keeping,
   never,
   ofStream,
@@ -91,4 +92,10 @@ it('the conversion leaves a stream to the sweep if its policy has changed', () =
   bench.run({ ...edit, definition: { 'max-age': '1m', 'max-length-bytes': 2000 } });
   bench.upgrade(18);
   expect(bench.limits('t')).toEqual(keeping(30 * day, 1000));
+});
+
+it('the first stream of a topic keeps the age that its policy has lengthened', () => {
+  const bench = swept(18, declareSuperStream('t', true), declareStream('t-0', { 'x-max-age': '10D' }));
+  ask(bench, bindPartition('t', 't-0', 0));
+  expect(bench.limits('t-0')).toEqual(keeping(30 * day));
 });

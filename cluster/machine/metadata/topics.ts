@@ -18,7 +18,7 @@ import { type Binding, bindingsOf, type ExchangeNode, live, type QueueNode, type
 import type { GroupRows } from './group-rows.ts';
 import { Refusal } from './refusals.ts';
 import type { Outcome } from './tenants.ts';
-import { isSameRetention, retentionOf, settingsBytes, topicBounds, withChanges } from './topic-limits.ts';
+import { isSameRetention, retentionOf, settingsBytes, settingsOf, topicBounds, withChanges } from './topic-limits.ts';
 import {
   boundPartitions,
   defaultsOf,
@@ -222,7 +222,7 @@ export class Topics implements TopologyWatcher {
     const code = topology.bind(command);
     if (code !== ResultCode.ok) return { code, value: 0 };
     this.#changing([queue], rows, () => {
-      const id = topic?.id ?? this.#found(source, queue);
+      const id = topic?.id ?? this.#found(source, queue, command.policiesVersion !== undefined);
       this.table.addPartition(id, source, { number, uid: queue.record.uid, isOwn: false });
     });
     return done;
@@ -242,15 +242,20 @@ export class Topics implements TopologyWatcher {
   readonly #isPlain = (queue: QueueNode): boolean =>
     this.table.isTopic(queue) && this.table.placeOf(queue.record.uid) === undefined;
 
-  /** Stores a topic that begins with a bound stream, whose limits it does not shorten. Returns its id. */
-  #found(exchange: ExchangeNode, queue: QueueNode): number {
+  /** Stores a topic that begins with a bound stream, whose limits it does not shorten. Returns its id. `isMatched`: the stream has the present policies. */
+  #found(exchange: ExchangeNode, queue: QueueNode, isMatched: boolean): number {
     const own = this.table.recordOf(queue);
     const { arguments: declared } = queue.record;
     const defaults = own.defaults ?? defaultsOf(exchange);
-    const { settings } =
+    let { settings } =
       defaults === own.defaults
         ? own
         : reconcile({ ...own, defaults }, [{ declared, applied: retentionOf(own, declared) }]);
+    // A declared age that has become a setting would cap a longer policy.
+    const [policy] = this.#context.policies.definitionsOf(queue);
+    const before = retentionOf(own, declared, policy);
+    if (isMatched && retentionOf({ settings, defaults }, declared, policy).age < before.age)
+      settings = { ...settings, 'retention.ms': settingsOf(before)['retention.ms']! };
     const id = this.#context.topology.takeUid();
     this.table.put({ id, name: exchange.record.name, isPartitioned: true, settings, defaults });
     return id;
