@@ -1,7 +1,8 @@
 // The order in which an import sets policies and the retention of topics. A limit deletes at once, so no step may leave one that is stricter than both the
 // old and the new one.
 
-import type { MetadataView, PolicyRecord } from '../../../cluster/index.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type { MetadataView, PolicyRecord, TopicTerms } from '../../../cluster/index.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
 import type { Item } from './definitions.ts';
 import type { TenantChange } from './import-tenants.ts';
@@ -9,6 +10,7 @@ import type { TenantChange } from './import-tenants.ts';
 /** A binding of the definitions that makes a stream a partition. `isOfKafka`: its exchange gives a new topic Kafka's defaults. */
 export interface PartitionBinding {
   readonly item: Item<{ readonly source: string; readonly destination: { readonly name: string } }>;
+  readonly number: number;
   readonly isOfKafka: boolean;
 }
 
@@ -60,16 +62,63 @@ function changingRetention({ policies }: MetadataView, { changes }: Planned): Se
 const joining = (metadata: MetadataView, { vhost, wanted }: PartitionBinding['item']) =>
   metadata.topics.withId(metadata.queue(vhost, wanted.destination.name)?.uid ?? 0);
 
-/** The bindings that come after the settings: those of existing streams without terms of their own. The first binding of a new topic makes it, so that stays. */
-export function lateBindings(metadata: MetadataView, plan: Planned): ReadonlySet<object> {
-  const [late, begun] = [new Set<object>(), new Set<string>()];
-  for (const { item } of plan.partitionBindings) {
-    const [key, own] = [keyOf(item.vhost, item.wanted.source), joining(metadata, item)];
-    const isBegun = begun.has(key) || metadata.topics.find(item.vhost, item.wanted.source)?.isPartitioned;
-    if (isBegun && own?.defaults === null && Object.keys(own.settings).length === 0) late.add(item);
-    begun.add(key);
+const hasTerms = (topic: TopicTerms | undefined): boolean =>
+  topic !== undefined && (topic.defaults !== null || Object.keys(topic.settings).length > 0);
+
+/** The binding of the lowest partition of each topic. */
+function lowestBindings({ partitionBindings }: Planned): Map<string, PartitionBinding> {
+  const lowest = new Map<string, PartitionBinding>();
+  for (const binding of partitionBindings) {
+    const key = keyOf(binding.item.vhost, binding.item.wanted.source);
+    if (!lowest.has(key) || binding.number < lowest.get(key)!.number) lowest.set(key, binding);
   }
-  return late;
+  return lowest;
+}
+
+/**
+ * The bindings that do not come with the others. `first`: the one that makes a new topic, or lets it be found by its name. `late`: after the settings,
+ * because it makes an existing stream follow them. A stream that has the topic's settings already must join while that is so.
+ */
+export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMap<object, 'first' | 'late'> {
+  const [stages, lowest] = [new Map<object, 'first' | 'late'>(), lowestBindings(plan)];
+  for (const { item } of plan.partitionBindings) {
+    const found = metadata.topics.find(item.vhost, item.wanted.source);
+    const first = found?.isPartitioned ? undefined : lowest.get(keyOf(item.vhost, item.wanted.source))!.item;
+    const [own, topic] = [joining(metadata, item), first === undefined ? found : joining(metadata, first)];
+    if (item === first) stages.set(item, 'first');
+    else if (own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, topic?.settings)))
+      stages.set(item, 'late');
+  }
+  return stages;
+}
+
+/**
+ * Returns the settings as far as they fit topics that bindings assemble: one with an existing stream keeps the settings that the file does not name, and
+ * none go to a plain stream that has the name of a topic without partition 0. `isStream`: true for one that exists or is imported.
+ */
+export function assembledSettings(
+  metadata: MetadataView,
+  plan: Planned,
+  isStream: (vhost: string, name: string) => boolean,
+  leaveOut: (problem: string) => void,
+): Item<TopicChange>[] {
+  const lowest = lowestBindings(plan);
+  const inheriting = new Set<string>();
+  for (const { item } of plan.partitionBindings)
+    if (metadata.queue(item.vhost, item.wanted.destination.name) !== undefined)
+      inheriting.add(keyOf(item.vhost, item.wanted.source));
+  return plan.settings.flatMap((item) => {
+    const { vhost, what, wanted } = item;
+    const key = keyOf(vhost, wanted.name);
+    if (wanted.kind !== 'configure' || wanted.isPlain || !lowest.has(key)) return item;
+    const found = metadata.topics.find(vhost, wanted.name);
+    const hasFirst = lowest.get(key)!.number === 0 || (found?.isPartitioned && found.partitions[0]!.number === 0);
+    // A parameter does not say which of the two it means, and belongs to the one that is found.
+    if (hasFirst || wanted.isPlain === undefined || !isStream(vhost, wanted.name))
+      return inheriting.has(key) ? { vhost, what, wanted: { ...wanted, replacesAll: false } } : item;
+    leaveOut(`${what}: topic '${wanted.name}' lacks partition 0 and a stream has its name, so it can get no settings`);
+    return [];
+  });
 }
 
 /** No order is safe in every case for a stream that gets both other policies and the terms of a topic. */
@@ -78,9 +127,10 @@ export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
   const configured = new Set(plan.settings.map(({ vhost, wanted }) => keyOf(vhost, wanted.name)));
   return plan.partitionBindings.flatMap(({ item, isOfKafka }) => {
     const { vhost, what, wanted } = item;
-    if (!vhosts.has(vhost) || joining(metadata, item) === undefined) return [];
-    const { settings = {} } = metadata.topics.find(vhost, wanted.source) ?? {};
-    if (!isOfKafka && !configured.has(keyOf(vhost, wanted.source)) && Object.keys(settings).length === 0) return [];
+    const own = joining(metadata, item);
+    if (!vhosts.has(vhost) || own === undefined) return [];
+    const hadTerms = hasTerms(own) || hasTerms(metadata.topics.find(vhost, wanted.source));
+    if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
     return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, and a limit in between could delete records. Import the policies and the rest as two files, first the one that keeps records longer`;
   });
 }

@@ -31,7 +31,7 @@ import type { Context } from './context.ts';
 import { type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
-import { orderProblems, type PartitionBinding } from './import-order.ts';
+import { assembledSettings, orderProblems, type PartitionBinding } from './import-order.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { TopicPlan } from './import-topics.ts';
 import { asText, badRequest, isObject, restoredArguments, throwIfAny, Unsupported, wellFormed } from './values.ts';
@@ -129,7 +129,9 @@ export class ImportPlan {
         const section = document.get(kind);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
-    plan.settings = plan.#topics.configurations(plan.#makesTopic, (problem) => plan.leftOut.push(problem));
+    const leaveOut = (problem: string) => void plan.leftOut.push(problem);
+    plan.settings = plan.#topics.configurations(plan.#makesTopic, leaveOut);
+    plan.settings = assembledSettings(plan.#metadata, plan, plan.#isStream, leaveOut);
     await plan.#checkLimits();
     for (const problem of orderProblems(plan.#metadata, plan)) plan.#wrong.push(problem);
     return plan;
@@ -239,6 +241,9 @@ export class ImportPlan {
     return this.#topics.makes(vhost, 'exchange', name) || this.#assembled.has(keyOf(vhost, name));
   }
 
+  readonly #isStream = (vhost: string, name: string): boolean =>
+    (this.#metadata.queue(vhost, name) ?? this.#queues.get(keyOf(vhost, name)))?.arguments['x-queue-type'] === 'stream';
+
   readonly #makesTopic = (vhost: string, name: string): boolean =>
     this.makesPartitions(vhost, name) || this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream';
 
@@ -338,8 +343,9 @@ export class ImportPlan {
     this.bindings.push(binding);
     if (!isPartition || from.arguments['x-super-stream'] !== true) return;
     this.#assembled.add(keyOf(vhost, source));
-    if (kind === 'queue')
-      this.partitionBindings.push({ item: binding, isOfKafka: from.arguments[ofKafkaArgument] === true });
+    const number = wanted.arguments[orderArgument];
+    if (kind === 'queue' && typeof number === 'number')
+      this.partitionBindings.push({ item: binding, number, isOfKafka: from.arguments[ofKafkaArgument] === true });
   }
 }
 

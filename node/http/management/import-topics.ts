@@ -70,7 +70,7 @@ export class TopicPlan {
   readParameter(vhost: string, item: Given, what: string): string[] {
     if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
     const settings = validSettings(settingsIn(item.value as never));
-    this.#configure(vhost, what, shortText(item.name, `${what}.name`), settings, false);
+    this.#configure(vhost, what, shortText(item.name, `${what}.name`), settings);
     return Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
   }
 
@@ -170,13 +170,17 @@ export class TopicPlan {
     what: string,
     name: string,
     changes: TopicSettings,
-    isPlain: boolean,
+    isPlain?: boolean,
     hasStreams = false,
   ): void {
     const existing = isPlain ? this.#metadata.queue(vhost, name) : this.#metadata.topics.find(vhost, name);
     const replacesAll = existing === undefined && !hasStreams;
     if (!replacesAll && Object.keys(changes).length === 0) return;
-    this.#configurations.push({ vhost, what, wanted: { kind: 'configure', name, changes, replacesAll, isPlain } });
+    this.#configurations.push({
+      vhost,
+      what,
+      wanted: { kind: 'configure', name, changes, replacesAll, ...(isPlain === undefined ? {} : { isPlain }) },
+    });
   }
 }
 

@@ -16,7 +16,7 @@ import { BrokerError } from '../../errors.ts';
 import type { Document } from './body.ts';
 import type { Context } from './context.ts';
 import type { Item } from './definitions.ts';
-import { earlySettings, lateBindings, policyVhostOf, withPoliciesTogether } from './import-order.ts';
+import { bindingStages, earlySettings, policyVhostOf, withPoliciesTogether } from './import-order.ts';
 import { ImportPlan } from './import-plan.ts';
 import type { ApiRequest } from './requests.ts';
 import { badRequest, type Description } from './values.ts';
@@ -81,10 +81,10 @@ export async function carryOut(
       yield { what, length: JSON.stringify(command).length, set: policyVhostOf(one), run: () => change(command) };
     }
   }
-  const late = lateBindings(context.cluster.metadata, plan);
-  const bindings = (areLate: boolean) =>
+  const stages = bindingStages(context.cluster.metadata, plan);
+  const bindings = (stage?: 'first' | 'late') =>
     stepsOf(
-      plan.bindings.filter((binding) => late.has(binding) === areLate),
+      plan.bindings.filter((binding) => stages.get(binding) === stage),
       (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply)),
     );
   const early = earlySettings(context.cluster.metadata, plan);
@@ -99,9 +99,10 @@ export async function carryOut(
     stepsOf(plan.queues, (client, wanted) =>
       client.ask<unknown>((channel, reply) => channel.declareQueue(wanted, reply)),
     ),
-    bindings(false),
+    bindings('first'),
+    bindings(),
     stepsOf(plan.settings, changeTopic),
-    bindings(true),
+    bindings('late'),
     changesOf(plan.late),
   ];
   const all = [plan.changes, plan.topics, plan.exchanges, plan.queues, plan.bindings, plan.settings, plan.late];

@@ -120,3 +120,42 @@ it('a topic that a client makes during the import gets the settings of the file'
   await api('POST', 'definitions/%2F', { topics: [{ name: 'raced', partitions: 1, settings }] });
   expect(cluster().metadata.topics.find('/', 'raced')!.settings).toEqual(settings);
 });
+
+const topicOf = (name: string) => cluster().metadata.topics.find('/', name)!;
+const plainOf = (name: string) => cluster().metadata.topics.withId(cluster().metadata.queue('/', name)!.uid)!;
+const forEver = { 'retention.ms': '-1' };
+
+it.each([
+  ['hiding', [1, 0], []],
+  ['hidden', [1], [expect.stringContaining('lacks partition 0')]],
+])('a plain stream of the same name does not get the settings of the %s topic', async (name, bound, skipped) => {
+  await api('PUT', `queues/%2F/${name}`, { durable: true, arguments: ofStream });
+  await api('POST', 'definitions/%2F', inParts(name, []));
+  const file = inParts(name, bound);
+  const topics = [{ name, settings: forEver, streams: file.queues }];
+  const { body } = await world.ask('POST', '../../definitions/%2F', { ...file, topics });
+  expect([plainOf(name).settings, body.skipped]).toEqual([{}, skipped]);
+  expect(topicOf(name).settings).toEqual(bound.includes(0) ? forEver : {});
+});
+
+it('an old export that repairs a topic leaves the settings that it does not name', async () => {
+  const file = inParts('repaired', [0, 1], '-1');
+  await api('POST', 'definitions/%2F', file);
+  await api('DELETE', 'exchanges/%2F/repaired');
+  const value = { 'max.message.bytes': '100000' };
+  expect(await agesBy({ ...file, parameters: [{ ...file.parameters[0], value }] })).toEqual([]);
+  expect(topicOf('repaired').settings).toEqual({ ...forEver, ...value });
+});
+
+it('the settings of a joining stream count as those of its topic', async () => {
+  const file = (bound: number[], age?: string) => {
+    const parts = inParts('heir', bound, age);
+    return { ...parts, exchanges: [{ ...parts.exchanges[0], arguments: { 'x-super-stream': true } }] };
+  };
+  await api('POST', 'definitions/%2F', file([]));
+  await api('PUT', 'topics/%2F/heir-1', { settings: forEver });
+  const policies = [policy('heir', '^other', '1Y')];
+  expect((await world.ask('POST', '../../definitions/%2F', { ...file([0, 1]), policies })).status).toBe(400);
+  await api('POST', 'definitions/%2F', file([0, 1], '-1'));
+  expect(topicOf('heir').partitions).toHaveLength(2);
+});
