@@ -184,6 +184,8 @@ export class Pipe {
     this.#atomic = null;
     // A large body has moved the requests after it to its own lane.
     const end = this.#laneOf(source);
+    // An empty batch is never sent.
+    if (end.endsEmpty) this.cancel(source, noConsumer, 0, null);
     if (end === this.#largeLane) this.#noteLargeSource(source);
     // This reply has no ordinal and so no result: it is answered when its batch is applied.
     end.last.replies.push({ ordinal: noOrdinal, reply: done });

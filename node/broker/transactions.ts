@@ -4,7 +4,7 @@
 // Nothing is sent before every message is routed, and a shard without a majority refuses the whole transaction first. The answer waits for all
 // shards: then everything is on a majority's disks. If a part was refused (a full queue) or its result is unknown, the client gets an error.
 
-import { type ConfirmTarget, PublishFlag, ResultCode, relayedTo } from '../../cluster/index.ts';
+import { type Cluster, type ConfirmTarget, PublishFlag, ResultCode, relayedTo } from '../../cluster/index.ts';
 import { BrokerError } from '../errors.ts';
 import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from './api.ts';
 import type { CommitContext } from './context.ts';
@@ -92,12 +92,10 @@ function sendDivided(
   shares: ReadonlyMap<number, Share>,
   reply: Reply<void>,
 ): void {
+  const [only] = shares;
+  if (shares.size === 1 && isOneStep(channel.broker.cluster, ...only!)) return send(channel, events, shares, reply);
   const [first, second] = [new Map<number, Share>(), new Map<number, Share>()];
   for (const [shard, { publishes, settlements }] of shares) {
-    const held = publishes.map(({ held }) => held);
-    const furtherQueues = publishes.reduce((sum, { queues }) => sum + queues.length - 1, 0);
-    if (shares.size === 1 && fitsEntry(channel.broker.cluster, shard, held, settlements, furtherQueues))
-      return send(channel, events, shares, reply);
     if (publishes.length > 0) first.set(shard, { publishes, settlements: [] });
     if (settlements.length > 0) second.set(shard, { publishes: [], settlements });
   }
@@ -107,6 +105,23 @@ function sendDivided(
     else if (channel.isClosed) reply({ ok: false, error: partial() });
     else send(channel, events, second, reply);
   });
+}
+
+/** Whether one entry holds the share, and no queue can refuse a message while the settlements happen. */
+function isOneStep(cluster: Cluster, shard: number, { publishes, settlements }: Share): boolean {
+  const furtherQueues = publishes.reduce((sum, { queues }) => sum + queues.length - 1, 0);
+  const takesAll = (uid: number) =>
+    (cluster.metadata.effectiveArguments(uid)?.['x-overflow'] ?? 'drop-head') === 'drop-head';
+  return (
+    fitsEntry(
+      cluster,
+      shard,
+      publishes.map(({ held }) => held),
+      settlements,
+      furtherQueues,
+    ) &&
+    publishes.every(({ held, queues }) => typeof held.traits?.wishes?.repeatId !== 'string' && queues.every(takesAll))
+  );
 }
 
 /** Gives each shard its share, in one batch as far as that holds it. */

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { AmqpWorld, declareQueue, get } from '../../support/amqp-world.ts';
 import { statusOf } from '../../support/memory-cluster.ts';
-import { publishFrames } from '../amqp/harness.ts';
+import { consume, publishFrames } from '../amqp/harness.ts';
 
 describe.each([
   ['a body in parts', 1, 1, 2_000_000],
@@ -57,5 +57,43 @@ describe.each([
     const { world, worker, jobsLeft } = await committing({ 'x-max-length': 0, 'x-overflow': 'reject-publish' });
     await world.run(1_000);
     expect([worker.methods(), jobsLeft()]).toMatchObject([[{ replyCode: 406 }], jobs]);
+  });
+});
+
+describe('a transaction with a job of an exclusive queue', () => {
+  const exclusive = { exclusive: true, durable: false };
+  async function prepared(terms = {}, more = {}) {
+    const world = await AmqpWorld.start(3, 54);
+    const worker = world.connect(1);
+    await worker.send(declareQueue('in', {}, exclusive), declareQueue('out', terms, more));
+    await worker.publish('', 'in', 'job');
+    await worker.send({ kind: 'tx.select' }, consume('in', 'worker'));
+    await worker.send({ kind: 'basic.ack', deliveryTag: 1, multiple: false });
+    await worker.publish('', 'out', 'result');
+    return { world, worker, row: world.cluster.node(1) };
+  }
+
+  test('keeps the job if another exclusive queue refuses the result', async () => {
+    const { worker, row } = await prepared({ 'x-max-length': 0, 'x-overflow': 'reject-publish' }, exclusive);
+    expect(await worker.send({ kind: 'tx.commit' })).toMatchObject([{ replyCode: 406 }]);
+    expect(statusOf(row, row.cluster.metadata.queue('/', 'in')!)?.ready).toBe(1);
+  });
+
+  test('is answered if that queue is deleted between the steps', async () => {
+    const { world, worker, row } = await prepared();
+    const { metadata } = row.cluster;
+    const pipe = row.cluster.pipe(metadata.queue('/', 'out')!.shard);
+    const atomically = pipe.atomically.bind(pipe);
+    let answer = () => {};
+    pipe.atomically = (source, add, done) =>
+      atomically(source, add, (result) => {
+        answer = () => done(result);
+      });
+    await worker.send({ kind: 'tx.commit' });
+    row.cluster.changeMetadata({ kind: 'deleteQueue', uid: metadata.queue('/', 'in')!.uid }, () => {});
+    await world.run(1_000);
+    answer();
+    await world.run(1_000);
+    expect(worker.methods()).toContainEqual({ kind: 'tx.commit-ok' });
   });
 });
