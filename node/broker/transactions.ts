@@ -107,8 +107,9 @@ function sendDivided(
   });
 }
 
-/** Whether one entry holds the share, and no queue can refuse a message while the settlements happen. */
+/** Whether no settlement of the share can happen without its messages: one entry holds all, and no queue refuses any. */
 function isOneStep(cluster: Cluster, shard: number, { publishes, settlements }: Share): boolean {
+  if (settlements.length === 0) return true;
   const furtherQueues = publishes.reduce((sum, { queues }) => sum + queues.length - 1, 0);
   const takesAll = (uid: number) =>
     (cluster.metadata.effectiveArguments(uid)?.['x-overflow'] ?? 'drop-head') === 'drop-head';
