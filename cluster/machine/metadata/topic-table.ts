@@ -71,6 +71,10 @@ export class TopicTable implements TopicsView {
     return this.#plain(home?.queues.get(name)) ?? partitioned;
   }
 
+  inPartitions(vhost: string, name: string): TopicState | undefined {
+    return this.#partitioned(this.#context.topology.vhost(vhost)?.exchanges.get(name));
+  }
+
   withId(id: number): TopicState | undefined {
     if (!this.hasRecords) return undefined;
     if (this.record(id)?.isPartitioned !== true) return this.#plain(this.#context.topology.queueByUid(id));

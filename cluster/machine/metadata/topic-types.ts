@@ -83,6 +83,8 @@ export interface TopicsView {
   readonly hasRecords: boolean;
   /** A topic in partitions hides a plain one of its name, unless its first partition is missing. */
   find(vhost: string, name: string): TopicState | undefined;
+  /** The topic in partitions of this name, also if it lacks partition 0 and so a plain stream hides it. */
+  inPartitions(vhost: string, name: string): TopicState | undefined;
   withId(id: number): TopicState | undefined;
   /** The topic in partitions that has this stream. Undefined: the stream is a plain topic, or none. */
   partitionOf(uid: number): { readonly topic: string; readonly number: number } | undefined;

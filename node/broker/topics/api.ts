@@ -63,7 +63,7 @@ export type TopicChange = { readonly name: string; readonly isTrial?: boolean } 
       readonly changes: Readonly<Record<string, string | null>>;
       /** True: the settings that `changes` does not name are removed. */
       readonly replacesAll?: boolean;
-      /** True: the plain stream of this name is meant, even if a topic in partitions hides it. */
+      /** Which of two topics with one name is meant: the plain stream, or the one in partitions. Absent: the one that is not hidden. */
       readonly isPlain?: boolean;
     }
   /** With `id`, a later topic of this name is not found. */

@@ -160,9 +160,10 @@ function planOf(session: SessionContext, change: TopicChange): Plan | BrokerErro
   const { name } = change;
   const refused = rightsRefusal(session, [name]);
   if (refused !== null) return refused;
-  const isPlain = change.kind === 'configure' && change.isPlain === true;
+  const isPlain = change.kind === 'configure' ? change.isPlain : undefined;
   const hidden = isPlain ? metadata.topics.withId(metadata.queue(vhost, name)?.uid ?? 0) : undefined;
-  const topic = hidden ?? metadata.topics.find(vhost, name);
+  const topic =
+    isPlain === false ? metadata.topics.inPartitions(vhost, name) : (hidden ?? metadata.topics.find(vhost, name));
   if (change.kind === 'create' && topic !== undefined)
     return new BrokerError('topic-exists', `${topicText(vhost, name)} exists`);
   if (change.kind === 'create' || (change.kind === 'declare' && topic?.isPartitioned !== true))

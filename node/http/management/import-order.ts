@@ -76,14 +76,14 @@ function lowestBindings({ partitionBindings }: Planned): Map<string, PartitionBi
 }
 
 /**
- * The bindings that do not come with the others. `first`: the one that makes a new topic, or lets it be found by its name. `late`: after the settings,
+ * The bindings that do not come with the others. `first`: the one that makes a new topic. `late`: after the settings,
  * because it makes an existing stream follow them. A stream that has the topic's settings already must join while that is so.
  */
 export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMap<object, 'first' | 'late'> {
   const [stages, lowest] = [new Map<object, 'first' | 'late'>(), lowestBindings(plan)];
   for (const { item } of plan.partitionBindings) {
-    const found = metadata.topics.find(item.vhost, item.wanted.source);
-    const first = found?.isPartitioned ? undefined : lowest.get(keyOf(item.vhost, item.wanted.source))!.item;
+    const found = metadata.topics.inPartitions(item.vhost, item.wanted.source);
+    const first = found !== undefined ? undefined : lowest.get(keyOf(item.vhost, item.wanted.source))!.item;
     const [own, topic] = [joining(metadata, item), first === undefined ? found : joining(metadata, first)];
     if (item === first) stages.set(item, 'first');
     else if (own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, topic?.settings)))
@@ -93,31 +93,25 @@ export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMa
 }
 
 /**
- * Returns the settings as far as they fit topics that bindings assemble: one with an existing stream keeps the settings that the file does not name, and
- * none go to a plain stream that has the name of a topic without partition 0. `isStream`: true for one that exists or is imported.
+ * Fits the settings to topics that bindings assemble. One with an existing stream keeps the settings that the file does not name. A parameter belongs to the
+ * topic that will have partition 0, even while a plain stream still hides that.
  */
-export function assembledSettings(
-  metadata: MetadataView,
-  plan: Planned,
-  isStream: (vhost: string, name: string) => boolean,
-  leaveOut: (problem: string) => void,
-): Item<TopicChange>[] {
+export function assembledSettings(metadata: MetadataView, plan: Planned): Item<TopicChange>[] {
   const lowest = lowestBindings(plan);
   const inheriting = new Set<string>();
   for (const { item } of plan.partitionBindings)
     if (metadata.queue(item.vhost, item.wanted.destination.name) !== undefined)
       inheriting.add(keyOf(item.vhost, item.wanted.source));
-  return plan.settings.flatMap((item) => {
+  return plan.settings.map((item) => {
     const { vhost, what, wanted } = item;
     const key = keyOf(vhost, wanted.name);
     if (wanted.kind !== 'configure' || wanted.isPlain || !lowest.has(key)) return item;
-    const found = metadata.topics.find(vhost, wanted.name);
-    const hasFirst = lowest.get(key)!.number === 0 || (found?.isPartitioned && found.partitions[0]!.number === 0);
-    // A parameter does not say which of the two it means, and belongs to the one that is found.
-    if (hasFirst || wanted.isPlain === undefined || !isStream(vhost, wanted.name))
-      return inheriting.has(key) ? { vhost, what, wanted: { ...wanted, replacesAll: false } } : item;
-    leaveOut(`${what}: topic '${wanted.name}' lacks partition 0 and a stream has its name, so it can get no settings`);
-    return [];
+    const replacesAll = wanted.replacesAll === true && !inheriting.has(key);
+    return {
+      vhost,
+      what,
+      wanted: { ...wanted, replacesAll, ...(lowest.get(key)!.number === 0 && { isPlain: false }) },
+    };
   });
 }
 
@@ -129,7 +123,7 @@ export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
     const { vhost, what, wanted } = item;
     const own = joining(metadata, item);
     if (!vhosts.has(vhost) || own === undefined) return [];
-    const hadTerms = hasTerms(own) || hasTerms(metadata.topics.find(vhost, wanted.source));
+    const hadTerms = hasTerms(own) || hasTerms(metadata.topics.inPartitions(vhost, wanted.source));
     if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
     return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, and a limit in between could delete records. Import the policies and the rest as two files, first the one that keeps records longer`;
   });
@@ -141,7 +135,7 @@ export function earlySettings(metadata: MetadataView, plan: Planned): Item<Topic
   return plan.settings.flatMap(({ vhost, what, wanted }) => {
     if (wanted.kind !== 'configure' || wanted.replacesAll || !vhosts.has(vhost)) return [];
     const { name, isPlain, changes: all } = wanted;
-    const found = metadata.topics.find(vhost, name);
+    const found = isPlain === false ? metadata.topics.inPartitions(vhost, name) : metadata.topics.find(vhost, name);
     // A topic in partitions that the import makes will hide a plain one, which these settings are not for.
     const isThere = isPlain
       ? metadata.topics.retention(metadata.queue(vhost, name)?.uid ?? 0) !== undefined

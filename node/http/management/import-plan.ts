@@ -129,9 +129,8 @@ export class ImportPlan {
         const section = document.get(kind);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
-    const leaveOut = (problem: string) => void plan.leftOut.push(problem);
-    plan.settings = plan.#topics.configurations(plan.#makesTopic, leaveOut);
-    plan.settings = assembledSettings(plan.#metadata, plan, plan.#isStream, leaveOut);
+    plan.settings = plan.#topics.configurations(plan.#makesTopic, (problem) => plan.leftOut.push(problem));
+    plan.settings = assembledSettings(plan.#metadata, plan);
     await plan.#checkLimits();
     for (const problem of orderProblems(plan.#metadata, plan)) plan.#wrong.push(problem);
     return plan;
@@ -241,11 +240,9 @@ export class ImportPlan {
     return this.#topics.makes(vhost, 'exchange', name) || this.#assembled.has(keyOf(vhost, name));
   }
 
-  readonly #isStream = (vhost: string, name: string): boolean =>
-    (this.#metadata.queue(vhost, name) ?? this.#queues.get(keyOf(vhost, name)))?.arguments['x-queue-type'] === 'stream';
-
-  readonly #makesTopic = (vhost: string, name: string): boolean =>
-    this.makesPartitions(vhost, name) || this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream';
+  readonly #makesTopic = (vhost: string, name: string, isPlain: boolean | undefined): boolean =>
+    this.makesPartitions(vhost, name) ||
+    (isPlain !== false && this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream');
 
   #readExchange(item: Given, what: string): void {
     const vhost = this.#tenants.vhostOf(item, what);

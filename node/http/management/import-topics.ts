@@ -85,21 +85,21 @@ export class TopicPlan {
     return given && (this.#metadata.queue(vhost, stream)?.arguments ?? given);
   }
 
-  /** Changes of settings, which come last. `isImported`: true for a name that the import makes a topic. `leaveOut` is called for settings without a topic. */
+  /** Changes of settings, which come last. `isImported`: true for a name that the import makes a topic of this kind. `leaveOut` is called for settings without a topic. */
   configurations(
-    isImported: (vhost: string, name: string) => boolean,
+    isImported: (vhost: string, name: string, isPlain: boolean | undefined) => boolean,
     leaveOut: (problem: string) => void,
   ): Item<TopicChange>[] {
     const { topics } = this.#metadata;
     return this.#configurations.filter(({ vhost, what, wanted: { name, isPlain, changes } }) => {
-      const found = topics.find(vhost, name);
+      const found = isPlain === false ? topics.inPartitions(vhost, name) : topics.find(vhost, name);
       // Without records a name has one set of settings, and the topic in partitions owns it.
       if (isPlain && !topics.hasRecords && (found?.isPartitioned || this.makes(vhost, 'exchange', name))) {
         if (Object.keys(changes).length > 0)
           leaveOut(`${what}: a topic hides stream '${name}', which can have no settings until the upgrade is finished`);
         return false;
       }
-      const isThere = found !== undefined || isImported(vhost, name);
+      const isThere = found !== undefined || isImported(vhost, name, isPlain);
       if (!isThere) leaveOut(`${what}: there is no topic '${name}' for these settings`);
       return isThere;
     });

@@ -126,16 +126,31 @@ const plainOf = (name: string) => cluster().metadata.topics.withId(cluster().met
 const forEver = { 'retention.ms': '-1' };
 
 it.each([
-  ['hiding', [1, 0], []],
-  ['hidden', [1], [expect.stringContaining('lacks partition 0')]],
-])('a plain stream of the same name does not get the settings of the %s topic', async (name, bound, skipped) => {
+  ['hiding', [1, 0]],
+  ['hidden', [1]],
+])('a plain stream of the same name does not get the settings of the %s topic', async (name, bound) => {
   await api('PUT', `queues/%2F/${name}`, { durable: true, arguments: ofStream });
   await api('POST', 'definitions/%2F', inParts(name, []));
   const file = inParts(name, bound);
   const topics = [{ name, settings: forEver, streams: file.queues }];
   const { body } = await world.ask('POST', '../../definitions/%2F', { ...file, topics });
-  expect([plainOf(name).settings, body.skipped]).toEqual([{}, skipped]);
-  expect(topicOf(name).settings).toEqual(bound.includes(0) ? forEver : {});
+  expect([plainOf(name).settings, body.skipped]).toEqual([{}, []]);
+  const { metadata } = cluster();
+  expect(metadata.topics.retention(metadata.queue('/', `${name}-1`)!.uid)!.age).toBe(Number.POSITIVE_INFINITY);
+});
+
+it('partition 0 joins a topic that a plain stream hides after that has its settings', async () => {
+  await api('POST', 'definitions/%2F', inParts('gap', [1], '1000'));
+  await api('PUT', 'queues/%2F/gap', { durable: true, arguments: ofStream });
+  expect(await agesBy(inParts('gap', [0, 1], '-1'))).toEqual(['none', 'none']);
+  expect([plainOf('gap').settings, topicOf('gap').settings]).toEqual([{}, forEver]);
+});
+
+it('the settings of a topic that does not exist are left out, also if a plain stream has its name', async () => {
+  await api('PUT', 'queues/%2F/lone', { durable: true, arguments: ofStream });
+  const topics = [{ name: 'lone', settings: forEver, streams: inParts('lone', []).queues }];
+  const { body } = await world.ask('POST', '../../definitions/%2F', { topics });
+  expect([plainOf('lone').settings, body.skipped]).toEqual([{}, [expect.stringContaining("no topic 'lone'")]]);
 });
 
 it('an old export that repairs a topic leaves the settings that it does not name', async () => {
