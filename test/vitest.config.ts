@@ -74,7 +74,7 @@ export default defineConfig({
       project(
         'quick',
         [
-          'test/{history,history-features}.test.ts',
+          'test/{history,history-delays,history-features}.test.ts',
           'test/{golden,cluster,node,support}/**/*.test.ts',
           'test/soak/{command,soak,suites}.test.ts',
           'test/sim/{faults,invariants,membership}.test.ts',

@@ -1,7 +1,7 @@
 // The check of retries counts from the return that a delivery follows.
 
 import { expect, test } from 'vitest';
-import { checkDelays } from '../history/delays.ts';
+import { checkDelays } from './history/delays.ts';
 
 /** A message of a queue that waits 5 s is rejected, and delivered again, at these seconds. */
 function violations(rejected: number, again: number): string[] {
