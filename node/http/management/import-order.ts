@@ -19,6 +19,7 @@ interface Planned {
   readonly settings: readonly Item<TopicChange>[];
   readonly partitionBindings: readonly PartitionBinding[];
   makesPartitions(vhost: string, name: string): boolean;
+  makesPlain(vhost: string, name: string): boolean;
 }
 
 const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
@@ -94,7 +95,7 @@ export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMa
 
 /**
  * Fits the settings to topics that bindings assemble. One with an existing stream keeps the settings that the file does not name. A parameter belongs to the
- * topic that will have partition 0, even while a plain stream still hides that.
+ * topic that its name means within the file, whatever the cluster has.
  */
 export function assembledSettings(metadata: MetadataView, plan: Planned): Item<TopicChange>[] {
   const lowest = lowestBindings(plan);
@@ -106,11 +107,12 @@ export function assembledSettings(metadata: MetadataView, plan: Planned): Item<T
     const { vhost, what, wanted } = item;
     const key = keyOf(vhost, wanted.name);
     if (wanted.kind !== 'configure' || wanted.isPlain || !lowest.has(key)) return item;
+    const isPlain = wanted.isPlain ?? (lowest.get(key)!.number > 0 && plan.makesPlain(vhost, wanted.name));
     const replacesAll = wanted.replacesAll === true && !inheriting.has(key);
     return {
       vhost,
       what,
-      wanted: { ...wanted, replacesAll, ...(lowest.get(key)!.number === 0 && { isPlain: false }) },
+      wanted: { ...wanted, replacesAll, isPlain },
     };
   });
 }

@@ -98,6 +98,8 @@ export class ImportPlan {
   readonly #topics: TopicPlan;
   /** Exchanges that the definitions bind a partition to, by vhost and name. */
   readonly #assembled = new Set<string>();
+  /** The streams of those bindings, by vhost and name. */
+  readonly #bound = new Set<string>();
   /** The virtual host to import into. Null: all virtual hosts. */
   readonly #vhost: string | null;
   /** The exchanges and queues that the definitions declare, by vhost and name. Null: the declaration is not taken. */
@@ -240,9 +242,19 @@ export class ImportPlan {
     return this.#topics.makes(vhost, 'exchange', name) || this.#assembled.has(keyOf(vhost, name));
   }
 
+  /** True if the definitions have a stream of this name, and do not bind it as a partition. */
+  makesPlain(vhost: string, name: string): boolean {
+    return this.#makesStream(vhost, name) && !this.#bound.has(keyOf(vhost, name));
+  }
+
+  #makesStream(vhost: string, name: string): boolean {
+    return this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream';
+  }
+
   readonly #makesTopic = (vhost: string, name: string, isPlain: boolean | undefined): boolean =>
-    this.makesPartitions(vhost, name) ||
-    (isPlain !== false && this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream');
+    isPlain
+      ? this.#makesStream(vhost, name)
+      : this.makesPartitions(vhost, name) || (isPlain === undefined && this.makesPlain(vhost, name));
 
   #readExchange(item: Given, what: string): void {
     const vhost = this.#tenants.vhostOf(item, what);
@@ -335,11 +347,15 @@ export class ImportPlan {
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
     throwIfAny(invalidBinding(wanted, routingTypeOf(from.type, from.arguments), this.#context.options));
     const isPartition =
-      Object.hasOwn(wanted.arguments, orderArgument) && destination.name.startsWith(partitionName(source, ''));
+      Object.hasOwn(wanted.arguments, orderArgument) &&
+      destination.name.startsWith(partitionName(source, '')) &&
+      from.arguments['x-super-stream'] === true;
+    if (isPartition) this.#topics.checkJoining(vhost, source, destination.name);
     const binding = { vhost, what, wanted };
     this.bindings.push(binding);
-    if (!isPartition || from.arguments['x-super-stream'] !== true) return;
+    if (!isPartition) return;
     this.#assembled.add(keyOf(vhost, source));
+    this.#bound.add(keyOf(vhost, destination.name));
     const number = wanted.arguments[orderArgument];
     if (kind === 'queue' && typeof number === 'number')
       this.partitionBindings.push({ item: binding, number, isOfKafka: from.arguments[ofKafkaArgument] === true });

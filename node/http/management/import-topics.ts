@@ -50,6 +50,8 @@ export class TopicPlan {
   /** What streams of other topics are declared with, by virtual host and name. */
   readonly #declared = new Map<string, Arguments>();
   readonly #inOnePiece = new Set<string>();
+  /** Topics whose reading has thrown. */
+  readonly #refused = new Set<string>();
   #partitions = 0;
 
   constructor(metadata: MetadataView, options: Limits) {
@@ -61,9 +63,25 @@ export class TopicPlan {
     const name = shortText(item.name, `${what}.name`);
     if (name === '') throw badRequest(`${what}.name is empty`);
     const settings = readSettings(item.settings, `${what}.settings`);
-    if (item.streams === undefined) this.#readInOnePiece(vhost, item, what, name, settings);
-    else this.#readAssembled(vhost, item.streams, what, name, settings);
+    try {
+      if (item.streams === undefined) this.#readInOnePiece(vhost, item, what, name, settings);
+      else this.#readAssembled(vhost, item.streams, what, name, settings);
+    } catch (error) {
+      this.#refused.add(keyOf(vhost, name));
+      throw error;
+    }
     this.count++;
+  }
+
+  /** Throws if an existing stream would join a topic that does not get the settings of the file. */
+  checkJoining(vhost: string, topic: string, stream: string): void {
+    const uid = this.#metadata.queue(vhost, stream)?.uid;
+    if (
+      this.#refused.has(keyOf(vhost, topic)) &&
+      uid !== undefined &&
+      this.#metadata.topics.partitionOf(uid) === undefined
+    )
+      throw new Unsupported(`it makes '${stream}' a partition of topic '${topic}', which is not taken`);
   }
 
   /** Returns the names of the settings that no topic takes. */

@@ -174,3 +174,31 @@ it('the settings of a joining stream count as those of its topic', async () => {
   await api('POST', 'definitions/%2F', file([0, 1], '-1'));
   expect(topicOf('heir').partitions).toHaveLength(2);
 });
+
+it('no existing stream joins a topic that is skipped', async () => {
+  await api('POST', 'definitions/%2F', inParts('skipped', [0], '1000'));
+  const file = { ...inParts('skipped', [0, 1]), topics: [{ name: 'skipped', partitions: 2, settings: forEver }] };
+  await api('POST', 'definitions/%2F?skip=unsupported', file);
+  expect(topicOf('skipped').partitions).toHaveLength(1);
+});
+
+it.each([
+  ['listed', forEver, ['none']],
+  ['unlisted', {}, ['none', '5s']],
+])(
+  'without partition 0 a parameter is for a plain stream only if the file has it: %s',
+  async (name, settings, ages) => {
+    const plain = { name, durable: true, arguments: { ...ofStream, 'x-max-age': '5s' } };
+    await api('POST', 'definitions/%2F', inParts(name, [1], '1000'));
+    await api('POST', 'definitions/%2F', { queues: [plain], policies: [policy(name, `^${name}$`, '1h')] });
+    const file = { ...inParts(name, [1], '-1'), policies: [policy(name, '^other', '1h')] };
+    if (name === 'listed') file.queues.push(plain);
+    expect([await agesBy(file), plainOf(name).settings]).toEqual([ages, settings]);
+  },
+);
+
+it('a parameter with the name of a partition is left out', async () => {
+  const file = { ...inParts('part', [0, 1]), parameters: inParts('part-1', [], '1000').parameters };
+  const { body } = await world.ask('POST', '../../definitions/%2F', file);
+  expect(body.skipped).toEqual([expect.stringContaining("no topic 'part-1'")]);
+});
