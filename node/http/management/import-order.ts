@@ -18,8 +18,6 @@ interface Planned {
   readonly changes: readonly TenantChange[];
   readonly settings: readonly Item<TopicChange>[];
   readonly partitionBindings: readonly PartitionBinding[];
-  makesPartitions(vhost: string, name: string): boolean;
-  makesPlain(vhost: string, name: string): boolean;
 }
 
 const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
@@ -93,35 +91,28 @@ export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMa
   return stages;
 }
 
-/**
- * Fits the settings to topics that bindings assemble. One with an existing stream keeps the settings that the file does not name. A parameter belongs to the
- * topic that its name means within the file, whatever the cluster has.
- */
+/** Returns the settings, by which a topic that bindings assemble of existing streams keeps those that the file does not name. */
 export function assembledSettings(metadata: MetadataView, plan: Planned): Item<TopicChange>[] {
-  const lowest = lowestBindings(plan);
   const inheriting = new Set<string>();
   for (const { item } of plan.partitionBindings)
     if (metadata.queue(item.vhost, item.wanted.destination.name) !== undefined)
       inheriting.add(keyOf(item.vhost, item.wanted.source));
   return plan.settings.map((item) => {
     const { vhost, what, wanted } = item;
-    const key = keyOf(vhost, wanted.name);
-    if (wanted.kind !== 'configure' || wanted.isPlain || !lowest.has(key)) return item;
-    const isPlain = wanted.isPlain ?? (lowest.get(key)!.number > 0 && plan.makesPlain(vhost, wanted.name));
-    const replacesAll = wanted.replacesAll === true && !inheriting.has(key);
-    return {
-      vhost,
-      what,
-      wanted: { ...wanted, replacesAll, isPlain },
-    };
+    const inherits = wanted.kind === 'configure' && !wanted.isPlain && inheriting.has(keyOf(vhost, wanted.name));
+    return inherits ? { vhost, what, wanted: { ...wanted, replacesAll: false } } : item;
   });
 }
 
-/** No order is safe in every case for a stream that gets both other policies and the terms of a topic. */
-export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
+/** While policies change, no order is safe for a stream that joins a topic with terms, nor for a topic that is `refused` its settings. */
+export function orderProblems(
+  metadata: MetadataView,
+  plan: Planned,
+  refused: Iterable<Item<{ readonly name: string }>>,
+): string[] {
   const vhosts = changingRetention(metadata, plan);
   const configured = new Set(plan.settings.map(({ vhost, wanted }) => keyOf(vhost, wanted.name)));
-  return plan.partitionBindings.flatMap(({ item, isOfKafka }) => {
+  const problems = plan.partitionBindings.flatMap(({ item, isOfKafka }) => {
     const { vhost, what, wanted } = item;
     const own = joining(metadata, item);
     if (!vhosts.has(vhost) || own === undefined) return [];
@@ -129,6 +120,12 @@ export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
     if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
     return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, and a limit in between could delete records. Import the policies and the rest as two files, first the one that keeps records longer`;
   });
+  for (const { vhost, what, wanted } of refused)
+    if (vhosts.has(vhost))
+      problems.push(
+        `${what}: topic '${wanted.name}' cannot get its settings, and without them the changed policies could delete records. Leave the policies as they are until the topic can be imported`,
+      );
+  return problems;
 }
 
 /** The settings of existing topics that come before the policies: a topic whose policy leaves must not fall back to its default meanwhile. */
@@ -138,10 +135,9 @@ export function earlySettings(metadata: MetadataView, plan: Planned): Item<Topic
     if (wanted.kind !== 'configure' || wanted.replacesAll || !vhosts.has(vhost)) return [];
     const { name, isPlain, changes: all } = wanted;
     const found = isPlain === false ? metadata.topics.inPartitions(vhost, name) : metadata.topics.find(vhost, name);
-    // A topic in partitions that the import makes will hide a plain one, which these settings are not for.
     const isThere = isPlain
       ? metadata.topics.retention(metadata.queue(vhost, name)?.uid ?? 0) !== undefined
-      : found !== undefined && (found.isPartitioned || !plan.makesPartitions(vhost, name));
+      : found !== undefined;
     // An old policy must not begin to apply to a topic that was only compacted.
     const deletes = all['cleanup.policy']?.includes('delete') === true;
     const changes = Object.entries(all).filter(([setting]) => !deletes || setting.startsWith('retention.'));

@@ -33,7 +33,7 @@ import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
 import { assembledSettings, orderProblems, type PartitionBinding } from './import-order.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
-import { TopicPlan } from './import-topics.ts';
+import { type Owner, TopicPlan } from './import-topics.ts';
 import { asText, badRequest, isObject, restoredArguments, throwIfAny, Unsupported, wellFormed } from './values.ts';
 import { queueTypes } from './vhost-routes.ts';
 
@@ -98,8 +98,9 @@ export class ImportPlan {
   readonly #topics: TopicPlan;
   /** Exchanges that the definitions bind a partition to, by vhost and name. */
   readonly #assembled = new Set<string>();
-  /** The streams of those bindings, by vhost and name. */
+  /** The streams that are bound as partitions, and the exchanges that have partition 0: also by bindings that are not taken. */
   readonly #bound = new Set<string>();
+  readonly #withFirst = new Set<string>();
   /** The virtual host to import into. Null: all virtual hosts. */
   readonly #vhost: string | null;
   /** The exchanges and queues that the definitions declare, by vhost and name. Null: the declaration is not taken. */
@@ -131,10 +132,10 @@ export class ImportPlan {
         const section = document.get(kind);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
-    plan.settings = plan.#topics.configurations(plan.#makesTopic, (problem) => plan.leftOut.push(problem));
+    plan.settings = plan.#topics.configurations(plan, (problem) => plan.leftOut.push(problem));
     plan.settings = assembledSettings(plan.#metadata, plan);
     await plan.#checkLimits();
-    for (const problem of orderProblems(plan.#metadata, plan)) plan.#wrong.push(problem);
+    for (const problem of orderProblems(plan.#metadata, plan, plan.#topics.refused.values())) plan.#wrong.push(problem);
     return plan;
   }
 
@@ -242,19 +243,21 @@ export class ImportPlan {
     return this.#topics.makes(vhost, 'exchange', name) || this.#assembled.has(keyOf(vhost, name));
   }
 
-  /** True if the definitions have a stream of this name, and do not bind it as a partition. */
-  makesPlain(vhost: string, name: string): boolean {
-    return this.#makesStream(vhost, name) && !this.#bound.has(keyOf(vhost, name));
-  }
-
-  #makesStream(vhost: string, name: string): boolean {
+  makesStream(vhost: string, name: string): boolean {
     return this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream';
   }
 
-  readonly #makesTopic = (vhost: string, name: string, isPlain: boolean | undefined): boolean =>
-    isPlain
-      ? this.#makesStream(vhost, name)
-      : this.makesPartitions(vhost, name) || (isPlain === undefined && this.makesPlain(vhost, name));
+  /** Whom a parameter of this name was for in the cluster that the definitions describe. */
+  ownerOf(vhost: string, name: string): Owner {
+    const key = keyOf(vhost, name);
+    const exchange = this.#exchanges.get(key);
+    if (this.#topics.makes(vhost, 'exchange', name)) return 'partitions';
+    if (this.#withFirst.has(key)) return exchange === null ? 'none' : 'partitions';
+    if (this.makesStream(vhost, name) && !this.#bound.has(key)) return 'plain';
+    if (exchange === null || this.#queues.get(key) === null) return 'none';
+    if (this.#assembled.has(key) || exchange?.arguments['x-super-stream'] === true) return 'partitions';
+    return this.#bound.has(key) ? 'none' : 'any';
+  }
 
   #readExchange(item: Given, what: string): void {
     const vhost = this.#tenants.vhostOf(item, what);
@@ -329,6 +332,9 @@ export class ImportPlan {
     // Each queue is bound to the default exchange by its name; some exports include these bindings.
     if (source === '' && kind === 'queue' && wanted.routingKey === destination.name) return;
     if (source === '') throw badRequest('nothing can be bound to the default exchange');
+    const number = destination.name.startsWith(partitionName(source, '')) ? wanted.arguments[orderArgument] : undefined;
+    if (number !== undefined) this.#bound.add(keyOf(vhost, destination.name));
+    if (number === 0) this.#withFirst.add(keyOf(vhost, source));
     const exchange = (name: string) =>
       this.#presentExchange(vhost, name) ??
       this.#exchangeOfTopic(vhost, name) ??
@@ -346,17 +352,12 @@ export class ImportPlan {
     }
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
     throwIfAny(invalidBinding(wanted, routingTypeOf(from.type, from.arguments), this.#context.options));
-    const isPartition =
-      Object.hasOwn(wanted.arguments, orderArgument) &&
-      destination.name.startsWith(partitionName(source, '')) &&
-      from.arguments['x-super-stream'] === true;
+    const isPartition = number !== undefined && from.arguments['x-super-stream'] === true;
     if (isPartition) this.#topics.checkJoining(vhost, source, destination.name);
     const binding = { vhost, what, wanted };
     this.bindings.push(binding);
     if (!isPartition) return;
     this.#assembled.add(keyOf(vhost, source));
-    this.#bound.add(keyOf(vhost, destination.name));
-    const number = wanted.arguments[orderArgument];
     if (kind === 'queue' && typeof number === 'number')
       this.partitionBindings.push({ item: binding, number, isOfKafka: from.arguments[ofKafkaArgument] === true });
   }

@@ -38,11 +38,23 @@ const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
 
 type Limits = Pick<ManagementOptions, 'argumentsBytesMax' | 'importPartitionsMax'>;
 
+/** Whom settings are for. `none`: something that is not taken, or a partition. `any`: the file does not say, so the cluster's topic of that name. */
+export type Owner = 'partitions' | 'plain' | 'none' | 'any';
+
+/** What the other sections say about a name. */
+interface TopicsOfFile {
+  makesPartitions(vhost: string, name: string): boolean;
+  makesStream(vhost: string, name: string): boolean;
+  ownerOf(vhost: string, name: string): Owner;
+}
+
 export class TopicPlan {
   /** Topics in one piece, which come before exchanges and queues. */
   readonly declarations: Item<TopicChange>[] = [];
   /** The streams of those, by virtual host and name. */
   readonly streams = new Map<string, Item<{ readonly name: string }>>();
+  /** The topics that cannot get their settings, by virtual host and name. */
+  readonly refused = new Map<string, Item<{ readonly name: string }>>();
   count = 0;
   readonly #metadata: MetadataView;
   readonly #options: Limits;
@@ -50,8 +62,6 @@ export class TopicPlan {
   /** What streams of other topics are declared with, by virtual host and name. */
   readonly #declared = new Map<string, Arguments>();
   readonly #inOnePiece = new Set<string>();
-  /** Topics whose reading has thrown. */
-  readonly #refused = new Set<string>();
   #partitions = 0;
 
   constructor(metadata: MetadataView, options: Limits) {
@@ -67,7 +77,7 @@ export class TopicPlan {
       if (item.streams === undefined) this.#readInOnePiece(vhost, item, what, name, settings);
       else this.#readAssembled(vhost, item.streams, what, name, settings);
     } catch (error) {
-      this.#refused.add(keyOf(vhost, name));
+      this.refused.set(keyOf(vhost, name), { vhost, what, wanted: { name } });
       throw error;
     }
     this.count++;
@@ -77,7 +87,7 @@ export class TopicPlan {
   checkJoining(vhost: string, topic: string, stream: string): void {
     const uid = this.#metadata.queue(vhost, stream)?.uid;
     if (
-      this.#refused.has(keyOf(vhost, topic)) &&
+      this.refused.has(keyOf(vhost, topic)) &&
       uid !== undefined &&
       this.#metadata.topics.partitionOf(uid) === undefined
     )
@@ -103,24 +113,38 @@ export class TopicPlan {
     return given && (this.#metadata.queue(vhost, stream)?.arguments ?? given);
   }
 
-  /** Changes of settings, which come last. `isImported`: true for a name that the import makes a topic of this kind. `leaveOut` is called for settings without a topic. */
-  configurations(
-    isImported: (vhost: string, name: string, isPlain: boolean | undefined) => boolean,
-    leaveOut: (problem: string) => void,
-  ): Item<TopicChange>[] {
-    const { topics } = this.#metadata;
-    return this.#configurations.filter(({ vhost, what, wanted: { name, isPlain, changes } }) => {
-      const found = isPlain === false ? topics.inPartitions(vhost, name) : topics.find(vhost, name);
-      // Without records a name has one set of settings, and the topic in partitions owns it.
-      if (isPlain && !topics.hasRecords && (found?.isPartitioned || this.makes(vhost, 'exchange', name))) {
-        if (Object.keys(changes).length > 0)
-          leaveOut(`${what}: a topic hides stream '${name}', which can have no settings until the upgrade is finished`);
-        return false;
-      }
-      const isThere = found !== undefined || isImported(vhost, name, isPlain);
-      if (!isThere) leaveOut(`${what}: there is no topic '${name}' for these settings`);
-      return isThere;
+  /** Changes of settings. `leaveOut` is called for those without a topic. */
+  configurations(file: TopicsOfFile, leaveOut: (problem: string) => void): Item<TopicChange>[] {
+    return this.#configurations.flatMap(({ vhost, what, wanted }) => {
+      const { name, changes } = wanted;
+      const owner = wanted.isPlain === undefined ? file.ownerOf(vhost, name) : wanted.isPlain ? 'plain' : 'partitions';
+      const problem = this.#absence(file, vhost, name, owner);
+      if (problem === null)
+        return { vhost, what, wanted: owner === 'any' ? wanted : { ...wanted, isPlain: owner === 'plain' } };
+      if (Object.keys(changes).length === 0) return [];
+      leaveOut(`${what}: ${problem}`);
+      if (this.#metadata.topics.find(vhost, name) !== undefined)
+        this.refused.set(keyOf(vhost, name), { vhost, what, wanted });
+      return [];
     });
+  }
+
+  /** Why no topic can get the settings of this name; null: one can. */
+  #absence(file: TopicsOfFile, vhost: string, name: string, owner: Owner): string | null {
+    const { topics } = this.#metadata;
+    const found = topics.find(vhost, name);
+    // Without records a name has one set of settings, and the topic in partitions owns it.
+    if (owner === 'plain' && !topics.hasRecords && (found?.isPartitioned || this.makes(vhost, 'exchange', name)))
+      return `a topic hides stream '${name}', which can have no settings until the upgrade is finished`;
+    const uid = this.#metadata.queue(vhost, name)?.uid ?? 0;
+    const isThere = {
+      any: found !== undefined,
+      partitions: topics.inPartitions(vhost, name) !== undefined || file.makesPartitions(vhost, name),
+      plain:
+        topics.retention(uid) === undefined ? file.makesStream(vhost, name) : topics.partitionOf(uid) === undefined,
+      none: false,
+    };
+    return isThere[owner] ? null : `there is no topic '${name}' for these settings`;
   }
 
   #readInOnePiece(vhost: string, item: Given, what: string, name: string, settings: TopicSettings): void {

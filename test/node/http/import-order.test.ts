@@ -202,3 +202,32 @@ it('a parameter with the name of a partition is left out', async () => {
   const { body } = await world.ask('POST', '../../definitions/%2F', file);
   expect(body.skipped).toEqual([expect.stringContaining("no topic 'part-1'")]);
 });
+
+it('policies do not change while the settings of a topic are skipped', async () => {
+  await api('POST', 'definitions/%2F', { ...inParts('half', [0]), policies: [policy('half', '^half', '1Y')] });
+  const file = {
+    topics: [{ name: 'half', partitions: 2, settings: forEver }],
+    policies: [policy('half', '^other', '1Y')],
+  };
+  const { status, body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', file);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining("topic 'half' cannot get its settings")]);
+});
+
+it('the parameter of a plain stream does not reach a topic in partitions of its name', async () => {
+  await api('PUT', 'topics/%2F/twin', { settings: forEver });
+  const queues = [{ name: 'twin', durable: true, arguments: ofStream }];
+  await api('POST', 'definitions/%2F', { queues, parameters: inParts('twin', [], '1000').parameters });
+  expect([topicOf('twin').settings, plainOf('twin').settings]).toEqual([forEver, { 'retention.ms': '1000' }]);
+});
+
+it.each([
+  ['redeclared', { queues: [{ name: 'redeclared', durable: true, arguments: { ...ofStream, 'x-max-age': '1s' } }] }],
+  ['replaced', inParts('replaced', [0, 1])],
+  ['member-1', inParts('member', [0, 1])],
+])('a parameter whose owner in the file is no topic here is left out: %s', async (name, file) => {
+  await api('PUT', `queues/%2F/${name}`, { durable: true, arguments: ofStream });
+  await api('PUT', `exchanges/%2F/${name}`, { type: 'fanout' });
+  const { parameters } = inParts(name, [], '1000');
+  const { body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', { ...file, parameters });
+  expect(body.skipped).toContainEqual(expect.stringContaining(`no topic '${name}'`));
+});
