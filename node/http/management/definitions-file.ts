@@ -156,9 +156,9 @@ export class DefinitionsFile {
       const refusal = plan.refusal(true);
       if (refusal !== null) return keep(refusal);
       await this.#carryOut(files, plan, false);
-      const { unsupported } = plan;
-      if (unsupported.length > 0)
-        log.warn({ path, leftOut: unsupported }, 'the cluster took the file of definitions.file without some items');
+      const leftOut = [...plan.unsupported, ...plan.leftOut];
+      if (leftOut.length > 0)
+        log.warn({ path, leftOut }, 'the cluster took the file of definitions.file without some items');
     } catch (error) {
       this.#isPending = error instanceof BrokerError && error.code === 'unavailable';
       keep(reasonOf(error as Error));

@@ -104,7 +104,7 @@ export function assembledSettings(metadata: MetadataView, plan: Planned): Item<T
   });
 }
 
-/** While policies change, no order is safe for a stream that joins a topic with terms, nor for a topic that is `refused` its settings. */
+/** While policies change, no order is safe for a stream that joins a topic with terms, nor for a topic that is `refused` its limits. */
 export function orderProblems(
   metadata: MetadataView,
   plan: Planned,
@@ -123,7 +123,7 @@ export function orderProblems(
   for (const { vhost, what, wanted } of refused)
     if (vhosts.has(vhost))
       problems.push(
-        `${what}: topic '${wanted.name}' cannot get its settings, and without them the changed policies could delete records. Leave the policies as they are until the topic can be imported`,
+        `${what}: '${wanted.name}' cannot get the limits that the file gives it, and without them the changed policies could delete records. Import the file without its policies, check the topic's settings, and change the policies then`,
       );
   return problems;
 }

@@ -306,6 +306,7 @@ export class ImportPlan {
       return void this.#queues.set(key, given);
     }
     const wanted = { ...given, arguments: this.#topics.declared(vhost, given.name) ?? given.arguments };
+    this.#topics.compareArguments(vhost, what, wanted.name, wanted.arguments);
     const type = wanted.arguments['x-queue-type'];
     if (typeof type === 'string' && !queueTypes(this.#metadata).includes(type))
       throw new Unsupported(`unsupported queue type '${type}'`);

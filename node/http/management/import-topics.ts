@@ -5,6 +5,7 @@
 
 import {
   type Arguments,
+  followedSettings,
   type MetadataView,
   partitionName,
   settingsIn,
@@ -53,7 +54,7 @@ export class TopicPlan {
   readonly declarations: Item<TopicChange>[] = [];
   /** The streams of those, by virtual host and name. */
   readonly streams = new Map<string, Item<{ readonly name: string }>>();
-  /** The topics that cannot get their settings, by virtual host and name. */
+  /** The topics and streams that cannot get the limits of the file, by virtual host and name. */
   readonly refused = new Map<string, Item<{ readonly name: string }>>();
   count = 0;
   readonly #metadata: MetadataView;
@@ -98,8 +99,32 @@ export class TopicPlan {
   readParameter(vhost: string, item: Given, what: string): string[] {
     if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
     const settings = validSettings(settingsIn(item.value as never));
-    this.#configure(vhost, what, shortText(item.name, `${what}.name`), settings);
-    return Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
+    const topic = shortText(item.name, `${what}.name`);
+    this.#configure(vhost, what, topic, settings);
+    const dropped = Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
+    if (dropped.some((name) => followedSettings.includes(name))) this.#lacksSettings(vhost, what, topic);
+    return dropped;
+  }
+
+  /** Notes settings that are not taken, if streams exist that they can be meant for. */
+  #lacksSettings(vhost: string, what: string, name: string): void {
+    const metadata = this.#metadata;
+    const existing =
+      metadata.topics.find(vhost, name) ??
+      metadata.queue(vhost, name) ??
+      metadata.queue(vhost, partitionName(name, '0'));
+    if (existing !== undefined) this.refused.set(keyOf(vhost, name), { vhost, what, wanted: { name } });
+  }
+
+  /** Notes an existing stream whose policy stands in for a limit that the file declares differently: a stream keeps its arguments. */
+  compareArguments(vhost: string, what: string, name: string, given: Arguments): void {
+    const { topics, policies } = this.#metadata;
+    const stream = this.#metadata.queue(vhost, name);
+    if (stream === undefined || topics.retention(stream.uid) === undefined) return;
+    const { definition } = policies.appliedToQueue(stream.uid);
+    const differs = (key: string) => key in definition && given[`x-${key}`] !== stream.arguments[`x-${key}`];
+    if (['max-age', 'max-length-bytes'].some(differs))
+      this.refused.set(keyOf(vhost, name), { vhost, what, wanted: { name } });
   }
 
   /** True for the exchange, or a stream, of a topic in one piece: the other sections add nothing to it. */
@@ -115,16 +140,22 @@ export class TopicPlan {
 
   /** Changes of settings. `leaveOut` is called for those without a topic. */
   configurations(file: TopicsOfFile, leaveOut: (problem: string) => void): Item<TopicChange>[] {
+    const seen = new Set<string>();
     return this.#configurations.flatMap(({ vhost, what, wanted }) => {
       const { name, changes } = wanted;
       const owner = wanted.isPlain === undefined ? file.ownerOf(vhost, name) : wanted.isPlain ? 'plain' : 'partitions';
       const problem = this.#absence(file, vhost, name, owner);
-      if (problem === null)
-        return { vhost, what, wanted: owner === 'any' ? wanted : { ...wanted, isPlain: owner === 'plain' } };
+      if (problem === null) {
+        // A topic can have both a parameter and an entry in `topics`.
+        const key = `${owner} ${keyOf(vhost, name)}`;
+        const hasSettings = seen.has(key) || (owner === 'partitions' && this.makes(vhost, 'exchange', name));
+        seen.add(key);
+        const kind = owner === 'any' ? {} : { isPlain: owner === 'plain' };
+        return { vhost, what, wanted: { ...wanted, ...kind, ...(hasSettings && { replacesAll: false }) } };
+      }
       if (Object.keys(changes).length === 0) return [];
       leaveOut(`${what}: ${problem}`);
-      if (this.#metadata.topics.find(vhost, name) !== undefined)
-        this.refused.set(keyOf(vhost, name), { vhost, what, wanted });
+      this.#lacksSettings(vhost, what, name);
       return [];
     });
   }
@@ -182,7 +213,11 @@ export class TopicPlan {
     this.#inOnePiece.add(keyOf(vhost, name));
     for (const stream of streams) this.streams.set(keyOf(vhost, stream), { vhost, what, wanted: { name: stream } });
     this.declarations.push({ vhost, what, wanted: { kind: 'declare', ...wanted, settings: isThere ? {} : settings } });
-    if (isThere) this.#configure(vhost, what, name, settings, false);
+    if (!isThere) return;
+    this.#configure(vhost, what, name, settings, false);
+    if (item.arguments === undefined || (wanted.isOfKafka && existing.defaults !== null)) return;
+    const declared = readDeclared(item.arguments, what);
+    for (const stream of streams) this.compareArguments(vhost, what, stream, declared);
   }
 
   #readAssembled(vhost: string, streams: unknown, what: string, name: string, settings: TopicSettings): void {
@@ -203,6 +238,7 @@ export class TopicPlan {
         arguments: readDeclared(stream.arguments, place),
       };
       this.#declared.set(keyOf(vhost, shortText(stream.name, `${place}.name`)), declaredOf(declared));
+      this.compareArguments(vhost, what, `${stream.name}`, declared.arguments);
     }
     this.#configure(vhost, what, name, settings, isPlain, hasStreams);
   }

@@ -23,14 +23,17 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => world.close());
 
-/** The ages that groups are told during an import. */
+/** The ages that groups are told during an import, each once: the sweep can repeat one. */
 async function agesBy(definitions: object): Promise<unknown[]> {
   await swept();
   const pushed = vi.spyOn(ShardRows.prototype, 'push');
   onTestFinished(() => pushed.mockRestore());
   await api('POST', 'definitions/%2F', definitions);
   await swept();
-  return pushed.mock.calls.flatMap(([row]) => (row.kind === 'configure' ? [row.arguments['x-max-age'] ?? 'none'] : []));
+  const ages = pushed.mock.calls.flatMap(([row]) =>
+    row.kind === 'configure' ? [row.arguments['x-max-age'] ?? 'none'] : [],
+  );
+  return [...new Set(ages)];
 }
 
 it.each([
@@ -40,14 +43,14 @@ it.each([
   const topic = { name, partitions: 1, defaults: { 'retention.ms': '5000' } };
   await api('POST', 'definitions/%2F', { policies: [policy(name, `^${name}`, '1h')], topics: [topic] });
   const ages = await agesBy({ policies: [policy(name, '^other', '1m')], topics: [{ ...topic, settings }] });
-  expect(new Set(ages)).toEqual(new Set(['none']));
+  expect(ages).toEqual(['none']);
 });
 
 it('a compacted topic begins to delete only after its policy has left', async () => {
   const topic = (cleanup: string) => ({ name: 'table', partitions: 1, settings: { 'cleanup.policy': cleanup } });
   await api('POST', 'definitions/%2F', { policies: [policy('table', '^table', '1m')], topics: [topic('compact')] });
   const ages = await agesBy({ policies: [policy('table', '^other', '1m')], topics: [topic('delete')] });
-  expect(new Set(ages)).toEqual(new Set(['none']));
+  expect(ages).toEqual(['none']);
 });
 
 it('the policies of a virtual host are set together, however many they are', async () => {
@@ -142,7 +145,7 @@ it.each([
 it('partition 0 joins a topic that a plain stream hides after that has its settings', async () => {
   await api('POST', 'definitions/%2F', inParts('gap', [1], '1000'));
   await api('PUT', 'queues/%2F/gap', { durable: true, arguments: ofStream });
-  expect(await agesBy(inParts('gap', [0, 1], '-1'))).toEqual(['none', 'none']);
+  expect(await agesBy(inParts('gap', [0, 1], '-1'))).toEqual(['none']);
   expect([plainOf('gap').settings, topicOf('gap').settings]).toEqual([{}, forEver]);
 });
 
@@ -210,7 +213,7 @@ it('policies do not change while the settings of a topic are skipped', async () 
     policies: [policy('half', '^other', '1Y')],
   };
   const { status, body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', file);
-  expect([status, body.reason]).toEqual([400, expect.stringContaining("topic 'half' cannot get its settings")]);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining("'half' cannot get the limits")]);
 });
 
 it('the parameter of a plain stream does not reach a topic in partitions of its name', async () => {
@@ -230,4 +233,29 @@ it.each([
   const { parameters } = inParts(name, [], '1000');
   const { body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', { ...file, parameters });
   expect(body.skipped).toContainEqual(expect.stringContaining(`no topic '${name}'`));
+});
+
+const yearly = { ...ofStream, 'x-max-age': '1Y' };
+it.each([
+  ['queued', { queues: [{ name: 'queued-0', durable: true, arguments: yearly }] }],
+  ['argued', { topics: [{ name: 'argued', partitions: 1, arguments: yearly }] }],
+  ['pieced', { topics: [{ name: 'pieced', streams: [{ name: 'pieced-0', arguments: yearly }] }] }],
+  ['misspelt', { parameters: inParts('misspelt', [], '365d').parameters }],
+  ['moved', { parameters: inParts('moved-0', [], '-1').parameters }],
+])('a policy does not leave while the limit that should replace it is not taken: %s', async (name, file) => {
+  const topics = [{ name, partitions: 1, arguments: { ...ofStream, 'x-max-age': '1s' } }];
+  const policies = [policy(name, `^${name}`, '1Y')];
+  await api('POST', 'definitions/%2F', { topics, policies });
+  await api('POST', 'definitions/%2F?skip=unsupported', { ...file, policies });
+  const leaving = { ...file, policies: [policy(name, '^other', '1Y')] };
+  const { status, body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', leaving);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining('cannot get the limits')]);
+  await api('POST', 'definitions/%2F', { topics, policies: leaving.policies });
+});
+
+it('a parameter adds to the settings that its file gives a new topic', async () => {
+  const value = { 'max.message.bytes': '100000' };
+  const topics = [{ name: 'both', partitions: 1, settings: forEver }];
+  await api('POST', 'definitions/%2F', { topics, parameters: [{ component: 'kafka', name: 'both', value }] });
+  expect(topicOf('both').settings).toEqual({ ...forEver, ...value });
 });
