@@ -107,6 +107,7 @@ export {
   type TlsIdentity,
 } from './os.ts';
 export { compilePattern, createPattern, matches, type Pattern } from './patterns.ts';
+export { PolicyFinder } from './policies.ts';
 export type {
   Address,
   CertifiedName,

@@ -47,7 +47,7 @@ export class PolicyFinder {
   readonly #ofUsers: readonly Candidate[];
   readonly #ofOperators: readonly Candidate[];
 
-  constructor(policies: PoliciesView, vhost: string) {
+  constructor(policies: Pick<PoliciesView, 'versionOf' | 'policies'>, vhost: string) {
     this.version = policies.versionOf(vhost);
     this.#ofUsers = candidatesOf(policies.policies(false, vhost));
     this.#ofOperators = candidatesOf(policies.policies(true, vhost));

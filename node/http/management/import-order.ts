@@ -14,7 +14,7 @@ export interface PartitionBinding {
   readonly isOfKafka: boolean;
 }
 
-interface Planned {
+export interface Planned {
   readonly changes: readonly TenantChange[];
   readonly settings: readonly Item<TopicChange>[];
   readonly partitionBindings: readonly PartitionBinding[];
@@ -40,7 +40,7 @@ export function withPoliciesTogether(changes: readonly TenantChange[]): TenantCh
 }
 
 /** The virtual hosts in which the import changes a policy, and in which some policy limits age or size before or afterwards. */
-function changingRetention({ policies }: MetadataView, { changes }: Planned): Set<string> {
+export function changingRetention({ policies }: MetadataView, { changes }: Planned): Set<string> {
   const limits = ({ definition }: Pick<PolicyRecord, 'definition'>) =>
     'max-age' in definition || 'max-length-bytes' in definition;
   const [changed, limited] = [new Set<string>(), new Set<string>()];
@@ -104,15 +104,11 @@ export function assembledSettings(metadata: MetadataView, plan: Planned): Item<T
   });
 }
 
-/** While policies change, no order is safe for a stream that joins a topic with terms, nor for a topic that is `refused` its limits. */
-export function orderProblems(
-  metadata: MetadataView,
-  plan: Planned,
-  refused: Iterable<Item<{ readonly name: string }>>,
-): string[] {
+/** While policies change, no order is safe for a stream that joins a topic with terms. */
+export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
   const vhosts = changingRetention(metadata, plan);
   const configured = new Set(plan.settings.map(({ vhost, wanted }) => keyOf(vhost, wanted.name)));
-  const problems = plan.partitionBindings.flatMap(({ item, isOfKafka }) => {
+  return plan.partitionBindings.flatMap(({ item, isOfKafka }) => {
     const { vhost, what, wanted } = item;
     const own = joining(metadata, item);
     if (!vhosts.has(vhost) || own === undefined) return [];
@@ -120,12 +116,6 @@ export function orderProblems(
     if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
     return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, and a limit in between could delete records. Import the policies and the rest as two files, first the one that keeps records longer`;
   });
-  for (const { vhost, what, wanted } of refused)
-    if (vhosts.has(vhost))
-      problems.push(
-        `${what}: '${wanted.name}' cannot get the limits that the file gives it, and without them the changed policies could delete records. Import the file without its policies, check the topic's settings, and change the policies then`,
-      );
-  return problems;
 }
 
 /** The settings of existing topics that come before the policies: a topic whose policy leaves must not fall back to its default meanwhile. */
@@ -134,10 +124,9 @@ export function earlySettings(metadata: MetadataView, plan: Planned): Item<Topic
   return plan.settings.flatMap(({ vhost, what, wanted }) => {
     if (wanted.kind !== 'configure' || wanted.replacesAll || !vhosts.has(vhost)) return [];
     const { name, isPlain, changes: all } = wanted;
-    const found = isPlain === false ? metadata.topics.inPartitions(vhost, name) : metadata.topics.find(vhost, name);
     const isThere = isPlain
       ? metadata.topics.retention(metadata.queue(vhost, name)?.uid ?? 0) !== undefined
-      : found !== undefined;
+      : metadata.topics.inPartitions(vhost, name) !== undefined;
     // An old policy must not begin to apply to a topic that was only compacted.
     const deletes = all['cleanup.policy']?.includes('delete') === true;
     const changes = Object.entries(all).filter(([setting]) => !deletes || setting.startsWith('retention.'));

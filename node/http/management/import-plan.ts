@@ -29,6 +29,7 @@ import { nearest } from '../../settings/nearest.ts';
 import type { Document, Section } from './body.ts';
 import type { Context } from './context.ts';
 import { type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';
+import { fallbackProblems } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
 import { assembledSettings, orderProblems, type PartitionBinding } from './import-order.ts';
@@ -135,7 +136,8 @@ export class ImportPlan {
     plan.settings = plan.#topics.configurations(plan, (problem) => plan.leftOut.push(problem));
     plan.settings = assembledSettings(plan.#metadata, plan);
     await plan.#checkLimits();
-    for (const problem of orderProblems(plan.#metadata, plan, plan.#topics.refused.values())) plan.#wrong.push(problem);
+    const fallbacks = await fallbackProblems(plan.#metadata, plan, context.turns);
+    for (const problem of [...orderProblems(plan.#metadata, plan), ...fallbacks]) plan.#wrong.push(problem);
     return plan;
   }
 
@@ -248,7 +250,7 @@ export class ImportPlan {
   }
 
   /** Whom a parameter of this name was for in the cluster that the definitions describe. */
-  ownerOf(vhost: string, name: string): Owner {
+  ownerOf(vhost: string, name: string): Owner | undefined {
     const key = keyOf(vhost, name);
     const exchange = this.#exchanges.get(key);
     if (this.#topics.makes(vhost, 'exchange', name)) return 'partitions';
@@ -256,7 +258,7 @@ export class ImportPlan {
     if (this.makesStream(vhost, name) && !this.#bound.has(key)) return 'plain';
     if (exchange === null || this.#queues.get(key) === null) return 'none';
     if (this.#assembled.has(key) || exchange?.arguments['x-super-stream'] === true) return 'partitions';
-    return this.#bound.has(key) ? 'none' : 'any';
+    return this.#bound.has(key) ? 'none' : undefined;
   }
 
   #readExchange(item: Given, what: string): void {
@@ -306,7 +308,6 @@ export class ImportPlan {
       return void this.#queues.set(key, given);
     }
     const wanted = { ...given, arguments: this.#topics.declared(vhost, given.name) ?? given.arguments };
-    this.#topics.compareArguments(vhost, what, wanted.name, wanted.arguments);
     const type = wanted.arguments['x-queue-type'];
     if (typeof type === 'string' && !queueTypes(this.#metadata).includes(type))
       throw new Unsupported(`unsupported queue type '${type}'`);

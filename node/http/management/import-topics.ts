@@ -5,7 +5,6 @@
 
 import {
   type Arguments,
-  followedSettings,
   type MetadataView,
   partitionName,
   settingsIn,
@@ -39,14 +38,16 @@ const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
 
 type Limits = Pick<ManagementOptions, 'argumentsBytesMax' | 'importPartitionsMax'>;
 
-/** Whom settings are for. `none`: something that is not taken, or a partition. `any`: the file does not say, so the cluster's topic of that name. */
-export type Owner = 'partitions' | 'plain' | 'none' | 'any';
+/** Whom settings are for. `none`: something that is not taken, or a partition. */
+export type Owner = 'partitions' | 'plain' | 'none';
+type Configuration = Item<Extract<TopicChange, { readonly kind: 'configure' }>>;
 
 /** What the other sections say about a name. */
 interface TopicsOfFile {
   makesPartitions(vhost: string, name: string): boolean;
   makesStream(vhost: string, name: string): boolean;
-  ownerOf(vhost: string, name: string): Owner;
+  /** Undefined: the file does not say. */
+  ownerOf(vhost: string, name: string): Owner | undefined;
 }
 
 export class TopicPlan {
@@ -54,15 +55,15 @@ export class TopicPlan {
   readonly declarations: Item<TopicChange>[] = [];
   /** The streams of those, by virtual host and name. */
   readonly streams = new Map<string, Item<{ readonly name: string }>>();
-  /** The topics and streams that cannot get the limits of the file, by virtual host and name. */
-  readonly refused = new Map<string, Item<{ readonly name: string }>>();
   count = 0;
   readonly #metadata: MetadataView;
   readonly #options: Limits;
-  readonly #configurations: Item<Extract<TopicChange, { readonly kind: 'configure' }>>[] = [];
+  readonly #configurations: Configuration[] = [];
   /** What streams of other topics are declared with, by virtual host and name. */
   readonly #declared = new Map<string, Arguments>();
   readonly #inOnePiece = new Set<string>();
+  /** Topics whose reading has thrown. */
+  readonly #refused = new Set<string>();
   #partitions = 0;
 
   constructor(metadata: MetadataView, options: Limits) {
@@ -78,7 +79,7 @@ export class TopicPlan {
       if (item.streams === undefined) this.#readInOnePiece(vhost, item, what, name, settings);
       else this.#readAssembled(vhost, item.streams, what, name, settings);
     } catch (error) {
-      this.refused.set(keyOf(vhost, name), { vhost, what, wanted: { name } });
+      this.#refused.add(keyOf(vhost, name));
       throw error;
     }
     this.count++;
@@ -88,7 +89,7 @@ export class TopicPlan {
   checkJoining(vhost: string, topic: string, stream: string): void {
     const uid = this.#metadata.queue(vhost, stream)?.uid;
     if (
-      this.refused.has(keyOf(vhost, topic)) &&
+      this.#refused.has(keyOf(vhost, topic)) &&
       uid !== undefined &&
       this.#metadata.topics.partitionOf(uid) === undefined
     )
@@ -99,32 +100,8 @@ export class TopicPlan {
   readParameter(vhost: string, item: Given, what: string): string[] {
     if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
     const settings = validSettings(settingsIn(item.value as never));
-    const topic = shortText(item.name, `${what}.name`);
-    this.#configure(vhost, what, topic, settings);
-    const dropped = Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
-    if (dropped.some((name) => followedSettings.includes(name))) this.#lacksSettings(vhost, what, topic);
-    return dropped;
-  }
-
-  /** Notes settings that are not taken, if streams exist that they can be meant for. */
-  #lacksSettings(vhost: string, what: string, name: string): void {
-    const metadata = this.#metadata;
-    const existing =
-      metadata.topics.find(vhost, name) ??
-      metadata.queue(vhost, name) ??
-      metadata.queue(vhost, partitionName(name, '0'));
-    if (existing !== undefined) this.refused.set(keyOf(vhost, name), { vhost, what, wanted: { name } });
-  }
-
-  /** Notes an existing stream whose policy stands in for a limit that the file declares differently: a stream keeps its arguments. */
-  compareArguments(vhost: string, what: string, name: string, given: Arguments): void {
-    const { topics, policies } = this.#metadata;
-    const stream = this.#metadata.queue(vhost, name);
-    if (stream === undefined || topics.retention(stream.uid) === undefined) return;
-    const { definition } = policies.appliedToQueue(stream.uid);
-    const differs = (key: string) => key in definition && given[`x-${key}`] !== stream.arguments[`x-${key}`];
-    if (['max-age', 'max-length-bytes'].some(differs))
-      this.refused.set(keyOf(vhost, name), { vhost, what, wanted: { name } });
+    this.#configure(vhost, what, shortText(item.name, `${what}.name`), settings);
+    return Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
   }
 
   /** True for the exchange, or a stream, of a topic in one piece: the other sections add nothing to it. */
@@ -138,26 +115,31 @@ export class TopicPlan {
     return given && (this.#metadata.queue(vhost, stream)?.arguments ?? given);
   }
 
-  /** Changes of settings. `leaveOut` is called for those without a topic. */
+  /** One change of settings for each topic, which can have both a parameter and an entry in `topics`. `leaveOut` is called for those without a topic. */
   configurations(file: TopicsOfFile, leaveOut: (problem: string) => void): Item<TopicChange>[] {
-    const seen = new Set<string>();
-    return this.#configurations.flatMap(({ vhost, what, wanted }) => {
-      const { name, changes } = wanted;
-      const owner = wanted.isPlain === undefined ? file.ownerOf(vhost, name) : wanted.isPlain ? 'plain' : 'partitions';
+    const merged = new Map<string, Configuration>();
+    for (const { vhost, what, wanted } of this.#configurations) {
+      const { name } = wanted;
+      const owner = this.#ownerOf(file, vhost, wanted);
       const problem = this.#absence(file, vhost, name, owner);
-      if (problem === null) {
-        // A topic can have both a parameter and an entry in `topics`.
-        const key = `${owner} ${keyOf(vhost, name)}`;
-        const hasSettings = seen.has(key) || (owner === 'partitions' && this.makes(vhost, 'exchange', name));
-        seen.add(key);
-        const kind = owner === 'any' ? {} : { isPlain: owner === 'plain' };
-        return { vhost, what, wanted: { ...wanted, ...kind, ...(hasSettings && { replacesAll: false }) } };
+      if (problem !== null) {
+        if (Object.keys(wanted.changes).length > 0) leaveOut(`${what}: ${problem}`);
+        continue;
       }
-      if (Object.keys(changes).length === 0) return [];
-      leaveOut(`${what}: ${problem}`);
-      this.#lacksSettings(vhost, what, name);
-      return [];
-    });
+      const [key, isPlain] = [`${owner} ${keyOf(vhost, name)}`, owner === 'plain'];
+      const changes = { ...merged.get(key)?.wanted.changes, ...wanted.changes };
+      // A new topic in one piece is made with the settings of its entry.
+      const replacesAll = wanted.replacesAll === true && (isPlain || !this.makes(vhost, 'exchange', name));
+      merged.set(key, { vhost, what, wanted: { ...wanted, changes, isPlain, replacesAll } });
+    }
+    return [...merged.values()];
+  }
+
+  #ownerOf(file: TopicsOfFile, vhost: string, { name, isPlain }: Configuration['wanted']): Owner {
+    if (isPlain !== undefined) return isPlain ? 'plain' : 'partitions';
+    return (
+      file.ownerOf(vhost, name) ?? (this.#metadata.topics.find(vhost, name)?.isPartitioned ? 'partitions' : 'plain')
+    );
   }
 
   /** Why no topic can get the settings of this name; null: one can. */
@@ -169,7 +151,6 @@ export class TopicPlan {
       return `a topic hides stream '${name}', which can have no settings until the upgrade is finished`;
     const uid = this.#metadata.queue(vhost, name)?.uid ?? 0;
     const isThere = {
-      any: found !== undefined,
       partitions: topics.inPartitions(vhost, name) !== undefined || file.makesPartitions(vhost, name),
       plain:
         topics.retention(uid) === undefined ? file.makesStream(vhost, name) : topics.partitionOf(uid) === undefined,
@@ -213,11 +194,7 @@ export class TopicPlan {
     this.#inOnePiece.add(keyOf(vhost, name));
     for (const stream of streams) this.streams.set(keyOf(vhost, stream), { vhost, what, wanted: { name: stream } });
     this.declarations.push({ vhost, what, wanted: { kind: 'declare', ...wanted, settings: isThere ? {} : settings } });
-    if (!isThere) return;
-    this.#configure(vhost, what, name, settings, false);
-    if (item.arguments === undefined || (wanted.isOfKafka && existing.defaults !== null)) return;
-    const declared = readDeclared(item.arguments, what);
-    for (const stream of streams) this.compareArguments(vhost, what, stream, declared);
+    if (isThere) this.#configure(vhost, what, name, settings, false);
   }
 
   #readAssembled(vhost: string, streams: unknown, what: string, name: string, settings: TopicSettings): void {
@@ -238,7 +215,6 @@ export class TopicPlan {
         arguments: readDeclared(stream.arguments, place),
       };
       this.#declared.set(keyOf(vhost, shortText(stream.name, `${place}.name`)), declaredOf(declared));
-      this.compareArguments(vhost, what, `${stream.name}`, declared.arguments);
     }
     this.#configure(vhost, what, name, settings, isPlain, hasStreams);
   }

@@ -187,7 +187,7 @@ it('no existing stream joins a topic that is skipped', async () => {
 
 it.each([
   ['listed', forEver, ['none']],
-  ['unlisted', {}, ['none', '5s']],
+  ['unlisted', {}, ['none']],
 ])(
   'without partition 0 a parameter is for a plain stream only if the file has it: %s',
   async (name, settings, ages) => {
@@ -196,6 +196,7 @@ it.each([
     await api('POST', 'definitions/%2F', { queues: [plain], policies: [policy(name, `^${name}$`, '1h')] });
     const file = { ...inParts(name, [1], '-1'), policies: [policy(name, '^other', '1h')] };
     if (name === 'listed') file.queues.push(plain);
+    else file.policies = [];
     expect([await agesBy(file), plainOf(name).settings]).toEqual([ages, settings]);
   },
 );
@@ -213,7 +214,7 @@ it('policies do not change while the settings of a topic are skipped', async () 
     policies: [policy('half', '^other', '1Y')],
   };
   const { status, body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', file);
-  expect([status, body.reason]).toEqual([400, expect.stringContaining("'half' cannot get the limits")]);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining("'half-0' would fall back")]);
 });
 
 it('the parameter of a plain stream does not reach a topic in partitions of its name', async () => {
@@ -240,6 +241,8 @@ it.each([
   ['queued', { queues: [{ name: 'queued-0', durable: true, arguments: yearly }] }],
   ['argued', { topics: [{ name: 'argued', partitions: 1, arguments: yearly }] }],
   ['pieced', { topics: [{ name: 'pieced', streams: [{ name: 'pieced-0', arguments: yearly }] }] }],
+  ['defaulted', { topics: [{ name: 'defaulted', partitions: 1, defaults: forEver }] }],
+  ['unnamed', {}],
   ['misspelt', { parameters: inParts('misspelt', [], '365d').parameters }],
   ['moved', { parameters: inParts('moved-0', [], '-1').parameters }],
 ])('a policy does not leave while the limit that should replace it is not taken: %s', async (name, file) => {
@@ -249,8 +252,13 @@ it.each([
   await api('POST', 'definitions/%2F?skip=unsupported', { ...file, policies });
   const leaving = { ...file, policies: [policy(name, '^other', '1Y')] };
   const { status, body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', leaving);
-  expect([status, body.reason]).toEqual([400, expect.stringContaining('cannot get the limits')]);
-  await api('POST', 'definitions/%2F', { topics, policies: leaving.policies });
+  expect([status, body.reason]).toEqual([400, expect.stringContaining('would fall back')]);
+  await api('POST', 'definitions/%2F?skip=unsupported', {
+    ...file,
+    policies: [policy(`beside ${name}`, '^other', '1Y')],
+  });
+  const wanted = [{ ...topics[0], settings: { 'retention.ms': '1000' } }];
+  await api('POST', 'definitions/%2F', { topics: wanted, policies: leaving.policies });
 });
 
 it('a parameter adds to the settings that its file gives a new topic', async () => {
@@ -258,4 +266,10 @@ it('a parameter adds to the settings that its file gives a new topic', async () 
   const topics = [{ name: 'both', partitions: 1, settings: forEver }];
   await api('POST', 'definitions/%2F', { topics, parameters: [{ component: 'kafka', name: 'both', value }] });
   expect(topicOf('both').settings).toEqual({ ...forEver, ...value });
+});
+
+it('the parameter and the entry of one topic are one change', async () => {
+  await api('PUT', 'topics/%2F/merged', { settings: forEver });
+  const topics = [{ name: 'merged', partitions: 1, settings: forEver }];
+  expect(await agesBy({ topics, parameters: inParts('merged', [], '1000').parameters })).toEqual([]);
 });
