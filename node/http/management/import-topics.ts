@@ -55,6 +55,8 @@ export class TopicPlan {
   readonly declarations: Item<TopicChange>[] = [];
   /** The streams of those, by virtual host and name. */
   readonly streams = new Map<string, Item<{ readonly name: string }>>();
+  /** Existing topics whose `cleanup.policy` is left out. It might have exempted them from policies. */
+  readonly withoutCleanup: Item<{ readonly name: string }>[] = [];
   count = 0;
   readonly #metadata: MetadataView;
   readonly #options: Limits;
@@ -100,8 +102,22 @@ export class TopicPlan {
   readParameter(vhost: string, item: Given, what: string): string[] {
     if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
     const settings = validSettings(settingsIn(item.value as never));
-    this.#configure(vhost, what, shortText(item.name, `${what}.name`), settings);
-    return Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
+    const topic = shortText(item.name, `${what}.name`);
+    this.#configure(vhost, what, topic, settings);
+    const dropped = Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
+    this.#noteLeftOut(vhost, what, topic, dropped);
+    return dropped;
+  }
+
+  /** `settings`: their names, which can be misspelt. */
+  #noteLeftOut(vhost: string, what: string, name: string, settings: readonly string[]): void {
+    if (!settings.some((setting) => /cleanup/i.test(setting))) return;
+    const metadata = this.#metadata;
+    const existing =
+      metadata.topics.find(vhost, name) ??
+      metadata.queue(vhost, name) ??
+      metadata.queue(vhost, partitionName(name, '0'));
+    if (existing !== undefined) this.withoutCleanup.push({ vhost, what, wanted: { name } });
   }
 
   /** True for the exchange, or a stream, of a topic in one piece: the other sections add nothing to it. */
@@ -124,6 +140,7 @@ export class TopicPlan {
       const problem = this.#absence(file, vhost, name, owner);
       if (problem !== null) {
         if (Object.keys(wanted.changes).length > 0) leaveOut(`${what}: ${problem}`);
+        this.#noteLeftOut(vhost, what, name, Object.keys(wanted.changes));
         continue;
       }
       const [key, isPlain] = [`${owner} ${keyOf(vhost, name)}`, owner === 'plain'];

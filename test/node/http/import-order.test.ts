@@ -273,3 +273,27 @@ it('the parameter and the entry of one topic are one change', async () => {
   const topics = [{ name: 'merged', partitions: 1, settings: forEver }];
   expect(await agesBy({ topics, parameters: inParts('merged', [], '1000').parameters })).toEqual([]);
 });
+
+it.each([
+  ['tidy', 'tidy', { 'cleanup.policy': 'compacted' }],
+  ['neat', 'neat', { cleanup_policy: 'compact' }],
+  ['trim', 'trim-0', { 'cleanup.policy': 'compact' }],
+])('no policy comes while the setting that exempts topic %s is left out', async (topic, name, value) => {
+  await api('PUT', `topics/%2F/${topic}`, {});
+  const parameters = [{ component: 'kafka', name, value }];
+  await api('POST', 'definitions/%2F', { parameters });
+  const file = { parameters, policies: [policy(topic, `^${topic}`, '1s')] };
+  const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining(`cleanup.policy of '${name}'`)]);
+});
+
+it('the advice for a hidden stream names no command that would change the topic of its name', async () => {
+  const queues = [{ name: 'hid', durable: true, arguments: { ...ofStream, 'x-max-age': '1s' } }];
+  await api('POST', 'definitions/%2F', {
+    queues,
+    topics: [{ name: 'hid', partitions: 1 }],
+    policies: [policy('hid', '^hid$', '1Y')],
+  });
+  const { body } = await world.ask('POST', '../../definitions/%2F', { policies: [policy('hid', '^other', '1Y')] });
+  expect(body.reason).toMatch(/would fall back.*warren policies/);
+});
