@@ -18,13 +18,13 @@ import type { Turns } from './turns.ts';
 export async function fallbackProblems(
   metadata: MetadataView,
   plan: Planned,
-  withoutCleanup: readonly Item<{ readonly name: string }>[],
+  incomplete: readonly Item<{ readonly name: string }>[],
   turns: Turns,
 ): Promise<string[]> {
   const vhosts = changingRetention(metadata, plan);
-  const problems = withoutCleanup.flatMap(({ vhost, what, wanted }) =>
+  const problems = incomplete.flatMap(({ vhost, what, wanted }) =>
     vhosts.has(vhost)
-      ? `${what}: the cleanup.policy of '${wanted.name}' cannot be taken, and without it the changed policies can delete records. Correct its name or value`
+      ? `${what}: settings of '${wanted.name}' are unreadable or have no topic, and without them the changed policies can delete records. Correct or remove them`
       : [],
   );
   // Without records a policy only shortens.

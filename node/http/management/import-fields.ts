@@ -1,5 +1,5 @@
 // Finds misspelt fields in definitions: `routingKey` instead of `routing_key` would silently give an empty routing key. Unknown fields that resemble no known
-// one are ignored, because exports of tools have many.
+// one are ignored, because exports of tools have many; but not in `topics`, which only Warren writes.
 
 import { nearest } from '../../settings/nearest.ts';
 
@@ -19,12 +19,14 @@ const fields: Readonly<Record<string, readonly string[]>> = {
 
 export class FieldNames {
   readonly #known: readonly string[];
+  readonly #isStrict: boolean;
   /** For each unknown name, the known name that is probably meant, or null. Cached, because all items of a long list have the same names. */
   readonly #meant = new Map<string, string | null>();
 
   /** `section`: the items' section in definitions. */
   constructor(section: string) {
     this.#known = fields[section] ?? [];
+    this.#isStrict = section === 'topics';
   }
 
   /** Returns the problem of an item's names, or null. */
@@ -34,6 +36,7 @@ export class FieldNames {
       let meant = this.#meant.get(name);
       if (meant === undefined) this.#meant.set(name, (meant = nearest(name.toLowerCase(), this.#known)));
       if (meant !== null && !Object.hasOwn(item, meant)) return `'${name}' is unknown: is ${meant} meant?`;
+      if (this.#isStrict) return `'${name}' is unknown: ${this.#known.join(', ')} are possible`;
     }
     return null;
   }

@@ -136,7 +136,7 @@ export class ImportPlan {
     plan.settings = plan.#topics.configurations(plan, (problem) => plan.leftOut.push(problem));
     plan.settings = assembledSettings(plan.#metadata, plan);
     await plan.#checkLimits();
-    const fallbacks = await fallbackProblems(plan.#metadata, plan, plan.#topics.withoutCleanup, context.turns);
+    const fallbacks = await fallbackProblems(plan.#metadata, plan, plan.#topics.incomplete, context.turns);
     for (const problem of [...orderProblems(plan.#metadata, plan), ...fallbacks]) plan.#wrong.push(problem);
     return plan;
   }

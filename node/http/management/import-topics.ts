@@ -5,6 +5,7 @@
 
 import {
   type Arguments,
+  followedSettings,
   type MetadataView,
   partitionName,
   settingsIn,
@@ -55,8 +56,8 @@ export class TopicPlan {
   readonly declarations: Item<TopicChange>[] = [];
   /** The streams of those, by virtual host and name. */
   readonly streams = new Map<string, Item<{ readonly name: string }>>();
-  /** Existing topics whose `cleanup.policy` is left out. It might have exempted them from policies. */
-  readonly withoutCleanup: Item<{ readonly name: string }>[] = [];
+  /** Existing topics with a setting that is left out, and might have exempted them from policies. */
+  readonly incomplete: Item<{ readonly name: string }>[] = [];
   count = 0;
   readonly #metadata: MetadataView;
   readonly #options: Limits;
@@ -105,19 +106,21 @@ export class TopicPlan {
     const topic = shortText(item.name, `${what}.name`);
     this.#configure(vhost, what, topic, settings);
     const dropped = Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
-    this.#noteLeftOut(vhost, what, topic, dropped);
+    if (dropped.length === 0 || !this.#hasStreams(vhost, topic)) return dropped;
+    const present = this.#metadata.topics.find(vhost, topic)?.settings;
+    if (followedSettings.some((name) => name in settings && settings[name] !== present?.[name]))
+      throw badRequest(
+        `${dropped.join(', ')} cannot be taken, and the other settings alone can delete records of '${topic}': correct or remove that`,
+      );
+    this.incomplete.push({ vhost, what, wanted: { name: topic } });
     return dropped;
   }
 
-  /** `settings`: their names, which can be misspelt. */
-  #noteLeftOut(vhost: string, what: string, name: string, settings: readonly string[]): void {
-    if (!settings.some((setting) => /cleanup/i.test(setting))) return;
-    const metadata = this.#metadata;
-    const existing =
-      metadata.topics.find(vhost, name) ??
-      metadata.queue(vhost, name) ??
-      metadata.queue(vhost, partitionName(name, '0'));
-    if (existing !== undefined) this.withoutCleanup.push({ vhost, what, wanted: { name } });
+  /** True if streams exist that settings for this name can be meant for. */
+  #hasStreams(vhost: string, name: string): boolean {
+    const { topics } = this.#metadata;
+    const isStream = (stream: string) => topics.retention(this.#metadata.queue(vhost, stream)?.uid ?? 0) !== undefined;
+    return topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
   }
 
   /** True for the exchange, or a stream, of a topic in one piece: the other sections add nothing to it. */
@@ -140,7 +143,8 @@ export class TopicPlan {
       const problem = this.#absence(file, vhost, name, owner);
       if (problem !== null) {
         if (Object.keys(wanted.changes).length > 0) leaveOut(`${what}: ${problem}`);
-        this.#noteLeftOut(vhost, what, name, Object.keys(wanted.changes));
+        const exempts = wanted.changes['cleanup.policy']?.includes('delete') === false;
+        if (exempts && this.#hasStreams(vhost, name)) this.incomplete.push({ vhost, what, wanted });
         continue;
       }
       const [key, isPlain] = [`${owner} ${keyOf(vhost, name)}`, owner === 'plain'];

@@ -243,7 +243,6 @@ it.each([
   ['pieced', { topics: [{ name: 'pieced', streams: [{ name: 'pieced-0', arguments: yearly }] }] }],
   ['defaulted', { topics: [{ name: 'defaulted', partitions: 1, defaults: forEver }] }],
   ['unnamed', {}],
-  ['misspelt', { parameters: inParts('misspelt', [], '365d').parameters }],
   ['moved', { parameters: inParts('moved-0', [], '-1').parameters }],
 ])('a policy does not leave while the limit that should replace it is not taken: %s', async (name, file) => {
   const topics = [{ name, partitions: 1, arguments: { ...ofStream, 'x-max-age': '1s' } }];
@@ -276,15 +275,16 @@ it('the parameter and the entry of one topic are one change', async () => {
 
 it.each([
   ['tidy', 'tidy', { 'cleanup.policy': 'compacted' }],
-  ['neat', 'neat', { cleanup_policy: 'compact' }],
+  ['neat', 'neat', { 'clenaup.policy': 'compact' }],
   ['trim', 'trim-0', { 'cleanup.policy': 'compact' }],
-])('no policy comes while the setting that exempts topic %s is left out', async (topic, name, value) => {
+  ['misspelt', 'misspelt', { 'retention.ms': '365d' }],
+])('no policy comes while a setting of topic %s is left out', async (topic, name, value) => {
   await api('PUT', `topics/%2F/${topic}`, {});
   const parameters = [{ component: 'kafka', name, value }];
   await api('POST', 'definitions/%2F', { parameters });
   const file = { parameters, policies: [policy(topic, `^${topic}`, '1s')] };
   const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
-  expect([status, body.reason]).toEqual([400, expect.stringContaining(`cleanup.policy of '${name}'`)]);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining(`settings of '${name}'`)]);
 });
 
 it('the advice for a hidden stream names no command that would change the topic of its name', async () => {
@@ -296,4 +296,22 @@ it('the advice for a hidden stream names no command that would change the topic 
   });
   const { body } = await world.ask('POST', '../../definitions/%2F', { policies: [policy('hid', '^other', '1Y')] });
   expect(body.reason).toMatch(/would fall back.*warren policies/);
+});
+
+it('an existing topic gets no part of its limits without the rest', async () => {
+  await api('PUT', 'topics/%2F/partly', { settings: { 'cleanup.policy': 'compact' } });
+  const value = { 'cleanup.policy': 'compact,delete', 'retention.ms': 'forever' };
+  const reasonFor = async (file: object) => (await world.ask('POST', '../../definitions/%2F', file)).body.reason;
+  expect(await reasonFor({ parameters: [{ component: 'kafka', name: 'partly', value }] })).toContain(
+    'retention.ms cannot be taken',
+  );
+  expect(await reasonFor({ topics: [{ name: 'partly', partitions: 1, config: forEver }] })).toContain(
+    "'config' is unknown",
+  );
+});
+
+it('a parameter without a topic hinders no policy if it exempts nothing', async () => {
+  await api('PUT', 'queues/%2F/gone-0', { durable: true, arguments: ofStream });
+  const parameters = [{ component: 'kafka', name: 'gone', value: { 'cleanup.policy': 'delete' } }];
+  await api('POST', 'definitions/%2F', { parameters, policies: [policy('gone', '^other', '1s')] });
 });
