@@ -119,6 +119,9 @@ export function settingProblem(name: string, value: string): string | null {
   return allows(value) ? null : `${name} must be ${wanted}, and not ${quoted(value)}`;
 }
 
+/** True for a setting of limits, and for an unknown name, which can be a misspelt one. */
+export const mayLimit = (name: string): boolean => followedSettings.includes(name) || !Object.hasOwn(known, name);
+
 /** The settings that a topic can be given again. Older releases took more: such values are left out, or written as streams have read them. */
 export function validSettings(settings: TopicSettings): TopicSettings {
   const valid = Object.entries(settings).flatMap(([name, value]) => {

@@ -1,32 +1,30 @@
 // Finds the streams that an import would take a policy from, so that they fall back to a shorter default or declared limit. The file need not name that
-// limit, and can even give another one that an existing stream cannot get. So such a file is refused, as is one that changes policies and whose
-// setting to exempt a topic from them is left out.
+// limit, and can even give another one that an existing stream cannot get. So such a file is refused, as is one that changes limits of
+// existing streams while a setting for them is left out.
 
 import {
+  followedSettings,
   type MetadataView,
   PolicyFinder,
   type PolicyRecord,
+  partitionName,
   retentionOf,
   type TopicState,
   withChanges,
 } from '../../../cluster/index.ts';
-import type { Item } from './definitions.ts';
 import { changingRetention, type Planned } from './import-order.ts';
+import type { LeftOutSetting } from './import-topics.ts';
 import type { Turns } from './turns.ts';
 
 /** Returns one problem for each such topic. */
 export async function fallbackProblems(
   metadata: MetadataView,
   plan: Planned,
-  incomplete: readonly Item<{ readonly name: string }>[],
+  incomplete: readonly LeftOutSetting[],
   turns: Turns,
 ): Promise<string[]> {
   const vhosts = changingRetention(metadata, plan);
-  const problems = incomplete.flatMap(({ vhost, what, wanted }) =>
-    vhosts.has(vhost)
-      ? `${what}: settings of '${wanted.name}' are unreadable or have no topic, and without them the changed policies can delete records. Correct or remove them`
-      : [],
-  );
+  const problems = leftOutProblems(metadata, plan, incomplete, vhosts);
   // Without records a policy only shortens.
   if (!metadata.topics.hasRecords) return problems;
   const settings = new Map(
@@ -44,6 +42,39 @@ export async function fallbackProblems(
     }
   }
   return problems;
+}
+
+/** `vhosts`: those whose policies change. */
+function leftOutProblems(
+  metadata: MetadataView,
+  plan: Planned,
+  incomplete: readonly LeftOutSetting[],
+  vhosts: ReadonlySet<string>,
+): string[] {
+  if (incomplete.length === 0) return [];
+  const { topics } = metadata;
+  const uidOf = (vhost: string, stream: string) => metadata.queue(vhost, stream)?.uid ?? 0;
+  /** The topics that an existing stream joins, or that exist and get other settings of limits. */
+  const changed = new Set<string>();
+  for (const { item } of plan.partitionBindings) {
+    const uid = uidOf(item.vhost, item.wanted.destination.name);
+    if (uid > 0 && topics.partitionOf(uid) === undefined) changed.add(`${item.vhost}\0${item.wanted.source}`);
+  }
+  for (const { vhost, wanted } of plan.settings) {
+    if (wanted.kind !== 'configure') continue;
+    const { name, isPlain, changes } = wanted;
+    const present = isPlain
+      ? (topics.withId(uidOf(vhost, name)) ?? topics.find(vhost, name))
+      : topics.inPartitions(vhost, name);
+    if (present && followedSettings.some((key) => key in changes && changes[key] !== present.settings[key]))
+      changed.add(`${vhost}\0${name}`);
+  }
+  return incomplete.flatMap(({ vhost, what, wanted: { name, setting } }) => {
+    const isStream = (stream: string) => topics.retention(uidOf(vhost, stream)) !== undefined;
+    const exists = topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
+    if (!changed.has(`${vhost}\0${name}`) && !(exists && vhosts.has(vhost))) return [];
+    return `${what}: the setting ${setting} of '${name}' cannot be taken, as it is unreadable or has no topic. Without it the rest of the file can delete records: correct or remove it`;
+  });
 }
 
 /** The command for topics does not reach one that another of its name hides. */

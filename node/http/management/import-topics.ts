@@ -5,7 +5,6 @@
 
 import {
   type Arguments,
-  followedSettings,
   type MetadataView,
   partitionName,
   settingsIn,
@@ -21,7 +20,7 @@ import {
   keysOf,
   queueInTheWay,
 } from '../../broker/topics/changes.ts';
-import { validSettings } from '../../broker/topics/settings.ts';
+import { mayLimit, validSettings } from '../../broker/topics/settings.ts';
 import type { ManagementOptions } from './context.ts';
 import type { Given, Item } from './definitions.ts';
 import { readPartitions, readSettings } from './topic-definitions.ts';
@@ -41,6 +40,8 @@ type Limits = Pick<ManagementOptions, 'argumentsBytesMax' | 'importPartitionsMax
 
 /** Whom settings are for. `none`: something that is not taken, or a partition. */
 export type Owner = 'partitions' | 'plain' | 'none';
+/** A setting of the topic `name` that is left out, and might have kept records. */
+export type LeftOutSetting = Item<{ readonly name: string; readonly setting: string }>;
 type Configuration = Item<Extract<TopicChange, { readonly kind: 'configure' }>>;
 
 /** What the other sections say about a name. */
@@ -56,8 +57,7 @@ export class TopicPlan {
   readonly declarations: Item<TopicChange>[] = [];
   /** The streams of those, by virtual host and name. */
   readonly streams = new Map<string, Item<{ readonly name: string }>>();
-  /** Existing topics with a setting that is left out, and might have exempted them from policies. */
-  readonly incomplete: Item<{ readonly name: string }>[] = [];
+  readonly incomplete: LeftOutSetting[] = [];
   count = 0;
   readonly #metadata: MetadataView;
   readonly #options: Limits;
@@ -78,6 +78,8 @@ export class TopicPlan {
     const name = shortText(item.name, `${what}.name`);
     if (name === '') throw badRequest(`${what}.name is empty`);
     const settings = readSettings(item.settings, `${what}.settings`);
+    if (Object.values(item.settings ?? {}).includes(null))
+      throw badRequest(`${what}.settings cannot have null: an import removes no setting, and -1 means no limit`);
     try {
       if (item.streams === undefined) this.#readInOnePiece(vhost, item, what, name, settings);
       else this.#readAssembled(vhost, item.streams, what, name, settings);
@@ -106,21 +108,9 @@ export class TopicPlan {
     const topic = shortText(item.name, `${what}.name`);
     this.#configure(vhost, what, topic, settings);
     const dropped = Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
-    if (dropped.length === 0 || !this.#hasStreams(vhost, topic)) return dropped;
-    const present = this.#metadata.topics.find(vhost, topic)?.settings;
-    if (followedSettings.some((name) => name in settings && settings[name] !== present?.[name]))
-      throw badRequest(
-        `${dropped.join(', ')} cannot be taken, and the other settings alone can delete records of '${topic}': correct or remove that`,
-      );
-    this.incomplete.push({ vhost, what, wanted: { name: topic } });
+    const setting = dropped.find(mayLimit);
+    if (setting !== undefined) this.incomplete.push({ vhost, what, wanted: { name: topic, setting } });
     return dropped;
-  }
-
-  /** True if streams exist that settings for this name can be meant for. */
-  #hasStreams(vhost: string, name: string): boolean {
-    const { topics } = this.#metadata;
-    const isStream = (stream: string) => topics.retention(this.#metadata.queue(vhost, stream)?.uid ?? 0) !== undefined;
-    return topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
   }
 
   /** True for the exchange, or a stream, of a topic in one piece: the other sections add nothing to it. */
@@ -144,7 +134,7 @@ export class TopicPlan {
       if (problem !== null) {
         if (Object.keys(wanted.changes).length > 0) leaveOut(`${what}: ${problem}`);
         const exempts = wanted.changes['cleanup.policy']?.includes('delete') === false;
-        if (exempts && this.#hasStreams(vhost, name)) this.incomplete.push({ vhost, what, wanted });
+        if (exempts) this.incomplete.push({ vhost, what, wanted: { name, setting: 'cleanup.policy' } });
         continue;
       }
       const [key, isPlain] = [`${owner} ${keyOf(vhost, name)}`, owner === 'plain'];
@@ -228,6 +218,8 @@ export class TopicPlan {
     const hasStreams = streams.some((stream) => this.#metadata.queue(vhost, `${stream.name}`) !== undefined);
     for (const [at, stream] of streams.entries()) {
       const place = `${what}.streams[${at}]`;
+      const unknown = Object.keys(stream).find((field) => field !== 'name' && field !== 'arguments');
+      if (unknown !== undefined) throw badRequest(`${place}: '${unknown}' is unknown: name and arguments are possible`);
       const declared = {
         name,
         partitions: 1,

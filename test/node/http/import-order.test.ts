@@ -126,6 +126,7 @@ it('a topic that a client makes during the import gets the settings of the file'
 
 const topicOf = (name: string) => cluster().metadata.topics.find('/', name)!;
 const plainOf = (name: string) => cluster().metadata.topics.withId(cluster().metadata.queue('/', name)!.uid)!;
+const streamsOf = (name: string) => inParts(name, []).queues.map(({ durable: _, ...stream }) => stream);
 const forEver = { 'retention.ms': '-1' };
 
 it.each([
@@ -135,7 +136,7 @@ it.each([
   await api('PUT', `queues/%2F/${name}`, { durable: true, arguments: ofStream });
   await api('POST', 'definitions/%2F', inParts(name, []));
   const file = inParts(name, bound);
-  const topics = [{ name, settings: forEver, streams: file.queues }];
+  const topics = [{ name, settings: forEver, streams: streamsOf(name) }];
   const { body } = await world.ask('POST', '../../definitions/%2F', { ...file, topics });
   expect([plainOf(name).settings, body.skipped]).toEqual([{}, []]);
   const { metadata } = cluster();
@@ -151,7 +152,7 @@ it('partition 0 joins a topic that a plain stream hides after that has its setti
 
 it('the settings of a topic that does not exist are left out, also if a plain stream has its name', async () => {
   await api('PUT', 'queues/%2F/lone', { durable: true, arguments: ofStream });
-  const topics = [{ name: 'lone', settings: forEver, streams: inParts('lone', []).queues }];
+  const topics = [{ name: 'lone', settings: forEver, streams: streamsOf('lone') }];
   const { body } = await world.ask('POST', '../../definitions/%2F', { topics });
   expect([plainOf('lone').settings, body.skipped]).toEqual([{}, [expect.stringContaining("no topic 'lone'")]]);
 });
@@ -284,7 +285,7 @@ it.each([
   await api('POST', 'definitions/%2F', { parameters });
   const file = { parameters, policies: [policy(topic, `^${topic}`, '1s')] };
   const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
-  expect([status, body.reason]).toEqual([400, expect.stringContaining(`settings of '${name}'`)]);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining(`of '${name}' cannot be taken`)]);
 });
 
 it('the advice for a hidden stream names no command that would change the topic of its name', async () => {
@@ -303,7 +304,7 @@ it('an existing topic gets no part of its limits without the rest', async () => 
   const value = { 'cleanup.policy': 'compact,delete', 'retention.ms': 'forever' };
   const reasonFor = async (file: object) => (await world.ask('POST', '../../definitions/%2F', file)).body.reason;
   expect(await reasonFor({ parameters: [{ component: 'kafka', name: 'partly', value }] })).toContain(
-    'retention.ms cannot be taken',
+    "retention.ms of 'partly' cannot be taken",
   );
   expect(await reasonFor({ topics: [{ name: 'partly', partitions: 1, config: forEver }] })).toContain(
     "'config' is unknown",
@@ -314,4 +315,15 @@ it('a parameter without a topic hinders no policy if it exempts nothing', async 
   await api('PUT', 'queues/%2F/gone-0', { durable: true, arguments: ofStream });
   const parameters = [{ component: 'kafka', name: 'gone', value: { 'cleanup.policy': 'delete' } }];
   await api('POST', 'definitions/%2F', { parameters, policies: [policy('gone', '^other', '1s')] });
+});
+
+it('a setting that is left out counts against the whole file, unless it has no effect on limits', async () => {
+  await api('POST', 'definitions/%2F', inParts('whole', [0], '1000'));
+  const statusOf = async (file: object) => (await world.ask('POST', '../../definitions/%2F', file)).status;
+  const parameters = (...values: object[]) => values.map((value) => ({ component: 'kafka', name: 'whole', value }));
+  expect(await statusOf(inParts('whole', [0, 1], 'forever'))).toBe(400);
+  expect(await statusOf({ parameters: parameters({ 'cleanup.policy': 'x' }, { 'retention.bytes': '1' }) })).toBe(400);
+  expect(await statusOf({ topics: [{ name: 'whole', streams: [{ name: 'whole-0', settings: forEver }] }] })).toBe(400);
+  expect(await statusOf({ topics: [{ name: 'whole', partitions: 1, settings: { 'retention.ms': null } }] })).toBe(400);
+  expect(await statusOf({ parameters: parameters({ 'compression.type': 'none', ...forEver }) })).toBe(200);
 });
