@@ -54,11 +54,12 @@ function leftOutProblems(
   if (incomplete.length === 0) return [];
   const { topics } = metadata;
   const uidOf = (vhost: string, stream: string) => metadata.queue(vhost, stream)?.uid ?? 0;
-  /** The topics that an existing stream joins, or that exist and get other settings of limits. */
+  /** The topics that an existing stream joins, or that exist and get other settings of limits; and those streams. */
   const changed = new Set<string>();
   for (const { item } of plan.partitionBindings) {
     const uid = uidOf(item.vhost, item.wanted.destination.name);
-    if (uid > 0 && topics.partitionOf(uid) === undefined) changed.add(`${item.vhost}\0${item.wanted.source}`);
+    if (uid > 0 && topics.partitionOf(uid) === undefined)
+      for (const name of [item.wanted.source, item.wanted.destination.name]) changed.add(`${item.vhost}\0${name}`);
   }
   for (const { vhost, wanted } of plan.settings) {
     if (wanted.kind !== 'configure') continue;
@@ -67,12 +68,12 @@ function leftOutProblems(
       ? (topics.withId(uidOf(vhost, name)) ?? topics.find(vhost, name))
       : topics.inPartitions(vhost, name);
     if (present && followedSettings.some((key) => key in changes && changes[key] !== present.settings[key]))
-      changed.add(`${vhost}\0${name}`);
+      for (const one of [name, ...present.partitions.map(({ stream }) => stream.name)]) changed.add(`${vhost}\0${one}`);
   }
-  return incomplete.flatMap(({ vhost, what, wanted: { name, setting } }) => {
+  return incomplete.flatMap(({ vhost, what, wanted: { name, setting, exempts } }) => {
     const isStream = (stream: string) => topics.retention(uidOf(vhost, stream)) !== undefined;
     const exists = topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
-    if (!changed.has(`${vhost}\0${name}`) && !(exists && vhosts.has(vhost))) return [];
+    if (!changed.has(`${vhost}\0${name}`) && !(exempts && exists && vhosts.has(vhost))) return [];
     return `${what}: the setting ${setting} of '${name}' cannot be taken, as it is unreadable or has no topic. Without it the rest of the file can delete records: correct or remove it`;
   });
 }

@@ -40,8 +40,8 @@ type Limits = Pick<ManagementOptions, 'argumentsBytesMax' | 'importPartitionsMax
 
 /** Whom settings are for. `none`: something that is not taken, or a partition. */
 export type Owner = 'partitions' | 'plain' | 'none';
-/** A setting of the topic `name` that is left out, and might have kept records. */
-export type LeftOutSetting = Item<{ readonly name: string; readonly setting: string }>;
+/** A setting of the topic `name` that is left out, and might have kept records. `exempts`: from policies too. */
+export type LeftOutSetting = Item<{ readonly name: string; readonly setting: string; readonly exempts: boolean }>;
 type Configuration = Item<Extract<TopicChange, { readonly kind: 'configure' }>>;
 
 /** What the other sections say about a name. */
@@ -109,7 +109,7 @@ export class TopicPlan {
     this.#configure(vhost, what, topic, settings);
     const dropped = Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
     const setting = dropped.find(mayLimit);
-    if (setting !== undefined) this.incomplete.push({ vhost, what, wanted: { name: topic, setting } });
+    if (setting !== undefined) this.incomplete.push({ vhost, what, wanted: { name: topic, setting, exempts: true } });
     return dropped;
   }
 
@@ -134,7 +134,8 @@ export class TopicPlan {
       if (problem !== null) {
         if (Object.keys(wanted.changes).length > 0) leaveOut(`${what}: ${problem}`);
         const exempts = wanted.changes['cleanup.policy']?.includes('delete') === false;
-        if (exempts) this.incomplete.push({ vhost, what, wanted: { name, setting: 'cleanup.policy' } });
+        const setting = Object.keys(wanted.changes).find(mayLimit);
+        if (setting !== undefined) this.incomplete.push({ vhost, what, wanted: { name, setting, exempts } });
         continue;
       }
       const [key, isPlain] = [`${owner} ${keyOf(vhost, name)}`, owner === 'plain'];

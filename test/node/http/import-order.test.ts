@@ -228,7 +228,6 @@ it('the parameter of a plain stream does not reach a topic in partitions of its 
 it.each([
   ['redeclared', { queues: [{ name: 'redeclared', durable: true, arguments: { ...ofStream, 'x-max-age': '1s' } }] }],
   ['replaced', inParts('replaced', [0, 1])],
-  ['member-1', inParts('member', [0, 1])],
 ])('a parameter whose owner in the file is no topic here is left out: %s', async (name, file) => {
   await api('PUT', `queues/%2F/${name}`, { durable: true, arguments: ofStream });
   await api('PUT', `exchanges/%2F/${name}`, { type: 'fanout' });
@@ -326,4 +325,14 @@ it('a setting that is left out counts against the whole file, unless it has no e
   expect(await statusOf({ topics: [{ name: 'whole', streams: [{ name: 'whole-0', settings: forEver }] }] })).toBe(400);
   expect(await statusOf({ topics: [{ name: 'whole', partitions: 1, settings: { 'retention.ms': null } }] })).toBe(400);
   expect(await statusOf({ parameters: parameters({ 'compression.type': 'none', ...forEver }) })).toBe(200);
+});
+
+it.each([
+  ['joins', 'member-1', inParts('member', [0, 1])],
+  ['is a partition', 'member-0', inParts('member', [0], '2000')],
+])('the limits of a stream that %s do not change while its own parameter is left out', async (_, stream, file) => {
+  await api('POST', 'definitions/%2F', inParts('member', [0]));
+  const parameters = [...file.parameters, ...inParts(stream, [], '-1').parameters];
+  const { status, body } = await world.ask('POST', '../../definitions/%2F', { ...file, parameters });
+  expect([status, body.reason]).toEqual([400, expect.stringContaining(`of '${stream}' cannot be taken`)]);
 });
