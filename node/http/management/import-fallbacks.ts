@@ -74,7 +74,7 @@ function leftOutProblems(
     const isStream = (stream: string) => topics.retention(uidOf(vhost, stream)) !== undefined;
     const exists = topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
     if (!changed.has(`${vhost}\0${name}`) && !(exempts && exists && vhosts.has(vhost))) return [];
-    return `${what}: the setting ${setting} of '${name}' cannot be taken, as it is unreadable or has no topic. Without it the rest of the file can delete records: correct or remove it`;
+    return `${what}: the setting ${setting} of '${name}' cannot be taken, as it is unreadable, or that name is a partition or no topic. Without it the rest of the file can delete records: correct or remove it`;
   });
 }
 

@@ -104,6 +104,21 @@ export function assembledSettings(metadata: MetadataView, plan: Planned): Item<T
   });
 }
 
+/** An existing stream cannot both join a topic and get settings of its own. A binding whose number is taken only routes. */
+export function contradictions(metadata: MetadataView, plan: Planned): string[] {
+  const plain = new Set(
+    plan.settings.flatMap(({ vhost, wanted }) =>
+      wanted.kind === 'configure' && wanted.isPlain ? keyOf(vhost, wanted.name) : [],
+    ),
+  );
+  return plan.partitionBindings.flatMap(({ item: { vhost, what, wanted }, number }) => {
+    const { name } = wanted.destination;
+    if (!plain.has(keyOf(vhost, name)) || metadata.queue(vhost, name) === undefined) return [];
+    if (metadata.topics.inPartitions(vhost, wanted.source)?.partitions.some((one) => one.number === number)) return [];
+    return `${what}: stream '${name}' would be a partition of topic '${wanted.source}', and the file gives it settings of its own. Remove those, or this binding`;
+  });
+}
+
 /** While policies change, no order is safe for a stream that joins a topic with terms. */
 export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
   const vhosts = changingRetention(metadata, plan);

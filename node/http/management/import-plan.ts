@@ -32,7 +32,7 @@ import { type Given, type Item, readBinding, readExchange, readQueue } from './d
 import { fallbackProblems } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
-import { assembledSettings, orderProblems, type PartitionBinding } from './import-order.ts';
+import { assembledSettings, contradictions, orderProblems, type PartitionBinding } from './import-order.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { type Owner, TopicPlan } from './import-topics.ts';
 import { asText, badRequest, isObject, restoredArguments, throwIfAny, Unsupported, wellFormed } from './values.ts';
@@ -137,7 +137,12 @@ export class ImportPlan {
     plan.settings = assembledSettings(plan.#metadata, plan);
     await plan.#checkLimits();
     const fallbacks = await fallbackProblems(plan.#metadata, plan, plan.#topics.incomplete, context.turns);
-    for (const problem of [...orderProblems(plan.#metadata, plan), ...fallbacks]) plan.#wrong.push(problem);
+    for (const problem of [
+      ...contradictions(plan.#metadata, plan),
+      ...orderProblems(plan.#metadata, plan),
+      ...fallbacks,
+    ])
+      plan.#wrong.push(problem);
     return plan;
   }
 

@@ -134,7 +134,7 @@ export class TopicPlan {
       if (problem !== null) {
         if (Object.keys(wanted.changes).length > 0) leaveOut(`${what}: ${problem}`);
         const exempts = wanted.changes['cleanup.policy']?.includes('delete') === false;
-        const setting = Object.keys(wanted.changes).find(mayLimit);
+        const setting = exempts ? 'cleanup.policy' : Object.keys(wanted.changes).find(mayLimit);
         if (setting !== undefined) this.incomplete.push({ vhost, what, wanted: { name, setting, exempts } });
         continue;
       }

@@ -336,3 +336,13 @@ it.each([
   const { status, body } = await world.ask('POST', '../../definitions/%2F', { ...file, parameters });
   expect([status, body.reason]).toEqual([400, expect.stringContaining(`of '${stream}' cannot be taken`)]);
 });
+
+it('a file is refused that gives an existing stream settings of its own and makes it a partition', async () => {
+  await api('POST', 'definitions/%2F', inParts('torn', []));
+  const topics = [{ name: 'torn-0', settings: forEver, streams: streamsOf('torn').slice(0, 1) }];
+  const { status, body } = await world.ask('POST', '../../definitions/%2F', {
+    ...inParts('torn', [0], '1000'),
+    topics,
+  });
+  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*settings of its own/)]);
+});
