@@ -13,7 +13,7 @@ import {
   withChanges,
 } from '../../../cluster/index.ts';
 import { changingRetention, type Planned } from './import-order.ts';
-import type { LeftOutSetting } from './import-topics.ts';
+import { keyOf, type LeftOutSetting } from './import-topics.ts';
 import type { Turns } from './turns.ts';
 
 /** Returns one problem for each such topic. */
@@ -59,7 +59,7 @@ function leftOutProblems(
   for (const { item } of plan.partitionBindings) {
     const uid = uidOf(item.vhost, item.wanted.destination.name);
     if (uid > 0 && topics.partitionOf(uid) === undefined)
-      for (const name of [item.wanted.source, item.wanted.destination.name]) changed.add(`${item.vhost}\0${name}`);
+      for (const name of [item.wanted.source, item.wanted.destination.name]) changed.add(keyOf(item.vhost, name));
   }
   for (const { vhost, wanted } of plan.settings) {
     if (wanted.kind !== 'configure') continue;
@@ -68,12 +68,12 @@ function leftOutProblems(
       ? (topics.withId(uidOf(vhost, name)) ?? topics.find(vhost, name))
       : topics.inPartitions(vhost, name);
     if (present && followedSettings.some((key) => key in changes && changes[key] !== present.settings[key]))
-      for (const one of [name, ...present.partitions.map(({ stream }) => stream.name)]) changed.add(`${vhost}\0${one}`);
+      for (const one of [name, ...present.partitions.map(({ stream }) => stream.name)]) changed.add(keyOf(vhost, one));
   }
   return incomplete.flatMap(({ vhost, what, wanted: { name, setting, exempts } }) => {
     const isStream = (stream: string) => topics.retention(uidOf(vhost, stream)) !== undefined;
     const exists = topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
-    if (!changed.has(`${vhost}\0${name}`) && !(exempts && exists && vhosts.has(vhost))) return [];
+    if (!changed.has(keyOf(vhost, name)) && !(exempts && exists && vhosts.has(vhost))) return [];
     return `${what}: the setting ${setting} of '${name}' cannot be taken, as it is unreadable, or that name is a partition or no topic. Without it the rest of the file can delete records: correct or remove it`;
   });
 }

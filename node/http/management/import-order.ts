@@ -6,6 +6,7 @@ import type { MetadataView, PolicyRecord, TopicTerms } from '../../../cluster/in
 import type { TopicChange } from '../../broker/topics/api.ts';
 import type { Item } from './definitions.ts';
 import type { TenantChange } from './import-tenants.ts';
+import { keyOf } from './import-topics.ts';
 
 /** A binding of the definitions that makes a stream a partition. `isOfKafka`: its exchange gives a new topic Kafka's defaults. */
 export interface PartitionBinding {
@@ -19,8 +20,6 @@ export interface Planned {
   readonly settings: readonly Item<TopicChange>[];
   readonly partitionBindings: readonly PartitionBinding[];
 }
-
-const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
 
 /** The virtual host whose policies a change belongs to; undefined: it sets no policy. */
 export const policyVhostOf = ({ command }: TenantChange): string | undefined =>
@@ -80,9 +79,14 @@ function lowestBindings({ partitionBindings }: Planned): Map<string, PartitionBi
  */
 export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMap<object, 'first' | 'late'> {
   const [stages, lowest] = [new Map<object, 'first' | 'late'>(), lowestBindings(plan)];
+  // Without records, to find a topic walks all its bindings.
+  const existing = new Map(
+    Array.from(lowest, ([key, { item }]) => [key, metadata.topics.inPartitions(item.vhost, item.wanted.source)]),
+  );
   for (const { item } of plan.partitionBindings) {
-    const found = metadata.topics.inPartitions(item.vhost, item.wanted.source);
-    const first = found !== undefined ? undefined : lowest.get(keyOf(item.vhost, item.wanted.source))!.item;
+    const key = keyOf(item.vhost, item.wanted.source);
+    const found = existing.get(key);
+    const first = found !== undefined ? undefined : lowest.get(key)!.item;
     const [own, topic] = [joining(metadata, item), first === undefined ? found : joining(metadata, first)];
     if (item === first) stages.set(item, 'first');
     else if (own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, topic?.settings)))

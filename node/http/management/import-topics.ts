@@ -34,7 +34,7 @@ import {
   Unsupported,
 } from './values.ts';
 
-const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
+export const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
 
 type Limits = Pick<ManagementOptions, 'argumentsBytesMax' | 'importPartitionsMax'>;
 
