@@ -21,11 +21,14 @@ import {
   bodies,
   clusterId,
   copiesSince,
+  copyQueues,
   deletedQueue,
   exchanges,
   format,
   goldenLimits,
   groupOf,
+  joinQueues,
+  joinsSince,
   laterBodies,
   laterQueues,
   laterSince,
@@ -161,14 +164,15 @@ async function checkTeam(cluster: MemoryCluster): Promise<void> {
 }
 
 /** Throws unless the waiting copy goes with its queue, instead of being routed again. */
-async function checkCopies(cluster: MemoryCluster): Promise<void> {
+async function checkCopies(cluster: MemoryCluster, queues: object): Promise<void> {
+  const [open, full] = Object.keys(queues) as [string, string];
   const row = cluster.node(1);
   const queue = (name: string) => row.cluster.metadata.queue('/', name)!;
   const held = machineOf(row, 1).heldLetters;
-  row.cluster.changeMetadata({ kind: 'deleteQueue', uid: queue('crowded').uid }, () => {});
+  row.cluster.changeMetadata({ kind: 'deleteQueue', uid: queue(full).uid }, () => {});
   expect(await cluster.until(() => machineOf(row, 1).heldLetters < held, 40_000)).toBe(true);
   await cluster.clock.run(1_000);
-  expect(statusOf(row, queue('copied'))?.ready).toBe(1);
+  expect(statusOf(row, queue(open))?.ready).toBe(1);
 }
 
 const allOf = (name: string): string[] => Array.from({ length: workCount }, (_, i) => `${name} ${i + 1}`);
@@ -306,7 +310,8 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
 
     if (version >= tenantsSince) await checkTeam(cluster);
     if (version >= workSince) await checkWork(cluster);
-    if (version >= copiesSince) await checkCopies(cluster);
+    if (version >= copiesSince) await checkCopies(cluster, copyQueues);
+    if (version >= joinsSince) await checkCopies(cluster, joinQueues);
 
     const publisher = new Publisher();
     const after = await declareQueue(cluster, 2, 'after');

@@ -10,6 +10,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import {
+  type Arguments,
   CommitFlag,
   ConsumeFlag,
   type Extras,
@@ -35,6 +36,7 @@ import {
   goldenLimits,
   goldenVersion,
   groupOf,
+  joinQueues,
   type LaterQueue,
   largeBody,
   laterCount,
@@ -83,8 +85,9 @@ class Scene {
     await this.#invite();
     await this.#work();
     await this.#pick();
-    await this.#copy();
+    await this.#copy('amq.fanout', copyQueues);
     await this.#relay();
+    await this.#copy('amq.direct', joinQueues, 2);
     await this.#hold();
     // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
@@ -264,24 +267,29 @@ class Scene {
     await this.#until(() => this.#status('picked')?.unsettled === 1, 'a picked message to leave');
   }
 
-  async #copy(): Promise<void> {
-    for (const [name, terms] of Object.entries(copyQueues)) {
-      this.queues.set(name, await declareQueue(this.cluster, 1, name, terms));
+  /** Sends a delayed message from shard 1 through an exchange. Only the first of `queues` has room. `shard`: theirs. */
+  async #copy(source: string, queues: Readonly<Record<string, Arguments>>, shard?: number): Promise<void> {
+    for (const [name, terms] of Object.entries(queues)) {
+      this.queues.set(name, await this.#declareIn(shard, name, terms));
       const destination = { kind: 'queue', name } as const;
-      await this.#change({
-        kind: 'bind',
-        vhost: '/',
-        source: 'amq.fanout',
-        destination,
-        routingKey: '',
-        arguments: {},
-      });
+      await this.#change({ kind: 'bind', vhost: '/', source, destination, routingKey: '', arguments: {} });
     }
-    const row = this.cluster.node(1);
+    const [row, first] = [this.cluster.node(1), Object.keys(queues)[0]!];
     const extras = { delay: 1, keptIn: row.cluster.metadata.vhost('/')!.uid };
-    this.publisher.publish(row, { shard: 1, uid: 0 }, 'copied 1', { extras, key: Buffer.from('\x0aamq.fanout\0') });
+    const key = Buffer.from(`${String.fromCharCode(source.length)}${source}\0`);
+    this.publisher.publish(row, { shard: 1, uid: 0 }, `${first} 1`, { extras, key });
     await this.#confirmed();
-    await this.#until(() => this.#status('copied')?.ready === 1, 'a copy');
+    await this.#until(() => this.#status(first)?.ready === 1, 'a copy');
+  }
+
+  /** Queues are spread evenly, so those that land in another shard are replaced by spare ones. */
+  async #declareIn(shard: number | undefined, name: string, terms: Arguments): Promise<QueueRecord> {
+    for (;;) {
+      const queue = await declareQueue(this.cluster, 1, name, terms, shard === undefined ? {} : { near: [shard] });
+      if (queue.shard === (shard ?? queue.shard)) return queue;
+      await this.#change({ kind: 'deleteQueue', uid: queue.uid });
+      await declareQueue(this.cluster, 1, `spare ${queue.uid}`);
+    }
   }
 
   async #relay(): Promise<void> {

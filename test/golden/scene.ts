@@ -4,7 +4,7 @@ import { Buffer } from 'node:buffer';
 import { type ClusterLimits, defaultLimits } from '../../cluster/index.ts';
 
 /** The folder of the version that last changed the layout of data folders. Folders of earlier versions stay beside it. */
-export const goldenVersion = 10;
+export const goldenVersion = 11;
 export const nodes = 3;
 
 /** Small files and frequent snapshots, so that a small folder has files of every kind. */
@@ -181,3 +181,7 @@ export const routeQueues = {
   narrow: { 'x-max-length-bytes': 4, 'x-overflow': 'reject-publish' },
 } as const;
 export const routeBodies = { home: ['before', 'relayed', 'after'], away: ['relayed'], narrow: ['relayed'] } as const;
+
+/** In folders from version 11 on, with the feature of machine version 18: one transfer has brought a message to two queues of a shard, and the full one refused it. */
+export const joinsSince = 11;
+export const joinQueues = { joined: copyQueues.copied, 'joined and full': copyQueues.crowded } as const;

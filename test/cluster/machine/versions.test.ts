@@ -218,6 +218,7 @@ describe('a closed version', () => {
   const twelfth = { ...eighth, hidesReserves: true, purgesRepeats: true };
   const thirteenth = { ...twelfth, commitsHeedRepeats: true };
   const sixteenth = { ...thirteenth, picks: true, sparesKept: true, marksCopies: true };
+  const seventeenth = { ...sixteenth, carriesRoutes: true, countsRerouted: true, takesOversized: true };
   const closed = [
     first,
     second,
@@ -232,7 +233,8 @@ describe('a closed version', () => {
     thirteenth,
     { ...thirteenth, picks: true, sparesKept: true },
     sixteenth,
-    { ...sixteenth, carriesRoutes: true, countsRerouted: true, takesOversized: true },
+    seventeenth,
+    { ...seventeenth, joinsRows: true, sparesParts: true },
   ];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
@@ -245,6 +247,7 @@ describe('a closed version', () => {
     ...[sixthMetadata, seventhMetadata, eighthMetadata, ninthMetadata, tenthMetadata],
     ...Array(3).fill({ ...tenthMetadata, hasProcesses: true }),
     ...Array(4).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true }),
+    { ...tenthMetadata, hasProcesses: true, hasTopics: true, awaitsSweep: true },
   ];
   /** The first version that lists its features (`since`). */
   const firstGated = 5;
