@@ -80,10 +80,14 @@ export class Leadership {
    * election timeout.
    */
   campaignWithoutLeader(): void {
+    this.#campaignWhere(({ raft }) => raft.leader === 0 && raft.role === 'follower');
+  }
+
+  #campaignWhere(isDue: (group: Group) => boolean): void {
     const { node, peers, replicas } = this.#context;
     if (!this.#mayLead || this.isDrained) return;
     for (const group of this.#groups()) {
-      if (group.raft.leader !== 0 || group.raft.role !== 'follower') continue;
+      if (!isDue(group)) continue;
       const holders = replicas(group.id);
       if (holders[0] !== node) continue;
       const answering = holders.filter((holder) => holder === node || peers.answers(holder)).length;
@@ -111,6 +115,8 @@ export class Leadership {
     if (this.#isMetadataHalted) return this.#leaveToOthers('metadata stopped here, leadership given up');
     if (!this.#context.stays(this.#context.node)) return this.#leaveToOthers(null);
     if (this.isDrained) return this.#drain();
+    // The first request for votes is lost on nodes that have no replica of a new group yet. Another winner would have to hand it over soon.
+    this.#campaignWhere(({ raft }) => raft.term === 0 && raft.role === 'preCandidate');
     const { peers, replicas, limits } = this.#context;
     for (const group of this.#groups()) {
       if (!group.leads) continue;

@@ -131,6 +131,22 @@ describe('at the start', () => {
     expect(asked).toEqual(['campaign 1']);
   });
 
+  test('the preferred node asks again until its new group has had an election', () => {
+    const { leadership, groups, asked, meet } = setting(1, 3, 4);
+    meet();
+    for (const [id, term] of [
+      [1, 0],
+      [2, 0],
+      [4, 1],
+    ] as const) {
+      const { raft, state } = groups.get(id)!;
+      state.leader = 0;
+      Object.defineProperties(raft, { role: { value: 'preCandidate' }, term: { value: term } });
+    }
+    leadership.balance();
+    expect(asked).toEqual(['campaign 1']);
+  });
+
   test('the metadata waits for a majority of all nodes', () => {
     const { leadership, groups, peers, asked } = setting(5, 5, 1);
     groups.get(metadataGroup)!.state.leader = 0;
