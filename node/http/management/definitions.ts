@@ -17,7 +17,7 @@ import { describeUser } from './access-routes.ts';
 import { described, Rows } from './lists.ts';
 import { bindingDefinition, exchangeDefinition, queueDefinition } from './objects.ts';
 import { describeParameter, describePolicy } from './policy-routes.ts';
-import { needsDefinition, topicDefinition, topicsIn, withSettings } from './topic-definitions.ts';
+import { needsDefinition, routesOnly, topicDefinition, topicsIn, withSettings } from './topic-definitions.ts';
 import { collect, type Turns } from './turns.ts';
 import { badRequest, type Description, readArguments, shortText, Unsupported } from './values.ts';
 
@@ -88,7 +88,7 @@ export async function exportDefinitions(
     exchanges: await inVhost(metadata.exchanges(), exchangeDefinition, (one) => !one.predeclared && one.durable),
     bindings: await inVhost(
       metadata.bindings(),
-      bindingDefinition,
+      (one) => ({ ...bindingDefinition(one), ...(routesOnly(metadata, one) ? { routes_only: true } : {}) }),
       ({ vhost: of, source, destination: { kind, name } }) => {
         const lasts =
           kind === 'queue' ? metadata.queue(of, name)?.home === null : metadata.exchange(of, name)?.durable === true;
@@ -123,7 +123,7 @@ function vhostDefinition({ name, description, tags, defaultQueueType }: VhostRec
 }
 
 /** An omitted flag is false, as in RabbitMQ. Some tools write flags as text. Any other value might mean true, so it is refused. */
-function flagOf(value: unknown, what: string): boolean {
+export function flagOf(value: unknown, what: string): boolean {
   if (value === true || value === 'true') return true;
   if (value === undefined || value === null || value === false || value === 'false') return false;
   throw badRequest(`${what} must be true or false`);

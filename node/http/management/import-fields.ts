@@ -14,7 +14,16 @@ const fields: Readonly<Record<string, readonly string[]>> = {
   topics: ['name', 'vhost', 'settings', 'defaults', 'partitions', 'binding-keys', 'arguments', 'streams'],
   exchanges: ['name', 'vhost', 'type', 'durable', 'auto_delete', 'internal', 'arguments', 'policy'],
   queues: ['name', 'vhost', 'type', 'durable', 'auto_delete', 'exclusive', 'arguments', 'policy'],
-  bindings: ['source', 'vhost', 'destination', 'destination_type', 'routing_key', 'arguments', 'properties_key'],
+  bindings: [
+    'source',
+    'vhost',
+    'destination',
+    'destination_type',
+    'routing_key',
+    'arguments',
+    'properties_key',
+    'routes_only',
+  ],
 };
 
 export class FieldNames {

@@ -2,7 +2,7 @@
 // old and the new one.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { MetadataView, PolicyRecord, TopicTerms } from '../../../cluster/index.ts';
+import { followedSettings, type MetadataView, type PolicyRecord, type TopicTerms } from '../../../cluster/index.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
 import type { Item } from './definitions.ts';
 import type { TenantChange } from './import-tenants.ts';
@@ -73,9 +73,21 @@ function lowestBindings({ partitionBindings }: Planned): Map<string, PartitionBi
   return lowest;
 }
 
+const placeOf = (vhost: string, topic: string, number: number): string => `${keyOf(vhost, topic)}\0${number}`;
+
+/** The first binding of each partition, by its place. Later ones with that number only route. */
+function firstBindings({ partitionBindings }: Planned): Map<string, PartitionBinding> {
+  const first = new Map<string, PartitionBinding>();
+  for (const binding of partitionBindings) {
+    const place = placeOf(binding.item.vhost, binding.item.wanted.source, binding.number);
+    if (!first.has(place)) first.set(place, binding);
+  }
+  return first;
+}
+
 /**
  * The bindings that do not come with the others. `first`: the one that makes a new topic. `late`: after the settings,
- * because it makes an existing stream follow them. A stream that has the topic's settings already must join while that is so.
+ * because it makes an existing stream follow them, or repeats a number. A stream that has the topic's settings already must join while that is so.
  */
 export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMap<object, 'first' | 'late'> {
   const [stages, lowest] = [new Map<object, 'first' | 'late'>(), lowestBindings(plan)];
@@ -83,12 +95,14 @@ export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMa
   const existing = new Map(
     Array.from(lowest, ([key, { item }]) => [key, metadata.topics.inPartitions(item.vhost, item.wanted.source)]),
   );
+  const deciding = new Set(Array.from(firstBindings(plan).values(), ({ item }) => item));
   for (const { item } of plan.partitionBindings) {
     const key = keyOf(item.vhost, item.wanted.source);
     const found = existing.get(key);
     const first = found !== undefined ? undefined : lowest.get(key)!.item;
     const [own, topic] = [joining(metadata, item), first === undefined ? found : joining(metadata, first)];
     if (item === first) stages.set(item, 'first');
+    else if (!deciding.has(item)) stages.set(item, 'late');
     else if (own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, topic?.settings)))
       stages.set(item, 'late');
   }
@@ -115,11 +129,30 @@ export function contradictions(metadata: MetadataView, plan: Planned): string[] 
       wanted.kind === 'configure' && wanted.isPlain ? keyOf(vhost, wanted.name) : [],
     ),
   );
-  return plan.partitionBindings.flatMap(({ item: { vhost, what, wanted }, number }) => {
+  return [...firstBindings(plan).values()].flatMap(({ item: { vhost, what, wanted }, number }) => {
     const { name } = wanted.destination;
     if (!plain.has(keyOf(vhost, name)) || metadata.queue(vhost, name) === undefined) return [];
     if (metadata.topics.inPartitions(vhost, wanted.source)?.partitions.some((one) => one.number === number)) return [];
     return `${what}: stream '${name}' would be a partition of topic '${wanted.source}', and the file gives it settings of its own. Remove those, or this binding`;
+  });
+}
+
+/** The limits that a file gives a topic are not meant for a stream that has taken the place of one of its partitions. */
+export function swappedPartitions({ topics }: MetadataView, plan: Planned): string[] {
+  const first = firstBindings(plan);
+  return plan.settings.flatMap(({ vhost, what, wanted }) => {
+    if (wanted.kind !== 'configure' || wanted.isPlain) return [];
+    const topic = topics.inPartitions(vhost, wanted.name);
+    // Without records a partition can have other limits than its topic shows.
+    const differs = (key: string) =>
+      key in wanted.changes && (!topics.hasRecords || wanted.changes[key] !== topic?.settings[key]);
+    if (topic === undefined || !followedSettings.some(differs)) return [];
+    for (const { number, stream } of topic.partitions) {
+      const meant = first.get(placeOf(vhost, topic.name, number))?.item.wanted.destination.name ?? stream.name;
+      if (meant !== stream.name)
+        return `${what}: partition ${number} of topic '${topic.name}' is stream '${stream.name}' here and '${meant}' in the file, whose limits could delete its records. Unbind that stream first, or remove these settings`;
+    }
+    return [];
   });
 }
 

@@ -28,11 +28,17 @@ import { BrokerError } from '../../errors.ts';
 import { nearest } from '../../settings/nearest.ts';
 import type { Document, Section } from './body.ts';
 import type { Context } from './context.ts';
-import { type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';
+import { flagOf, type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';
 import { fallbackProblems } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
-import { assembledSettings, contradictions, orderProblems, type PartitionBinding } from './import-order.ts';
+import {
+  assembledSettings,
+  contradictions,
+  orderProblems,
+  type PartitionBinding,
+  swappedPartitions,
+} from './import-order.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { type Owner, TopicPlan } from './import-topics.ts';
 import { asText, badRequest, isObject, restoredArguments, throwIfAny, Unsupported, wellFormed } from './values.ts';
@@ -139,6 +145,7 @@ export class ImportPlan {
     const fallbacks = await fallbackProblems(plan.#metadata, plan, plan.#topics.incomplete, context.turns);
     for (const problem of [
       ...contradictions(plan.#metadata, plan),
+      ...swappedPartitions(plan.#metadata, plan),
       ...orderProblems(plan.#metadata, plan),
       ...fallbacks,
     ])
@@ -334,7 +341,11 @@ export class ImportPlan {
     const vhost = this.#tenants.vhostOf(item, what);
     const kind = item.destination_type ?? 'queue';
     if (kind !== 'queue' && kind !== 'exchange') throw badRequest('destination_type must be queue or exchange');
-    const wanted = restored(readBinding(item.source, { kind, name: item.destination }, item, what));
+    const given = restored(readBinding(item.source, { kind, name: item.destination }, item, what));
+    const routesOnly = flagOf(item.routes_only, `${what}.routes_only`);
+    if (routesOnly && this.#metadata.isBound({ vhost, ...given })) return;
+    const { [orderArgument]: _, ...withoutNumber } = given.arguments;
+    const wanted = routesOnly ? { ...given, arguments: withoutNumber } : given;
     const { source, destination } = wanted;
     // Each queue is bound to the default exchange by its name; some exports include these bindings.
     if (source === '' && kind === 'queue' && wanted.routingKey === destination.name) return;

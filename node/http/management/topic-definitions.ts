@@ -6,8 +6,11 @@
 // The section `queues` has the streams with their settings as arguments. This section has the arguments that they were declared with.
 
 import {
+  type BindingRecord,
   kafkaDefaults,
   type MetadataView,
+  orderArgument,
+  partitionName,
   type QueueRecord,
   retentionOf,
   settingsOf,
@@ -71,6 +74,21 @@ export const withSettings = (stream: QueueRecord, topic: TopicState | undefined)
   topic === undefined
     ? stream
     : { ...stream, arguments: withRetention(stream.arguments, retentionOf(topic, stream.arguments)) };
+
+/** True if the binding asks for a partition that its stream has not become. In another cluster, or in another order, that number may be free. */
+export function routesOnly(
+  metadata: MetadataView,
+  { vhost, source, destination, arguments: table }: BindingRecord,
+): boolean {
+  const { kind, name } = destination;
+  const number = table[orderArgument];
+  if (typeof number !== 'number' || kind !== 'queue' || !name.startsWith(partitionName(source, ''))) return false;
+  const uid = metadata.queue(vhost, name)?.uid ?? 0;
+  const isSuperStream = metadata.exchange(vhost, source)?.arguments['x-super-stream'] === true;
+  if (!isSuperStream || !metadata.topics.hasRecords || metadata.topics.retention(uid) === undefined) return false;
+  const place = metadata.topics.partitionOf(uid);
+  return place?.topic !== source || place.number !== number;
+}
 
 /** Reads `partitions` or `binding-keys` of a request, or of definitions. */
 export function readPartitions({ partitions, 'binding-keys': given }: Description): NewTopic['partitions'] {

@@ -346,3 +346,46 @@ it('a file is refused that gives an existing stream settings of its own and make
   });
   expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*settings of its own/)]);
 });
+
+/** Both streams ask to be partition 0. */
+function rivals(name: string, age: string) {
+  const file = inParts(name, [0, 1], age);
+  return { ...file, bindings: file.bindings.map((one) => ({ ...one, arguments: file.bindings[0]!.arguments })) };
+}
+const partitionsOf = (vhost: string, name: string) =>
+  cluster()
+    .metadata.topics.inPartitions(vhost, name)
+    ?.partitions.map(({ stream }) => stream.name);
+
+it('a binding that only routes makes no partition when it is restored, also if its number has become free', async () => {
+  for (const vhost of ['here', 'there']) await api('PUT', `vhosts/${vhost}`, {});
+  const exported = async (vhost: string) => (await world.ask('GET', `../../definitions/${vhost}`)).body;
+  await api('POST', 'definitions/here', rivals('rival', '1000'));
+  await api('PUT', 'parameters/kafka/here/rival-1', { value: forEver });
+  await api('DELETE', 'queues/here/rival-0');
+  const file = await exported('here');
+  for (const vhost of ['here', 'there']) {
+    await api('POST', `definitions/${vhost}`, file);
+    expect(partitionsOf(vhost, 'rival')).toBeUndefined();
+    expect(await exported(vhost)).toMatchObject({ topics: file.topics, bindings: [{ routing_key: '1' }] });
+  }
+  expect(await exported('here')).toEqual(file);
+});
+
+it('a topic gets no limits from a file in which another stream is its partition', async () => {
+  const file = rivals('swapped', '1000');
+  await api('POST', 'definitions/%2F', { ...rivals('swapped', '-1'), bindings: file.bindings.slice(1) });
+  const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
+  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*'swapped-1'/)]);
+});
+
+it('the first binding of a number makes the partition, also if only its stream exists', async () => {
+  const { queues, bindings, ...rest } = inParts('earlier', [0, 1]);
+  await api('POST', 'definitions/%2F', inParts('earlier', [0]));
+  await api('POST', 'definitions/%2F', {
+    ...rest,
+    queues: [...queues, { ...queues[1], name: 'earlier-2' }],
+    bindings: [...bindings, { ...bindings[1], destination: 'earlier-2' }],
+  });
+  expect(partitionsOf('/', 'earlier')).toEqual(['earlier-0', 'earlier-1']);
+});
