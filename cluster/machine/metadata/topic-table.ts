@@ -56,6 +56,10 @@ export class TopicTable implements TopicsView {
   readonly #ofExchanges = new Map<ExchangeNode, number>();
   /** Caches, and no part of the state. `#states`: of topics in partitions, by id. */
   readonly #states = new Map<number, TopicState>();
+  readonly #bound = new WeakMap<
+    ExchangeNode,
+    { readonly version: number; readonly streams: ReadonlyMap<number, QueueNode> }
+  >();
   #irregular: { readonly hash: number | null; readonly ids: readonly number[] } = { hash: null, ids: [] };
 
   constructor(context: TopicContext) {
@@ -86,11 +90,21 @@ export class TopicTable implements TopicsView {
     const place = this.#places.get(uid);
     if (place !== undefined) return { topic: this.record(place.topic)!.name, number: place.number };
     if (this.hasRecords) return undefined;
+    let found: { readonly topic: string; readonly number: number } | undefined;
     for (const binding of bindingsOf(this.#context.topology.queueByUid(uid)?.incoming)) {
-      const number = orderOf(binding);
-      if (number !== null) return { topic: binding.source.record.name, number };
+      const [number, topic] = [orderOf(binding), binding.source.record.name];
+      if (number === null || this.#boundTo(binding.source).get(number) !== binding.queue) continue;
+      // As in the conversion, the longer name gets the stream.
+      if (topic.length > (found?.topic.length ?? 0)) found = { topic, number };
     }
-    return undefined;
+    return found;
+  }
+
+  #boundTo(exchange: ExchangeNode): ReadonlyMap<number, QueueNode> {
+    const { version } = this.#context.topology;
+    if (this.#bound.get(exchange)?.version !== version)
+      this.#bound.set(exchange, { version, streams: boundPartitions(exchange, (queue) => this.isTopic(queue)) });
+    return this.#bound.get(exchange)!.streams;
   }
 
   *all(vhost: string): Generator<TopicState> {

@@ -193,3 +193,12 @@ it('the machine asks for the entry that converts, also after a restore, and conv
   bench.run(declareStream('later'));
   expect([machine.topics.hasRecords, machine.due, bench.idOf('t')]).toEqual([true, never, id]);
 });
+
+it('a stream whose number is taken is a plain topic before the conversion too', () => {
+  const bench = oldTopic(false, null, {});
+  bench.run(declareStream('t-x', {}), bindPartition('t', 't-x', 0));
+  const names = () => Array.from(bench.machine.topics.all('/'), ({ name }) => name);
+  expect(names()).toEqual(['t', 't-x']);
+  bench.run(unbindPartition('t', 't-0', 0));
+  expect(names()).toEqual(['t', 't-0']);
+});
