@@ -58,7 +58,13 @@ export {
   withChanges,
   withRetention,
 } from './machine/metadata/topic-limits.ts';
-export { ofKafkaArgument, orderArgument, settingsComponent, settingsIn } from './machine/metadata/topic-parts.ts';
+export {
+  ofKafkaArgument,
+  orderArgument,
+  reconcile,
+  settingsComponent,
+  settingsIn,
+} from './machine/metadata/topic-parts.ts';
 export type * from './machine/metadata/topic-types.ts';
 export { partitionBinding, partitionName, topicExchange } from './machine/metadata/topics.ts';
 export { predeclaredExchanges } from './machine/metadata/topology.ts';

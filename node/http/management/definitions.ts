@@ -2,6 +2,7 @@
 // them).
 
 import {
+  type BindingRecord,
   type Cluster,
   holdParameters,
   type MetadataView,
@@ -17,7 +18,14 @@ import { describeUser } from './access-routes.ts';
 import { described, Rows } from './lists.ts';
 import { bindingDefinition, exchangeDefinition, queueDefinition } from './objects.ts';
 import { describeParameter, describePolicy } from './policy-routes.ts';
-import { needsDefinition, routesOnly, topicDefinition, topicsIn, withSettings } from './topic-definitions.ts';
+import {
+  needsDefinition,
+  removedBindings,
+  routesOnly,
+  topicDefinition,
+  topicsIn,
+  withSettings,
+} from './topic-definitions.ts';
 import { collect, type Turns } from './turns.ts';
 import { badRequest, type Description, readArguments, shortText, Unsupported } from './values.ts';
 
@@ -80,21 +88,26 @@ export async function exportDefinitions(
   const ofStreams = new Map<number, TopicState>();
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
   const defineQueue = (queue: QueueRecord) => queueDefinition(withSettings(queue, ofStreams.get(queue.uid)));
+  function* bindings() {
+    yield* metadata.bindings();
+    yield* removedBindings(metadata, topics);
+  }
+  const defineBinding = (one: BindingRecord) => ({
+    ...bindingDefinition(one),
+    ...('unbound' in one ? { unbound: true } : {}),
+    ...(routesOnly(metadata, one) ? { routes_only: true } : {}),
+  });
   return {
     ...(vhost === null ? await tenants() : {}),
     parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
     policies: await inVhost(policies.policies(false, scope), describePolicy),
     queues: await inVhost(metadata.queues(), defineQueue, isExported),
     exchanges: await inVhost(metadata.exchanges(), exchangeDefinition, (one) => !one.predeclared && one.durable),
-    bindings: await inVhost(
-      metadata.bindings(),
-      (one) => ({ ...bindingDefinition(one), ...(routesOnly(metadata, one) ? { routes_only: true } : {}) }),
-      ({ vhost: of, source, destination: { kind, name } }) => {
-        const lasts =
-          kind === 'queue' ? metadata.queue(of, name)?.home === null : metadata.exchange(of, name)?.durable === true;
-        return lasts && metadata.exchange(of, source)?.durable === true;
-      },
-    ),
+    bindings: await inVhost(bindings(), defineBinding, ({ vhost: of, source, destination: { kind, name } }) => {
+      const lasts =
+        kind === 'queue' ? metadata.queue(of, name)?.home === null : metadata.exchange(of, name)?.durable === true;
+      return lasts && metadata.exchange(of, source)?.durable === true;
+    }),
     // Other brokers and older releases remark on a section that they do not know.
     ...(topics.length === 0 ? {} : { topics: await inVhost(topics, topicDefinition) }),
   };

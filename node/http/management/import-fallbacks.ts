@@ -56,9 +56,8 @@ function leftOutProblems(
   const uidOf = (vhost: string, stream: string) => metadata.queue(vhost, stream)?.uid ?? 0;
   /** The topics that an existing stream joins, or that exist and get other settings of limits; and those streams. */
   const changed = new Set<string>();
-  for (const { item } of plan.partitionBindings) {
-    const uid = uidOf(item.vhost, item.wanted.destination.name);
-    if (uid > 0 && topics.partitionOf(uid) === undefined)
+  for (const { item } of plan.partitions.joining) {
+    if (uidOf(item.vhost, item.wanted.destination.name) > 0)
       for (const name of [item.wanted.source, item.wanted.destination.name]) changed.add(keyOf(item.vhost, name));
   }
   for (const { vhost, wanted } of plan.settings) {
@@ -86,7 +85,7 @@ const adviceFor = ({ topics }: MetadataView, { vhost, name, id }: TopicState): s
 
 type Finders = readonly [before: PolicyFinder, after: PolicyFinder];
 
-function findersOf({ policies }: MetadataView, { changes }: Planned, vhost: string): Finders {
+export function findersOf({ policies }: MetadataView, { changes }: Planned, vhost: string): Finders {
   const merged = new Map<string, PolicyRecord>(Array.from(policies.policies(false, vhost), (one) => [one.name, one]));
   for (const { command } of changes)
     if (command.kind === 'setPolicy' && command.vhost === vhost && !command.isOperator)

@@ -23,6 +23,7 @@ const fields: Readonly<Record<string, readonly string[]>> = {
     'arguments',
     'properties_key',
     'routes_only',
+    'unbound',
   ],
 };
 

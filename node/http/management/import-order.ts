@@ -2,23 +2,17 @@
 // old and the new one.
 
 import { isDeepStrictEqual } from 'node:util';
-import { followedSettings, type MetadataView, type PolicyRecord, type TopicTerms } from '../../../cluster/index.ts';
+import type { MetadataView, PolicyRecord, TopicTerms } from '../../../cluster/index.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
 import type { Item } from './definitions.ts';
+import type { PartitionBinding, PartitionPlan } from './import-partitions.ts';
 import type { TenantChange } from './import-tenants.ts';
 import { keyOf } from './import-topics.ts';
-
-/** A binding of the definitions that makes a stream a partition. `isOfKafka`: its exchange gives a new topic Kafka's defaults. */
-export interface PartitionBinding {
-  readonly item: Item<{ readonly source: string; readonly destination: { readonly name: string } }>;
-  readonly number: number;
-  readonly isOfKafka: boolean;
-}
 
 export interface Planned {
   readonly changes: readonly TenantChange[];
   readonly settings: readonly Item<TopicChange>[];
-  readonly partitionBindings: readonly PartitionBinding[];
+  readonly partitions: PartitionPlan;
 }
 
 /** The virtual host whose policies a change belongs to; undefined: it sets no policy. */
@@ -56,7 +50,7 @@ export function changingRetention({ policies }: MetadataView, { changes }: Plann
   return new Set([...changed].filter((vhost) => limited.has(vhost) || hasLimits(vhost)));
 }
 
-/** The plain topic that a binding makes a partition. Undefined: the stream is new or a partition already, or topics have no records yet. */
+/** The plain topic that a binding makes a partition. Undefined: the stream is new, or topics have no records yet. */
 const joining = (metadata: MetadataView, { vhost, wanted }: PartitionBinding['item']) =>
   metadata.topics.withId(metadata.queue(vhost, wanted.destination.name)?.uid ?? 0);
 
@@ -64,30 +58,18 @@ const hasTerms = (topic: TopicTerms | undefined): boolean =>
   topic !== undefined && (topic.defaults !== null || Object.keys(topic.settings).length > 0);
 
 /** The binding of the lowest partition of each topic. */
-function lowestBindings({ partitionBindings }: Planned): Map<string, PartitionBinding> {
+function lowestBindings({ partitions }: Planned): Map<string, PartitionBinding> {
   const lowest = new Map<string, PartitionBinding>();
-  for (const binding of partitionBindings) {
+  for (const binding of partitions.joining) {
     const key = keyOf(binding.item.vhost, binding.item.wanted.source);
     if (!lowest.has(key) || binding.number < lowest.get(key)!.number) lowest.set(key, binding);
   }
   return lowest;
 }
 
-const placeOf = (vhost: string, topic: string, number: number): string => `${keyOf(vhost, topic)}\0${number}`;
-
-/** The first binding of each partition, by its place. Later ones with that number only route. */
-function firstBindings({ partitionBindings }: Planned): Map<string, PartitionBinding> {
-  const first = new Map<string, PartitionBinding>();
-  for (const binding of partitionBindings) {
-    const place = placeOf(binding.item.vhost, binding.item.wanted.source, binding.number);
-    if (!first.has(place)) first.set(place, binding);
-  }
-  return first;
-}
-
 /**
  * The bindings that do not come with the others. `first`: the one that makes a new topic. `late`: after the settings,
- * because it makes an existing stream follow them, or repeats a number. A stream that has the topic's settings already must join while that is so.
+ * because it makes an existing stream follow them. A stream that has the topic's settings already must join while that is so.
  */
 export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMap<object, 'first' | 'late'> {
   const [stages, lowest] = [new Map<object, 'first' | 'late'>(), lowestBindings(plan)];
@@ -95,14 +77,12 @@ export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMa
   const existing = new Map(
     Array.from(lowest, ([key, { item }]) => [key, metadata.topics.inPartitions(item.vhost, item.wanted.source)]),
   );
-  const deciding = new Set(Array.from(firstBindings(plan).values(), ({ item }) => item));
-  for (const { item } of plan.partitionBindings) {
+  for (const { item } of plan.partitions.joining) {
     const key = keyOf(item.vhost, item.wanted.source);
     const found = existing.get(key);
     const first = found !== undefined ? undefined : lowest.get(key)!.item;
     const [own, topic] = [joining(metadata, item), first === undefined ? found : joining(metadata, first)];
     if (item === first) stages.set(item, 'first');
-    else if (!deciding.has(item)) stages.set(item, 'late');
     else if (own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, topic?.settings)))
       stages.set(item, 'late');
   }
@@ -112,7 +92,7 @@ export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMa
 /** Returns the settings, by which a topic that bindings assemble of existing streams keeps those that the file does not name. */
 export function assembledSettings(metadata: MetadataView, plan: Planned): Item<TopicChange>[] {
   const inheriting = new Set<string>();
-  for (const { item } of plan.partitionBindings)
+  for (const { item } of plan.partitions.joining)
     if (metadata.queue(item.vhost, item.wanted.destination.name) !== undefined)
       inheriting.add(keyOf(item.vhost, item.wanted.source));
   return plan.settings.map((item) => {
@@ -122,37 +102,17 @@ export function assembledSettings(metadata: MetadataView, plan: Planned): Item<T
   });
 }
 
-/** An existing stream cannot both join a topic and get settings of its own. A binding whose number is taken only routes. */
+/** An existing stream cannot both join a topic and get settings of its own. */
 export function contradictions(metadata: MetadataView, plan: Planned): string[] {
   const plain = new Set(
     plan.settings.flatMap(({ vhost, wanted }) =>
       wanted.kind === 'configure' && wanted.isPlain ? keyOf(vhost, wanted.name) : [],
     ),
   );
-  return [...firstBindings(plan).values()].flatMap(({ item: { vhost, what, wanted }, number }) => {
+  return plan.partitions.joining.flatMap(({ item: { vhost, what, wanted } }) => {
     const { name } = wanted.destination;
     if (!plain.has(keyOf(vhost, name)) || metadata.queue(vhost, name) === undefined) return [];
-    if (metadata.topics.inPartitions(vhost, wanted.source)?.partitions.some((one) => one.number === number)) return [];
     return `${what}: stream '${name}' would be a partition of topic '${wanted.source}', and the file gives it settings of its own. Remove those, or this binding`;
-  });
-}
-
-/** The limits that a file gives a topic are not meant for a stream that has taken the place of one of its partitions. */
-export function swappedPartitions({ topics }: MetadataView, plan: Planned): string[] {
-  const first = firstBindings(plan);
-  return plan.settings.flatMap(({ vhost, what, wanted }) => {
-    if (wanted.kind !== 'configure' || wanted.isPlain) return [];
-    const topic = topics.inPartitions(vhost, wanted.name);
-    // Without records a partition can have other limits than its topic shows.
-    const differs = (key: string) =>
-      key in wanted.changes && (!topics.hasRecords || wanted.changes[key] !== topic?.settings[key]);
-    if (topic === undefined || !followedSettings.some(differs)) return [];
-    for (const { number, stream } of topic.partitions) {
-      const meant = first.get(placeOf(vhost, topic.name, number))?.item.wanted.destination.name ?? stream.name;
-      if (meant !== stream.name)
-        return `${what}: partition ${number} of topic '${topic.name}' is stream '${stream.name}' here and '${meant}' in the file, whose limits could delete its records. Unbind that stream first, or remove these settings`;
-    }
-    return [];
   });
 }
 
@@ -160,7 +120,7 @@ export function swappedPartitions({ topics }: MetadataView, plan: Planned): stri
 export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
   const vhosts = changingRetention(metadata, plan);
   const configured = new Set(plan.settings.map(({ vhost, wanted }) => keyOf(vhost, wanted.name)));
-  return plan.partitionBindings.flatMap(({ item, isOfKafka }) => {
+  return plan.partitions.joining.flatMap(({ item, isOfKafka }) => {
     const { vhost, what, wanted } = item;
     const own = joining(metadata, item);
     if (!vhosts.has(vhost) || own === undefined) return [];

@@ -32,13 +32,9 @@ import { flagOf, type Given, type Item, readBinding, readExchange, readQueue } f
 import { fallbackProblems } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
-import {
-  assembledSettings,
-  contradictions,
-  orderProblems,
-  type PartitionBinding,
-  swappedPartitions,
-} from './import-order.ts';
+import { assembledSettings, contradictions, orderProblems } from './import-order.ts';
+import { outcomeProblems } from './import-outcomes.ts';
+import { PartitionPlan } from './import-partitions.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { type Owner, TopicPlan } from './import-topics.ts';
 import { asText, badRequest, isObject, restoredArguments, throwIfAny, Unsupported, wellFormed } from './values.ts';
@@ -86,9 +82,9 @@ type Reader = (item: Given, what: string) => unknown;
 export class ImportPlan {
   readonly exchanges: Item<ExchangeDeclaration>[] = [];
   readonly queues: Item<QueueDeclaration>[] = [];
-  readonly bindings: Item<Binding>[] = [];
-  /** The items of `bindings` that make streams partitions. */
-  readonly partitionBindings: PartitionBinding[] = [];
+  /** The bindings to make. */
+  bindings: readonly Item<Binding>[] = [];
+  readonly partitions: PartitionPlan;
   /** Changes of the settings of topics, which come after the bindings. */
   settings: readonly Item<TopicChange>[] = [];
   /** Changes of virtual hosts, users and so on; `late` ones come after the queues. */
@@ -105,9 +101,10 @@ export class ImportPlan {
   readonly #topics: TopicPlan;
   /** Exchanges that the definitions bind a partition to, by vhost and name. */
   readonly #assembled = new Set<string>();
-  /** The streams that are bound as partitions, and the exchanges that have partition 0: also by bindings that are not taken. */
-  readonly #bound = new Set<string>();
-  readonly #withFirst = new Set<string>();
+  /** The bindings that are taken, as the definitions have them. */
+  readonly #bindings: Item<Binding>[] = [];
+  /** The arguments in the section `queues`, by vhost and name. */
+  readonly #arguments = new Map<string, Arguments>();
   /** The virtual host to import into. Null: all virtual hosts. */
   readonly #vhost: string | null;
   /** The exchanges and queues that the definitions declare, by vhost and name. Null: the declaration is not taken. */
@@ -118,6 +115,7 @@ export class ImportPlan {
     this.#context = context;
     this.#metadata = context.cluster.metadata;
     this.#vhost = vhost;
+    this.partitions = new PartitionPlan(this.#metadata);
     this.#topics = new TopicPlan(this.#metadata, context.options);
     this.#tenants = new TenantPlan(this.#metadata, context.options, vhost, (problem) => this.unsupported.push(problem));
   }
@@ -139,17 +137,19 @@ export class ImportPlan {
         const section = document.get(kind);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
+    plan.bindings = plan.partitions.settle(plan.#bindings);
     plan.settings = plan.#topics.configurations(plan, (problem) => plan.leftOut.push(problem));
     plan.settings = assembledSettings(plan.#metadata, plan);
     await plan.#checkLimits();
     const fallbacks = await fallbackProblems(plan.#metadata, plan, plan.#topics.incomplete, context.turns);
     for (const problem of [
       ...contradictions(plan.#metadata, plan),
-      ...swappedPartitions(plan.#metadata, plan),
       ...orderProblems(plan.#metadata, plan),
       ...fallbacks,
     ])
       plan.#wrong.push(problem);
+    if (plan.isValid)
+      for (const problem of await outcomeProblems(plan.#metadata, plan, context.turns)) plan.#wrong.push(problem);
     return plan;
   }
 
@@ -160,13 +160,13 @@ export class ImportPlan {
 
   /** Number of items in each section. */
   get counts(): Readonly<Record<string, number>> {
-    const { exchanges, queues, bindings } = this;
+    const { exchanges, queues } = this;
     return {
       ...this.#tenants.counts,
       ...(this.#topics.count === 0 ? {} : { topics: this.#topics.count }),
       exchanges: exchanges.length,
       queues: queues.length + this.#topics.streams.size,
-      bindings: bindings.length,
+      bindings: this.#bindings.length,
     };
   }
 
@@ -257,6 +257,14 @@ export class ImportPlan {
     return this.#topics.makes(vhost, 'exchange', name) || this.#assembled.has(keyOf(vhost, name));
   }
 
+  isOfOnePiece(vhost: string, kind: 'exchange' | 'queue', name: string): boolean {
+    return this.#topics.makes(vhost, kind, name);
+  }
+
+  argumentsOf(vhost: string, stream: string): Arguments | undefined {
+    return this.#arguments.get(keyOf(vhost, stream));
+  }
+
   makesStream(vhost: string, name: string): boolean {
     return this.#queues.get(keyOf(vhost, name))?.arguments['x-queue-type'] === 'stream';
   }
@@ -266,11 +274,12 @@ export class ImportPlan {
     const key = keyOf(vhost, name);
     const exchange = this.#exchanges.get(key);
     if (this.#topics.makes(vhost, 'exchange', name)) return 'partitions';
-    if (this.#withFirst.has(key)) return exchange === null ? 'none' : 'partitions';
-    if (this.makesStream(vhost, name) && !this.#bound.has(key)) return 'plain';
+    const isBound = this.partitions.topicOf(vhost, name) !== undefined;
+    if (this.partitions.streamOf(vhost, name, 0) !== undefined) return exchange === null ? 'none' : 'partitions';
+    if (this.makesStream(vhost, name) && !isBound) return 'plain';
     if (exchange === null || this.#queues.get(key) === null) return 'none';
     if (this.#assembled.has(key) || exchange?.arguments['x-super-stream'] === true) return 'partitions';
-    return this.#bound.has(key) ? 'none' : undefined;
+    return isBound ? 'none' : undefined;
   }
 
   #readExchange(item: Given, what: string): void {
@@ -314,6 +323,7 @@ export class ImportPlan {
     const before = this.#queues.get(key);
     if (before == null) this.#queues.set(key, null);
     const given = restored(readQueue(item.name, { durable: true, ...item }, what));
+    this.#arguments.set(key, given.arguments);
     if (this.#topics.makes(vhost, 'queue', given.name)) {
       if (given.arguments['x-queue-type'] !== 'stream')
         throw badRequest(`'${given.name}' is a partition of a topic, and no queue`);
@@ -341,18 +351,11 @@ export class ImportPlan {
     const vhost = this.#tenants.vhostOf(item, what);
     const kind = item.destination_type ?? 'queue';
     if (kind !== 'queue' && kind !== 'exchange') throw badRequest('destination_type must be queue or exchange');
-    const given = restored(readBinding(item.source, { kind, name: item.destination }, item, what));
-    const routesOnly = flagOf(item.routes_only, `${what}.routes_only`);
-    if (routesOnly && this.#metadata.isBound({ vhost, ...given })) return;
-    const { [orderArgument]: _, ...withoutNumber } = given.arguments;
-    const wanted = routesOnly ? { ...given, arguments: withoutNumber } : given;
+    const wanted = restored(readBinding(item.source, { kind, name: item.destination }, item, what));
     const { source, destination } = wanted;
     // Each queue is bound to the default exchange by its name; some exports include these bindings.
     if (source === '' && kind === 'queue' && wanted.routingKey === destination.name) return;
     if (source === '') throw badRequest('nothing can be bound to the default exchange');
-    const number = destination.name.startsWith(partitionName(source, '')) ? wanted.arguments[orderArgument] : undefined;
-    if (number !== undefined) this.#bound.add(keyOf(vhost, destination.name));
-    if (number === 0) this.#withFirst.add(keyOf(vhost, source));
     const exchange = (name: string) =>
       this.#presentExchange(vhost, name) ??
       this.#exchangeOfTopic(vhost, name) ??
@@ -362,6 +365,8 @@ export class ImportPlan {
       this.#topics.streams.get(keyOf(vhost, name)) ??
       this.#queues.get(keyOf(vhost, name));
     const [from, to] = [exchange(source), kind === 'queue' ? queue(destination.name) : exchange(destination.name)];
+    const binding = { vhost, what, wanted };
+    const isPartition = this.#readPartition(binding, item, from?.arguments);
     if (from === null || to === null) throw new Unsupported(`what it binds is not taken`);
     if (from === undefined) throw new Unsupported(`no exchange '${source}' in vhost '${vhost}'`);
     if (to === undefined && kind === 'queue' && destination.name.startsWith(generatedPrefix)) {
@@ -370,14 +375,30 @@ export class ImportPlan {
     }
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
     throwIfAny(invalidBinding(wanted, routingTypeOf(from.type, from.arguments), this.#context.options));
-    const isPartition = number !== undefined && from.arguments['x-super-stream'] === true;
-    if (isPartition) this.#topics.checkJoining(vhost, source, destination.name);
-    const binding = { vhost, what, wanted };
-    this.bindings.push(binding);
-    if (!isPartition) return;
-    this.#assembled.add(keyOf(vhost, source));
-    if (kind === 'queue' && typeof number === 'number')
-      this.partitionBindings.push({ item: binding, number, isOfKafka: from.arguments[ofKafkaArgument] === true });
+    if (isPartition) {
+      this.#topics.checkJoining(vhost, source, destination.name);
+      this.#assembled.add(keyOf(vhost, source));
+    }
+    this.#bindings.push(binding);
+  }
+
+  /** Returns true if the binding asks for a partition. `ofExchange`: the arguments of its source, if that is taken. */
+  #readPartition(item: Item<Binding>, given: Given, ofExchange: Arguments | undefined): boolean {
+    const { vhost, what, wanted } = item;
+    const { kind, name } = wanted.destination;
+    const number = wanted.arguments[orderArgument];
+    if (typeof number !== 'number' || number !== number >>> 0) return false;
+    if (kind !== 'queue' || !name.startsWith(partitionName(wanted.source, ''))) return false;
+    if (ofExchange !== undefined && ofExchange['x-super-stream'] !== true) return false;
+    const uid = this.#metadata.queue(vhost, name)?.uid;
+    if (uid !== undefined && this.#metadata.topics.retention(uid) === undefined) return false;
+    const declared = uid === undefined ? this.argumentsOf(vhost, name) : undefined;
+    // A queue without a type may become a stream by the default of its virtual host, so its binding stays as it is.
+    if (declared !== undefined && declared['x-queue-type'] !== 'stream') return declared['x-queue-type'] === undefined;
+    const routesOnly = flagOf(given.routes_only, `${what}.routes_only`);
+    const isUnbound = flagOf(given.unbound, `${what}.unbound`);
+    this.partitions.add({ item, number, routesOnly, isUnbound, isOfKafka: ofExchange?.[ofKafkaArgument] === true });
+    return !routesOnly;
   }
 }
 

@@ -10,6 +10,7 @@ import {
   kafkaDefaults,
   type MetadataView,
   orderArgument,
+  partitionBinding,
   partitionName,
   type QueueRecord,
   retentionOf,
@@ -36,7 +37,7 @@ const isInOnePiece = ({ partitions }: TopicState): boolean =>
 
 /** False if the parts of the topic say all about it. */
 export const needsDefinition = (topic: TopicState): boolean =>
-  isInOnePiece(topic) || topic.defaults !== null || Object.keys(topic.settings).length > 0;
+  topic.partitions.some(({ isOwn }) => isOwn) || topic.defaults !== null || Object.keys(topic.settings).length > 0;
 
 export function topicDefinition(topic: TopicState): Description {
   const { name, defaults, partitions } = topic;
@@ -85,9 +86,24 @@ export function routesOnly(
   if (typeof number !== 'number' || kind !== 'queue' || !name.startsWith(partitionName(source, ''))) return false;
   const uid = metadata.queue(vhost, name)?.uid ?? 0;
   const isSuperStream = metadata.exchange(vhost, source)?.arguments['x-super-stream'] === true;
-  if (!isSuperStream || !metadata.topics.hasRecords || metadata.topics.retention(uid) === undefined) return false;
+  if (!isSuperStream || metadata.topics.retention(uid) === undefined) return false;
   const place = metadata.topics.partitionOf(uid);
   return place?.topic !== source || place.number !== number;
+}
+
+/** Yields the bindings that clients have removed from partitions which stay in their topics, if only bindings can restore those topics. */
+export function* removedBindings(
+  metadata: MetadataView,
+  topics: readonly TopicState[],
+): Generator<BindingRecord & { readonly unbound: true }> {
+  for (const topic of topics) {
+    const { vhost, name, partitions } = topic;
+    for (const { number, isOwn, stream } of isInOnePiece(topic) ? [] : partitions) {
+      const holds = (one: BindingRecord) => one.source === name && one.arguments[orderArgument] === number;
+      if (isOwn && ![...metadata.bindingsTo(vhost, 'queue', stream.name)].some(holds))
+        yield { vhost, ...partitionBinding(name, number, keyOf(name, stream.name)), unbound: true };
+    }
+  }
 }
 
 /** Reads `partitions` or `binding-keys` of a request, or of definitions. */

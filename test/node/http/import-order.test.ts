@@ -360,7 +360,8 @@ const partitionsOf = (vhost: string, name: string) =>
 it('a binding that only routes makes no partition when it is restored, also if its number has become free', async () => {
   for (const vhost of ['here', 'there']) await api('PUT', `vhosts/${vhost}`, {});
   const exported = async (vhost: string) => (await world.ask('GET', `../../definitions/${vhost}`)).body;
-  await api('POST', 'definitions/here', rivals('rival', '1000'));
+  await api('POST', 'definitions/here', inParts('rival', [0], '1000'));
+  await api('POST', 'bindings/here/e/rival/q/rival-1', rivals('rival', '').bindings[1]);
   await api('PUT', 'parameters/kafka/here/rival-1', { value: forEver });
   await api('DELETE', 'queues/here/rival-0');
   const file = await exported('here');
@@ -380,7 +381,7 @@ it('a topic gets no limits from a file in which another stream is its partition'
 });
 
 it('the first binding of a number makes the partition, also if only its stream exists', async () => {
-  const { queues, bindings, ...rest } = inParts('earlier', [0, 1]);
+  const { queues, bindings, ...rest } = inParts('earlier', [0, 1], '-1');
   await api('POST', 'definitions/%2F', inParts('earlier', [0]));
   await api('POST', 'definitions/%2F', {
     ...rest,
@@ -388,4 +389,62 @@ it('the first binding of a number makes the partition, also if only its stream e
     bindings: [...bindings, { ...bindings[1], destination: 'earlier-2' }],
   });
   expect(partitionsOf('/', 'earlier')).toEqual(['earlier-0', 'earlier-1']);
+});
+
+it('the first binding of a stream decides its number', async () => {
+  const { bindings, ...rest } = rivals('twice', '-1');
+  const third = { ...bindings[0], arguments: { 'x-stream-partition-order': 2 } };
+  await api('POST', 'definitions/%2F', { ...rest, bindings: [third, ...bindings] });
+  expect(partitionsOf('/', 'twice')).toEqual(['twice-1', 'twice-0']);
+});
+
+it('a stream whose binding only routes gets its own parameter', async () => {
+  const parameters = inParts('second-1', [], '5000').parameters;
+  await api('POST', 'definitions/%2F', { ...rivals('second', ''), parameters });
+  expect(cluster().metadata.topics.find('/', 'second-1')!.settings).toEqual({ 'retention.ms': '5000' });
+});
+
+const withParameter = (file: object, name: string, value: object) => ({
+  ...file,
+  parameters: [{ component: 'kafka', name, value }],
+});
+
+it.each([
+  ['joins a topic that was changed', 'u1-1', inParts('u1', [0], '1000'), inParts('u1', [0, 1])],
+  [
+    'joins a compacted topic',
+    'u2-1',
+    withParameter(inParts('u2', [0]), 'u2', { 'cleanup.policy': 'compact' }),
+    inParts('u2', [0, 1]),
+  ],
+  [
+    'joins a stream with settings',
+    'u3-1',
+    withParameter(inParts('u3', []), 'u3-0', { 'retention.bytes': '9' }),
+    inParts('u3', [0, 1], '-1'),
+  ],
+  ['is no partition in the file', 'u4-1', inParts('u4', [0, 1], '-1'), inParts('u4', [0], '1000')],
+  [
+    'begins to delete',
+    'u5-0',
+    withParameter(inParts('u5', [0]), 'u5', { 'cleanup.policy': 'compact', 'retention.ms': '1000' }),
+    withParameter(inParts('u5', [0]), 'u5', { 'cleanup.policy': 'delete' }),
+  ],
+])('a stream that %s gets no limit that the file does not give it', async (_, stream, before, file) => {
+  await api('POST', 'definitions/%2F', before);
+  const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
+  expect([status, body.reason]).toEqual([400, expect.stringMatching(`^nothing was changed.*'${stream}'`)]);
+});
+
+it('a partition without its binding is restored as one, and stays unbound where it is one', async () => {
+  for (const vhost of ['source', 'copy']) await api('PUT', `vhosts/${vhost}`, {});
+  const get = async (path: string) => (await world.ask('GET', `../../${path}`)).body;
+  await api('PUT', 'topics/source/loose', { partitions: 3, settings: forEver });
+  const path = 'bindings/source/e/loose/q/loose-0';
+  await api('DELETE', `${path}/${(await get(path))[0].properties_key}`);
+  await api('DELETE', 'queues/source/loose-1');
+  const file = await get('definitions/source');
+  for (const vhost of ['source', 'copy']) await api('POST', `definitions/${vhost}`, file);
+  expect(partitionsOf('copy', 'loose')).toEqual(['loose-0', 'loose-2']);
+  expect(await get(path)).toEqual([]);
 });
