@@ -190,9 +190,11 @@ export class TopicTable implements TopicsView {
       return undefined;
     const { record: stream } = queue;
     const { uid, vhost, name } = stream;
+    const hiding = queue.vhost.exchanges.get(name);
+    const isHidden = () => hiding !== undefined && this.#boundTo(hiding).has(0);
     const record = this.hasRecords
       ? this.recordOf(queue)
-      : { ...plainRecord(queue), id: 0, settings: this.parameterSettings(queue.vhost, name) };
+      : { ...plainRecord(queue), id: 0, settings: isHidden() ? {} : this.parameterSettings(queue.vhost, name) };
     return { ...record, vhost, partitions: [{ number: 0, uid, isOwn: false, stream }] };
   }
 

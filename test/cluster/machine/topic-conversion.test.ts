@@ -202,3 +202,9 @@ it('a stream whose number is taken is a plain topic before the conversion too', 
   bench.run(unbindPartition('t', 't-0', 0));
   expect(names()).toEqual(['t', 't-0']);
 });
+
+it('a hidden stream does not show the settings of the topic that hides it', () => {
+  const bench = oldTopic(false, { 'retention.ms': '-1' }, {});
+  bench.run(declareStream('t', {}));
+  expect(Array.from(bench.machine.topics.all('/'), ({ settings }) => settings)).toEqual([{ 'retention.ms': '-1' }, {}]);
+});
