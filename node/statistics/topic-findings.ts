@@ -79,7 +79,7 @@ const driftOf = (topic: TopicState): Condition => ({
   object: objectOf(topic),
   text: `Topic ${topic.name} may remove records that its settings keep`,
   cause: 'release 0.2 let the limits of its streams differ from its settings, and the upgrade is not finished',
-  hint: 'set a setting of the topic, also to the value that it has, or finish the upgrade: the longer limits then apply',
+  hint: 'set a setting of the topic (warren topics change), also to the value that it has, or finish the upgrade: the longer limits then apply',
 });
 
 function adjustmentOf(topic: TopicState): Condition | null {
@@ -92,6 +92,6 @@ function adjustmentOf(topic: TopicState): Condition | null {
     object: objectOf(topic),
     text: `Topic ${name} showed other limits than its streams had, and now keeps its records by the longer ones`,
     cause: changed === '' ? 'its streams have taken its settings in the upgrade' : `the upgrade has set ${changed}`,
-    hint: `check its retention, and set a setting of the topic, also to the value that it has: that ends this finding`,
+    hint: `check its retention, and set a setting of the topic (warren topics change), also to the value that it has: that ends this finding`,
   };
 }
