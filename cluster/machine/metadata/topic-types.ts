@@ -81,6 +81,8 @@ export type TopicCommand =
 export interface TopicsView {
   /** False until the first entry of machine version 14: topics are then read from their parts, and `TopicCommand` is refused. */
   readonly hasRecords: boolean;
+  /** What counts for `topicBounds.topics`. */
+  readonly count: number;
   /** A topic in partitions hides a plain one of its name, unless its first partition is missing. */
   find(vhost: string, name: string): TopicState | undefined;
   /** The topic in partitions of this name, also if it lacks partition 0 and so a plain stream hides it. */

@@ -35,7 +35,7 @@ export async function fallbackProblems(
   for (const vhost of vhosts) {
     let finders: Finders | undefined;
     for (const topic of metadata.topics.all(vhost)) {
-      finders ??= findersOf(metadata, plan, vhost);
+      finders ??= [new PolicyFinder(metadata.policies, vhost), finderOf(plan, vhost, metadata.policies)];
       const changes = settings.get(`${!topic.isPartitioned}\0${vhost}\0${topic.name}`) ?? {};
       const problem = await fallbackOf({ ...topic, settings: withChanges(topic.settings, changes) }, finders, turns);
       if (problem !== null) problems.push(`${problem}, which can delete records. ${adviceFor(metadata, topic)}`);
@@ -85,13 +85,18 @@ const adviceFor = ({ topics }: MetadataView, { vhost, name, id }: TopicState): s
 
 type Finders = readonly [before: PolicyFinder, after: PolicyFinder];
 
-export function findersOf({ policies }: MetadataView, { changes }: Planned, vhost: string): Finders {
-  const merged = new Map<string, PolicyRecord>(Array.from(policies.policies(false, vhost), (one) => [one.name, one]));
-  for (const { command } of changes)
-    if (command.kind === 'setPolicy' && command.vhost === vhost && !command.isOperator)
-      merged.set(command.name, { ...command, version: 0 });
-  const after = { versionOf: () => 0, policies: (isOperator: boolean) => (isOperator ? [] : merged.values()) };
-  return [new PolicyFinder(policies, vhost), new PolicyFinder(after, vhost)];
+/** Finds among the policies of the file, and those of `present` that it does not replace. */
+export function finderOf({ changes }: Planned, vhost: string, present?: MetadataView['policies']): PolicyFinder {
+  const policies = (isOperator: boolean) => {
+    const merged = new Map<string, PolicyRecord>(
+      Array.from(present?.policies(isOperator, vhost) ?? [], (one) => [one.name, one]),
+    );
+    for (const { command } of changes)
+      if (command.kind === 'setPolicy' && command.vhost === vhost && command.isOperator === isOperator)
+        merged.set(command.name, { ...command, version: 0 });
+    return merged.values();
+  };
+  return new PolicyFinder({ versionOf: () => 0, policies }, vhost);
 }
 
 /** `topic` has the settings that the import leaves it with. */

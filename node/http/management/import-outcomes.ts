@@ -1,8 +1,9 @@
-// Computes the limits that an import leaves each existing stream with. A topic keeps the settings that a file does not name, and can have other partitions than in
-// the file. So the outcome can be stricter than both what a stream has and what the file gives it. Such a file is refused.
+// Computes the limits that an import leaves each existing stream with. Settings and policies that a file does not name stay, and a topic can have other partitions
+// than in the file. So the outcome can be stricter than both what a stream has and what the file gives it. Such a file is refused.
 
 import {
   type Arguments,
+  followedSettings,
   kafkaDefaults,
   type MetadataView,
   noTerms,
@@ -15,20 +16,23 @@ import {
   type TopicTerms,
   withChanges,
 } from '../../../cluster/index.ts';
-import { findersOf } from './import-fallbacks.ts';
-import type { Planned } from './import-order.ts';
+import type { TopicChange } from '../../broker/topics/api.ts';
+import type { Item } from './definitions.ts';
+import { finderOf } from './import-fallbacks.ts';
+import { changingRetention, type Planned } from './import-order.ts';
 import type { PartitionBinding } from './import-partitions.ts';
 import { keyOf } from './import-topics.ts';
 import type { Turns } from './turns.ts';
 
 interface PlannedStreams extends Planned {
+  readonly topics: readonly Item<TopicChange>[];
   /** True for the exchange, or a stream, of a topic that the file has in one piece. */
   isOfOnePiece(vhost: string, kind: 'exchange' | 'queue', name: string): boolean;
   /** The arguments in the section `queues`, where an export has the stream's limits. */
   argumentsOf(vhost: string, stream: string): Arguments | undefined;
 }
 
-/** A topic that gets settings or partitions. */
+/** A topic that gets settings or partitions, or whose policies may change. */
 interface Changed {
   readonly vhost: string;
   readonly what: string;
@@ -50,28 +54,48 @@ interface Follower {
 /** Returns one problem for each topic with such a stream. */
 export async function outcomeProblems(metadata: MetadataView, plan: PlannedStreams, turns: Turns): Promise<string[]> {
   const problems: string[] = [];
-  const finders = new Map<string, PolicyFinder>();
-  for (const topic of changedTopics(plan)) {
-    const { vhost, what, name, changes } = topic;
-    const changed = ({ settings, defaults }: TopicTerms) => ({ settings: withChanges(settings, changes), defaults });
+  const finders = new Map<string, readonly [merged: PolicyFinder, ofFile: PolicyFinder]>();
+  const defaults = new Map(
+    plan.topics.map(({ vhost, wanted }) => [
+      keyOf(vhost, wanted.name),
+      wanted.kind === 'declare' ? wanted.defaults : null,
+    ]),
+  );
+  for (const topic of changedTopics(metadata, plan)) {
+    const { vhost, what, name, isPlain, changes } = topic;
+    const changed = (terms: TopicTerms) => ({
+      settings: withChanges(terms.settings, changes),
+      defaults: terms.defaults,
+    });
+    const termsOfFile = changed({
+      settings: {},
+      defaults: isPlain ? null : (defaults.get(keyOf(vhost, name)) ?? null),
+    });
+    if (turns.isOver) await turns.next();
     for (const { stream, own, terms, isForeign } of followersOf(metadata, plan, topic)) {
       if (turns.isOver) await turns.next();
       const before = metadata.topics.retention(stream.uid);
       if (before === undefined) continue;
-      if (!finders.has(vhost)) finders.set(vhost, findersOf(metadata, plan, vhost)[1]);
-      const policy = finders.get(vhost)!.find('streams', stream.name).policy?.definition;
+      if (!finders.has(vhost)) finders.set(vhost, [finderOf(plan, vhost, metadata.policies), finderOf(plan, vhost)]);
+      const [merged, ofFile] = finders.get(vhost)!;
+      const limitsBy = (finder: PolicyFinder, by: TopicTerms, declared: Arguments) => {
+        const { policy, operatorPolicy } = finder.find('streams', stream.name);
+        return retentionOf(by, declared, policy?.definition, operatorPolicy?.definition);
+      };
       const given = plan.argumentsOf(vhost, stream.name);
-      const meant = isForeign
-        ? retentionOf(noTerms, given ?? {}, policy)
-        : retentionOf(changed(given === undefined ? own : noTerms), given ?? stream.arguments, policy);
-      const after = retentionOf(changed(terms), stream.arguments, policy);
+      // Of a stream that it lacks, a file only says what changes.
+      const meant =
+        given === undefined
+          ? limitsBy(merged, isForeign ? own : changed(own), stream.arguments)
+          : limitsBy(ofFile, isForeign ? noTerms : termsOfFile, given);
+      const after = limitsBy(merged, changed(terms), stream.arguments);
       const setting = stricterSetting(after, before, meant);
       if (setting === undefined) continue;
       const advice = isForeign
-        ? 'In the file it is not that partition: unbind it first, or remove the settings of the topic from the file'
-        : `Give the topic the ${setting} that you want, in the file or before the import`;
+        ? `In the file it is no partition of topic '${name}': unbind it first`
+        : `That is by a policy, or a setting of topic '${name}', that the file lacks: add it to the file, or change it first`;
       problems.push(
-        `${what}: stream '${stream.name}' would get ${setting}=${settingsOf(after)[setting]} from topic '${name}', which can delete records that both the stream and the file keep. ${advice}`,
+        `${what}: stream '${stream.name}' in vhost '${vhost}' would get ${setting}=${settingsOf(after)[setting]}, which can delete records that both the stream and the file keep. ${advice}`,
       );
       break;
     }
@@ -79,7 +103,21 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
   return problems;
 }
 
-function changedTopics({ settings, partitions }: PlannedStreams): Iterable<Changed> {
+/** A stream that cannot take its place in a topic would lack the limits that the file gives it there. */
+export function displacedProblems({ settings, partitions }: Planned): string[] {
+  const limited = new Set<string>();
+  for (const { vhost, wanted } of settings)
+    if (wanted.kind === 'configure' && !wanted.isPlain && followedSettings.some((key) => key in wanted.changes))
+      limited.add(keyOf(vhost, wanted.name));
+  return partitions.displaced.flatMap(({ item: { vhost, what, wanted }, number }) =>
+    limited.has(keyOf(vhost, wanted.source))
+      ? `${what}: stream '${wanted.destination.name}' cannot become partition ${number} of topic '${wanted.source}' and get its settings, as that number or this stream is bound otherwise. Remove that binding first, or this one from the file`
+      : [],
+  );
+}
+
+function* changedTopics(metadata: MetadataView, plan: PlannedStreams): Generator<Changed> {
+  const { settings, partitions } = plan;
   const topics = new Map<string, Changed>();
   for (const { vhost, what, wanted } of settings) {
     if (wanted.kind !== 'configure') continue;
@@ -93,16 +131,20 @@ function changedTopics({ settings, partitions }: PlannedStreams): Iterable<Chang
       topics.set(key, { vhost, what, name: wanted.source, isPlain: false, changes: {}, joining: [] });
     topics.get(key)!.joining.push(binding);
   }
-  return topics.values();
+  yield* topics.values();
+  for (const vhost of changingRetention(metadata, plan))
+    for (const { name, isPartitioned } of metadata.topics.all(vhost))
+      if (!topics.has(`${!isPartitioned} ${keyOf(vhost, name)}`))
+        yield { vhost, what: 'policies', name, isPlain: !isPartitioned, changes: {}, joining: [] };
 }
 
 function* followersOf(metadata: MetadataView, plan: PlannedStreams, topic: Changed): Generator<Follower> {
   const { topics } = metadata;
-  const { vhost, name, isPlain, changes, joining } = topic;
+  const { vhost, name, isPlain, joining } = topic;
   const plainTopic = (stream: string) => topics.withId(metadata.queue(vhost, stream)?.uid ?? 0);
   const found = isPlain ? (plainTopic(name) ?? topics.find(vhost, name)) : topics.inPartitions(vhost, name);
   const present = found && topics.reconciled(found);
-  if (present !== undefined && Object.keys(changes).length > 0)
+  if (present !== undefined)
     for (const { number, stream } of present.partitions) {
       const isMember =
         isPlain ||

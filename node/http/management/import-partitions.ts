@@ -24,6 +24,8 @@ const placeOf = (vhost: string, topic: string, number: number): string => `${key
 export class PartitionPlan {
   /** The bindings that make a new partition in this cluster. */
   readonly joining: PartitionBinding[] = [];
+  /** The bindings that make a partition in the file, but whose stream stays outside of that topic here. */
+  readonly displaced: PartitionBinding[] = [];
   readonly #metadata: MetadataView;
   readonly #asked = new Map<Item<Binding>, PartitionBinding>();
   /** The partitions of the file: the topic of each stream, and the stream in each place. */
@@ -73,16 +75,17 @@ export class PartitionPlan {
     const { item, number, routesOnly, isUnbound } = binding;
     const { vhost, wanted } = item;
     const { source, destination } = wanted;
-    if (metadata.isBound({ vhost, ...wanted })) return null;
+    const isBound = metadata.isBound({ vhost, ...wanted });
     const present = metadata.topics.partitionOf(metadata.queue(vhost, destination.name)?.uid ?? 0);
-    if (present?.topic === source && present.number === number) return isUnbound ? null : item;
+    if (present?.topic === source && present.number === number) return isBound || isUnbound ? null : item;
     const counts = !routesOnly && this.streamOf(vhost, source, number) === destination.name;
-    if (counts && present === undefined && !this.#numbersOf(vhost, source).has(number)) {
+    if (counts && !isBound && present === undefined && !this.#numbersOf(vhost, source).has(number)) {
       this.joining.push(binding);
       return item;
     }
+    if (counts && present?.topic !== source) this.displaced.push(binding);
     const { [orderArgument]: _, ...others } = wanted.arguments;
-    return isUnbound ? null : { ...item, wanted: { ...wanted, arguments: others } };
+    return isBound || isUnbound ? null : { ...item, wanted: { ...wanted, arguments: others } };
   }
 
   #numbersOf(vhost: string, topic: string): ReadonlySet<number> {

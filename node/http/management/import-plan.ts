@@ -33,7 +33,7 @@ import { fallbackProblems } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
 import { assembledSettings, contradictions, orderProblems } from './import-order.ts';
-import { outcomeProblems } from './import-outcomes.ts';
+import { displacedProblems, outcomeProblems } from './import-outcomes.ts';
 import { PartitionPlan } from './import-partitions.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { type Owner, TopicPlan } from './import-topics.ts';
@@ -144,6 +144,7 @@ export class ImportPlan {
     const fallbacks = await fallbackProblems(plan.#metadata, plan, plan.#topics.incomplete, context.turns);
     for (const problem of [
       ...contradictions(plan.#metadata, plan),
+      ...displacedProblems(plan),
       ...orderProblems(plan.#metadata, plan),
       ...fallbacks,
     ])

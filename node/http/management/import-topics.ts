@@ -9,6 +9,7 @@ import {
   partitionName,
   settingsIn,
   type TopicSettings,
+  topicBounds,
 } from '../../../cluster/index.ts';
 import type { NewTopic, TopicChange } from '../../broker/topics/api.ts';
 import {
@@ -68,6 +69,7 @@ export class TopicPlan {
   /** Topics whose reading has thrown. */
   readonly #refused = new Set<string>();
   #partitions = 0;
+  #newTopics = 0;
 
   constructor(metadata: MetadataView, options: Limits) {
     this.#metadata = metadata;
@@ -203,6 +205,8 @@ export class TopicPlan {
       (taken === undefined ? null : queueInTheWay(vhost, name, taken));
     if (obstacle !== null) throw new Unsupported(obstacle.detail);
     if (existing?.isPartitioned === false && wanted.isOfKafka) throw new Unsupported(`a stream has the name '${name}'`);
+    if (!isThere && metadata.topics.count + ++this.#newTopics > topicBounds.topics)
+      throw badRequest(`a cluster can have ${topicBounds.topics} topics: delete some, or import fewer`);
     this.#inOnePiece.add(keyOf(vhost, name));
     for (const stream of streams) this.streams.set(keyOf(vhost, stream), { vhost, what, wanted: { name: stream } });
     this.declarations.push({ vhost, what, wanted: { kind: 'declare', ...wanted, settings: isThere ? {} : settings } });

@@ -163,5 +163,5 @@ async function runTogether(steps: readonly Step[]): Promise<Problem[]> {
 const interrupted = ({ what, error }: Problem, done: number, total: number): BrokerError =>
   new BrokerError(
     error.code,
-    `the import was interrupted after ${done} of ${total} changes. ${what}: ${error.detail}. Import the same again to complete it`,
+    `the import was interrupted after ${done} of ${total} changes. ${what}: ${error.detail}. Import the same again to complete it${error.code === 'unavailable' ? '' : ', once that is corrected'}`,
   );

@@ -377,7 +377,10 @@ it('a topic gets no limits from a file in which another stream is its partition'
   const file = rivals('swapped', '1000');
   await api('POST', 'definitions/%2F', { ...rivals('swapped', '-1'), bindings: file.bindings.slice(1) });
   const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
-  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*'swapped-1'/)]);
+  expect([status, body.reason]).toEqual([
+    400,
+    expect.stringMatching(/^nothing was changed.*partition 0 of topic 'swapped'/),
+  ]);
 });
 
 it('the first binding of a number makes the partition, also if only its stream exists', async () => {
@@ -430,6 +433,27 @@ it.each([
     withParameter(inParts('u5', [0]), 'u5', { 'cleanup.policy': 'compact', 'retention.ms': '1000' }),
     withParameter(inParts('u5', [0]), 'u5', { 'cleanup.policy': 'delete' }),
   ],
+  [
+    'is exempt from a later policy',
+    'u6-0',
+    {
+      ...withParameter(inParts('u6', [0]), 'u6', { 'cleanup.policy': 'compact' }),
+      policies: [policy('u6', '^u6', '2s')],
+    },
+    withParameter(inParts('u6', [0]), 'u6', { 'cleanup.policy': 'delete', ...forEver }),
+  ],
+  [
+    'falls to a later policy',
+    'u7-1',
+    { ...inParts('u7', []), policies: [policy('u7', '^u7', '30D', 1), policy('later', '^u7', '2s')] },
+    { ...inParts('u7', []), policies: [policy('u7', '^u7-0', '30D', 1)] },
+  ],
+  [
+    'has lost its place',
+    'u8-0',
+    { ...rivals('u8', '-1'), bindings: rivals('u8', '').bindings.slice(1) },
+    inParts('u8', [0], '-1'),
+  ],
 ])('a stream that %s gets no limit that the file does not give it', async (_, stream, before, file) => {
   await api('POST', 'definitions/%2F', before);
   const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
@@ -447,4 +471,23 @@ it('a partition without its binding is restored as one, and stays unbound where 
   for (const vhost of ['source', 'copy']) await api('POST', `definitions/${vhost}`, file);
   expect(partitionsOf('copy', 'loose')).toEqual(['loose-0', 'loose-2']);
   expect(await get(path)).toEqual([]);
+});
+
+it('an edited export lets a compacted topic delete by the defaults that it names', async () => {
+  await api('PUT', 'vhosts/edited', {});
+  const topic = { name: 't', partitions: 1, defaults: { 'retention.ms': '5000' } };
+  await api('POST', 'definitions/edited', { topics: [{ ...topic, settings: { 'cleanup.policy': 'compact' } }] });
+  const { body } = await world.ask('GET', '../../definitions/edited');
+  body.topics[0].settings['cleanup.policy'] = 'compact,delete';
+  await api('POST', 'definitions/edited', body);
+  const { metadata } = cluster();
+  expect(metadata.topics.retention(metadata.queue('edited', 't-0')!.uid)!.age).toBe(5000);
+});
+
+it('a file with more topics than a cluster can have changes nothing', async () => {
+  const count = vi.spyOn(cluster().metadata.topics, 'count', 'get').mockReturnValue(65_535);
+  onTestFinished(() => count.mockRestore());
+  const file = { topics: [{ name: 'first' }, { name: 'last' }, { name: 'beyond' }] };
+  const { body } = await world.ask('POST', '../../definitions/%2F', file);
+  expect(body.reason).toMatch(/^nothing was changed: topics\[2\].*65536/);
 });
