@@ -25,6 +25,7 @@ import {
   topicDefinition,
   topicsIn,
   withSettings,
+  withTrueMark,
 } from './topic-definitions.ts';
 import { collect, type Turns } from './turns.ts';
 import { badRequest, type Description, readArguments, shortText, Unsupported } from './values.ts';
@@ -80,14 +81,15 @@ export async function exportDefinitions(
     ),
   });
   const scope = vhost ?? undefined;
-  const topics = await collect(
-    topicsIn(metadata, vhost === null ? [...metadata.vhosts()] : [vhost]),
-    needsDefinition,
-    turns,
-  );
+  const all = await collect(topicsIn(metadata, vhost === null ? [...metadata.vhosts()] : [vhost]), everything, turns);
+  const topics = await collect(all, needsDefinition, turns);
   const ofStreams = new Map<number, TopicState>();
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
   const defineQueue = (queue: QueueRecord) => queueDefinition(withSettings(queue, ofStreams.get(queue.uid)));
+  // A topic needs its exchange, even if that is not durable.
+  const ofTopics = new Set(all.flatMap((one) => (one.isPartitioned ? `${one.vhost}\0${one.name}` : [])));
+  const isKept = (of: string, exchange: string) =>
+    metadata.exchange(of, exchange)?.durable === true || ofTopics.has(`${of}\0${exchange}`);
   function* bindings() {
     yield* metadata.bindings();
     yield* removedBindings(metadata, topics);
@@ -102,11 +104,14 @@ export async function exportDefinitions(
     parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
     policies: await inVhost(policies.policies(false, scope), describePolicy),
     queues: await inVhost(metadata.queues(), defineQueue, isExported),
-    exchanges: await inVhost(metadata.exchanges(), exchangeDefinition, (one) => !one.predeclared && one.durable),
+    exchanges: await inVhost(
+      metadata.exchanges(),
+      (one) => exchangeDefinition(withTrueMark(metadata, one)),
+      (one) => !one.predeclared && isKept(one.vhost, one.name),
+    ),
     bindings: await inVhost(bindings(), defineBinding, ({ vhost: of, source, destination: { kind, name } }) => {
-      const lasts =
-        kind === 'queue' ? metadata.queue(of, name)?.home === null : metadata.exchange(of, name)?.durable === true;
-      return lasts && metadata.exchange(of, source)?.durable === true;
+      const lasts = kind === 'queue' ? metadata.queue(of, name)?.home === null : isKept(of, name);
+      return lasts && isKept(of, source);
     }),
     // Other brokers and older releases remark on a section that they do not know.
     ...(topics.length === 0 ? {} : { topics: await inVhost(topics, topicDefinition) }),

@@ -12,6 +12,8 @@ import {
   type Retention,
   reconcile,
   retentionOf,
+  settingsComponent,
+  settingsIn,
   settingsOf,
   type TopicTerms,
   withChanges,
@@ -141,8 +143,8 @@ function* changedTopics(metadata: MetadataView, plan: PlannedStreams): Generator
 function* followersOf(metadata: MetadataView, plan: PlannedStreams, topic: Changed): Generator<Follower> {
   const { topics } = metadata;
   const { vhost, name, isPlain, joining } = topic;
-  const plainTopic = (stream: string) => topics.withId(metadata.queue(vhost, stream)?.uid ?? 0);
-  const found = isPlain ? (plainTopic(name) ?? topics.find(vhost, name)) : topics.inPartitions(vhost, name);
+  const uid = metadata.queue(vhost, name)?.uid ?? 0;
+  const found = isPlain ? (topics.withId(uid) ?? topics.find(vhost, name)) : topics.inPartitions(vhost, name);
   const present = found && topics.reconciled(found);
   if (present !== undefined)
     for (const { number, stream } of present.partitions) {
@@ -157,18 +159,23 @@ function* followersOf(metadata: MetadataView, plan: PlannedStreams, topic: Chang
   // A new topic in one piece has nothing but what the file says.
   if (joining.length === 0 || (present === undefined && plan.isOfOnePiece(vhost, 'exchange', name))) return;
   const first = joining.reduce((lowest, one) => (one.number < lowest.number ? one : lowest));
-  const founder = present === undefined ? first.item.wanted.destination.name : null;
+  const founder = present === undefined && topics.hasRecords ? first.item.wanted.destination.name : null;
   const terms = present ?? foundedBy(metadata, plan, first);
   for (const { item } of joining) {
-    // Without records there is none, and a stream keeps its limits when it joins.
-    const own = plainTopic(item.wanted.destination.name);
-    if (own !== undefined)
-      yield { stream: own.partitions[0]!.stream, own, terms: own.name === founder ? own : terms, isForeign: false };
+    const stream = metadata.queue(vhost, item.wanted.destination.name);
+    if (stream === undefined) continue;
+    const own = topics.withId(stream.uid) ?? noTerms;
+    yield { stream, own, terms: stream.name === founder ? own : terms, isForeign: false };
   }
 }
 
 /** The terms of a topic that begins with this binding, before policies extend them (`topics.ts` of the metadata). */
 function foundedBy(metadata: MetadataView, plan: PlannedStreams, { item, isOfKafka }: PartitionBinding): TopicTerms {
+  // Without records the parameter of an earlier topic applies again.
+  if (!metadata.topics.hasRecords) {
+    const left = metadata.parameters.parameter(item.vhost, settingsComponent, item.wanted.source);
+    return { settings: settingsIn(left?.value), defaults: null };
+  }
   const { name } = item.wanted.destination;
   const stream = metadata.queue(item.vhost, name);
   const own = metadata.topics.withId(stream?.uid ?? 0) ?? noTerms;

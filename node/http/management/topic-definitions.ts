@@ -5,16 +5,18 @@
 //
 // The section `queues` has the streams with their settings as arguments. This section has the arguments that they were declared with.
 
+import { isDeepStrictEqual } from 'node:util';
 import {
   type BindingRecord,
+  type ExchangeRecord,
   kafkaDefaults,
   type MetadataView,
+  ofKafkaArgument,
   orderArgument,
   partitionBinding,
   partitionName,
   type QueueRecord,
   retentionOf,
-  settingsOf,
   type TopicSettings,
   type TopicState,
   topicBounds,
@@ -50,7 +52,7 @@ export function topicDefinition(topic: TopicState): Description {
       name: stream.name,
       arguments: argumentsAsJson(declared(stream)),
     }));
-    return { name, settings: { ...unusualDefaults(topic), ...head.settings }, streams };
+    return { ...head, streams };
   }
   const keys = partitions.map(({ stream }) => keyOf(name, stream.name));
   return {
@@ -61,13 +63,12 @@ export function topicDefinition(topic: TopicState): Description {
   };
 }
 
-/** A topic that its bindings assemble gets Kafka's defaults from its exchange, so other defaults become settings. */
-function unusualDefaults({ isPartitioned, defaults }: TopicState): TopicSettings {
-  if (!isPartitioned || defaults === null) return {};
-  const [own, usual] = [defaults, kafkaDefaults].map((one) =>
-    settingsOf(retentionOf({ settings: {}, defaults: one }, {})),
-  );
-  return Object.fromEntries(Object.entries(own!).filter(([name, value]) => value !== usual![name]));
+/** A marked exchange gives Kafka's defaults to the topic that its bindings assemble. Returns it without the mark if its topic has others. */
+export function withTrueMark({ topics }: MetadataView, exchange: ExchangeRecord): ExchangeRecord {
+  const { [ofKafkaArgument]: mark, ...others } = exchange.arguments;
+  const topic = mark === true ? topics.inPartitions(exchange.vhost, exchange.name) : undefined;
+  const isTrue = topic === undefined || isInOnePiece(topic) || isDeepStrictEqual(topic.defaults, kafkaDefaults);
+  return isTrue ? exchange : { ...exchange, arguments: others };
 }
 
 /** Returns a stream with the arguments that keep records as its topic does without policies. */

@@ -491,3 +491,40 @@ it('a file with more topics than a cluster can have changes nothing', async () =
   const { body } = await world.ask('POST', '../../definitions/%2F', file);
   expect(body.reason).toMatch(/^nothing was changed: topics\[2\].*65536/);
 });
+
+const marked = inParts('t', []).exchanges;
+const third = { ...inParts('t', [2]), exchanges: [], queues: [{ name: 't-2', arguments: ofStream }] };
+const threeSeconds = { name: 't', partitions: 2, defaults: { 'retention.ms': '3000' } };
+
+it.each([
+  [
+    'a policy that extends its own defaults',
+    3_600_000,
+    [{ topics: [threeSeconds], policies: [policy('p', '^t', '1h')] }, third],
+  ],
+  [
+    'an exchange that Kafka has left',
+    Infinity,
+    [{ exchanges: marked }, { topics: [{ name: 't', partitions: 2 }] }, third],
+  ],
+  [
+    'an exchange that is not durable',
+    Infinity,
+    [{ ...inParts('t', [0, 1], '-1'), exchanges: [{ ...marked[0], durable: false }] }],
+  ],
+])('an export restores the age of an assembled topic with %s', async (title, age, files) => {
+  const vhosts = ['own', 'empty', 'emptied'].map((kind) => `${kind}-${title.replaceAll(' ', '-')}`);
+  for (const vhost of vhosts) await api('PUT', `vhosts/${vhost}`, {});
+  for (const file of files) await api('POST', `definitions/${vhosts[0]}`, file);
+  const { body } = await world.ask('GET', `../../definitions/${vhosts[0]}`);
+  const durable = cluster().metadata.exchange(vhosts[0]!, 't')!.durable;
+  await api('POST', `definitions/${vhosts[2]}`, { exchanges: [{ ...marked[0], durable }] });
+  const { topics } = cluster().metadata;
+  for (const vhost of vhosts) {
+    await api('POST', `definitions/${vhost}`, body);
+    await swept();
+    expect(new Set(topics.find(vhost, 't')?.partitions.map(({ uid }) => topics.retention(uid)!.age))).toEqual(
+      new Set([age]),
+    );
+  }
+});

@@ -298,6 +298,16 @@ describe.each([
     expect((await api('GET', 'topics/%2F/many-a')).status).toBe(404);
   });
 
+  it('an import does not compact a stream by joining it to a topic', async () => {
+    await byKafka('tabled', 1, { 'cleanup.policy': 'compact' });
+    await api('PUT', 'queues/%2F/tabled-1', stream());
+    const { status, body } = await api('POST', 'definitions/%2F', {
+      bindings: [{ source: 'tabled', destination: 'tabled-1', arguments: { 'x-stream-partition-order': 1 } }],
+      parameters: [{ component: 'kafka', name: 'tabled', value: { 'min.compaction.lag.ms': '9000' } }],
+    });
+    expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*'tabled-1'/)]);
+  });
+
   it('a user needs configure on a stream to bind it as a partition', async () => {
     await api('PUT', 'topics/%2F/app', { settings: { 'retention.ms': 1000 } });
     await api('PUT', 'queues/%2F/app-payroll', stream());
