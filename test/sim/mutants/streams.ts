@@ -130,7 +130,7 @@ export const streamMutants: readonly Mutant[] = rows.map((row) => ({
   ...row,
   simulation: 'cluster',
   streams: true,
-  seedsMax: 60,
+  seedsMax: 400,
 }));
 
 export const streamNoMutants: readonly NoMutant[] = [
