@@ -114,7 +114,7 @@ export async function exportDefinitions(
       return lasts && isKept(of, source);
     }),
     // Other brokers and older releases remark on a section that they do not know.
-    ...(topics.length === 0 ? {} : { topics: await inVhost(topics, topicDefinition) }),
+    ...(topics.length === 0 ? {} : { topics: await inVhost(topics, (one) => topicDefinition(metadata, one)) }),
   };
 }
 

@@ -89,11 +89,11 @@ export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMa
   return stages;
 }
 
-/** Returns the settings, by which a topic that bindings assemble of existing parts keeps those that the file does not name. */
+/** Returns the settings, by which a topic that bindings assemble of existing streams keeps those that the file does not name. */
 export function assembledSettings(metadata: MetadataView, plan: Planned): Item<TopicChange>[] {
   const inheriting = new Set<string>();
   for (const { item } of plan.partitions.joining)
-    if (metadata.queue(item.vhost, item.wanted.destination.name) ?? metadata.exchange(item.vhost, item.wanted.source))
+    if (metadata.queue(item.vhost, item.wanted.destination.name) !== undefined)
       inheriting.add(keyOf(item.vhost, item.wanted.source));
   return plan.settings.map((item) => {
     const { vhost, what, wanted } = item;

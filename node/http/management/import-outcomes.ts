@@ -7,6 +7,7 @@ import {
   kafkaDefaults,
   type MetadataView,
   noTerms,
+  ofKafkaArgument,
   type PolicyFinder,
   type QueueRecord,
   type Retention,
@@ -18,6 +19,7 @@ import {
   type TopicTerms,
   withChanges,
 } from '../../../cluster/index.ts';
+import type { ExchangeDeclaration } from '../../broker/api.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
 import type { Item } from './definitions.ts';
 import { finderOf } from './import-fallbacks.ts';
@@ -27,6 +29,7 @@ import { keyOf } from './import-topics.ts';
 import type { Turns } from './turns.ts';
 
 interface PlannedStreams extends Planned {
+  readonly exchanges: readonly Item<ExchangeDeclaration>[];
   readonly topics: readonly Item<TopicChange>[];
   /** True for the exchange, or a stream, of a topic that the file has in one piece. */
   isOfOnePiece(vhost: string, kind: 'exchange' | 'queue', name: string): boolean;
@@ -116,6 +119,19 @@ export function displacedProblems({ settings, partitions }: Planned): string[] {
       ? `${what}: stream '${wanted.destination.name}' cannot become partition ${number} of topic '${wanted.source}' and get its settings, as that number or this stream is bound otherwise. Remove that binding first, or this one from the file`
       : [],
   );
+}
+
+/** A topic that bindings assemble gets its defaults from its exchange, which an earlier topic can have left. */
+export function markProblems(metadata: MetadataView, plan: PlannedStreams): string[] {
+  const marks = new Map(
+    plan.partitions.joining.map(({ item, isOfKafka }) => [keyOf(item.vhost, item.wanted.source), isOfKafka]),
+  );
+  return plan.exchanges.flatMap(({ vhost, what, wanted: { name, arguments: table } }) => {
+    const isMarked = table[ofKafkaArgument] === true;
+    if (marks.get(keyOf(vhost, name)) !== !isMarked || plan.isOfOnePiece(vhost, 'exchange', name)) return [];
+    if (metadata.topics.inPartitions(vhost, name) !== undefined) return [];
+    return `${what}: the existing exchange '${name}' differs in ${ofKafkaArgument}, and would give the topic another retention than the file: delete it first`;
+  });
 }
 
 function* changedTopics(metadata: MetadataView, plan: PlannedStreams): Generator<Changed> {

@@ -33,7 +33,7 @@ import { fallbackProblems } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
 import { assembledSettings, contradictions, orderProblems } from './import-order.ts';
-import { displacedProblems, outcomeProblems } from './import-outcomes.ts';
+import { displacedProblems, markProblems, outcomeProblems } from './import-outcomes.ts';
 import { PartitionPlan } from './import-partitions.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { type Owner, TopicPlan } from './import-topics.ts';
@@ -145,6 +145,7 @@ export class ImportPlan {
     for (const problem of [
       ...contradictions(plan.#metadata, plan),
       ...displacedProblems(plan),
+      ...markProblems(plan.#metadata, plan),
       ...orderProblems(plan.#metadata, plan),
       ...fallbacks,
     ])

@@ -20,12 +20,14 @@ import {
   type TopicSettings,
   type TopicState,
   topicBounds,
+  topicExchange,
   withChanges,
   withRetention,
 } from '../../../cluster/index.ts';
 import type { NewTopic } from '../../broker/topics/api.ts';
 import { keyOf } from '../../broker/topics/changes.ts';
 import { validSettings } from '../../broker/topics/settings.ts';
+import { differentExchange } from '../../broker/topology.ts';
 import { argumentsAsJson, asNumber, badRequest, type Description, isObject, shortText } from './values.ts';
 
 const partitionsUsual = 3;
@@ -34,20 +36,38 @@ export function* topicsIn(metadata: MetadataView, vhosts: Iterable<string>): Gen
   for (const vhost of vhosts) for (const topic of metadata.topics.all(vhost)) yield metadata.topics.reconciled(topic);
 }
 
-const isInOnePiece = ({ partitions }: TopicState): boolean =>
-  partitions.every(({ number, isOwn }, at) => isOwn && number === at) && partitions.length <= topicBounds.partitions;
+/** True if one command makes the topic as it is. */
+function isInOnePiece(metadata: MetadataView, topic: TopicState): boolean {
+  const { vhost, name, partitions } = topic;
+  const declared = partitions[0]!.stream.arguments;
+  const exchange = metadata.exchange(vhost, name);
+  return (
+    partitions.length <= topicBounds.partitions &&
+    partitions.every(
+      ({ number, isOwn, stream }, at) => isOwn && number === at && isDeepStrictEqual(stream.arguments, declared),
+    ) &&
+    (exchange === undefined || differentExchange(exchange, topicExchange(name, topic)) === null)
+  );
+}
+
+/** A marked exchange gives Kafka's defaults to the topic that its bindings assemble. True if that restores this topic's. */
+const hasDefaultsByMark = (metadata: MetadataView, { vhost, name, isPartitioned, defaults }: TopicState): boolean =>
+  isPartitioned &&
+  metadata.exchange(vhost, name)?.arguments[ofKafkaArgument] === true &&
+  isDeepStrictEqual(defaults, kafkaDefaults);
 
 /** False if the parts of the topic say all about it. */
 export const needsDefinition = (topic: TopicState): boolean =>
   topic.partitions.some(({ isOwn }) => isOwn) || topic.defaults !== null || Object.keys(topic.settings).length > 0;
 
-export function topicDefinition(topic: TopicState): Description {
+export function topicDefinition(metadata: MetadataView, topic: TopicState): Description {
   const { name, defaults, partitions } = topic;
   const head = { name, settings: validSettings(topic.settings) };
-  if (!isInOnePiece(topic)) {
-    // The restored streams may have no defaults, so their arguments take the place of those.
+  if (!isInOnePiece(metadata, topic)) {
+    // Arguments take the place of defaults that a restore cannot give.
+    const keepsArguments = defaults === null || hasDefaultsByMark(metadata, topic);
     const declared = (stream: QueueRecord) =>
-      (defaults === null ? stream : withSettings(stream, { ...topic, settings: {} })).arguments;
+      (keepsArguments ? stream : withSettings(stream, { ...topic, settings: {} })).arguments;
     const streams = partitions.map(({ stream }) => ({
       name: stream.name,
       arguments: argumentsAsJson(declared(stream)),
@@ -63,11 +83,11 @@ export function topicDefinition(topic: TopicState): Description {
   };
 }
 
-/** A marked exchange gives Kafka's defaults to the topic that its bindings assemble. Returns it without the mark if its topic has others. */
-export function withTrueMark({ topics }: MetadataView, exchange: ExchangeRecord): ExchangeRecord {
+/** Returns the exchange without Kafka's mark if that would give its restored topic the wrong defaults. */
+export function withTrueMark(metadata: MetadataView, exchange: ExchangeRecord): ExchangeRecord {
   const { [ofKafkaArgument]: mark, ...others } = exchange.arguments;
-  const topic = mark === true ? topics.inPartitions(exchange.vhost, exchange.name) : undefined;
-  const isTrue = topic === undefined || isInOnePiece(topic) || isDeepStrictEqual(topic.defaults, kafkaDefaults);
+  const topic = mark === true ? metadata.topics.inPartitions(exchange.vhost, exchange.name) : undefined;
+  const isTrue = topic === undefined || hasDefaultsByMark(metadata, topic) || isInOnePiece(metadata, topic);
   return isTrue ? exchange : { ...exchange, arguments: others };
 }
 
@@ -99,7 +119,7 @@ export function* removedBindings(
 ): Generator<BindingRecord & { readonly unbound: true }> {
   for (const topic of topics) {
     const { vhost, name, partitions } = topic;
-    for (const { number, isOwn, stream } of isInOnePiece(topic) ? [] : partitions) {
+    for (const { number, isOwn, stream } of isInOnePiece(metadata, topic) ? [] : partitions) {
       const holds = (one: BindingRecord) => one.source === name && one.arguments[orderArgument] === number;
       if (isOwn && ![...metadata.bindingsTo(vhost, 'queue', stream.name)].some(holds))
         yield { vhost, ...partitionBinding(name, number, keyOf(name, stream.name)), unbound: true };

@@ -513,12 +513,10 @@ it.each([
     [{ ...inParts('t', [0, 1], '-1'), exchanges: [{ ...marked[0], durable: false }] }],
   ],
 ])('an export restores the age of an assembled topic with %s', async (title, age, files) => {
-  const vhosts = ['own', 'empty', 'emptied'].map((kind) => `${kind}-${title.replaceAll(' ', '-')}`);
+  const vhosts = ['own', 'empty'].map((kind) => `${kind}-${title.replaceAll(' ', '-')}`);
   for (const vhost of vhosts) await api('PUT', `vhosts/${vhost}`, {});
   for (const file of files) await api('POST', `definitions/${vhosts[0]}`, file);
   const { body } = await world.ask('GET', `../../definitions/${vhosts[0]}`);
-  const durable = cluster().metadata.exchange(vhosts[0]!, 't')!.durable;
-  await api('POST', `definitions/${vhosts[2]}`, { exchanges: [{ ...marked[0], durable }] });
   const { topics } = cluster().metadata;
   for (const vhost of vhosts) {
     await api('POST', `definitions/${vhost}`, body);
@@ -527,4 +525,12 @@ it.each([
       new Set([age]),
     );
   }
+});
+
+it('no topic is assembled at an exchange that would give it other defaults than the file', async () => {
+  const file = inParts('remains', [0, 1]);
+  await api('POST', 'definitions/%2F', { exchanges: file.exchanges });
+  const exchanges = [{ ...file.exchanges[0], arguments: { 'x-super-stream': true } }];
+  const { status, body } = await world.ask('POST', '../../definitions/%2F', { ...file, exchanges });
+  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*delete it first/)]);
 });

@@ -308,6 +308,36 @@ describe.each([
     expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*'tabled-1'/)]);
   });
 
+  it.each([
+    ['mixed', true, { 'x-max-age': '1h' }],
+    ['transient', false, {}],
+  ])('the parts of a %s topic can be declared as before after a restore', async (name, durable, table) => {
+    const parts = {
+      exchanges: [{ name, durable, arguments: { 'x-super-stream': true, 'x-kafka-topic': true } }],
+      queues: [{}, table].map((own, i) => ({ name: `${name}-${i}`, arguments: { 'x-queue-type': 'stream', ...own } })),
+      bindings: [0, 1].map((i) => ({
+        source: name,
+        destination: `${name}-${i}`,
+        arguments: { 'x-stream-partition-order': i },
+      })),
+    };
+    for (const vhost of [name, `${name}-copy`]) await administer({ kind: 'setVhost', name: vhost });
+    await api('POST', `definitions/${name}`, parts);
+    for (const file of [(await api('GET', `definitions/${name}`)).body, parts])
+      expect(await api('POST', `definitions/${name}-copy`, file)).toMatchObject({ status: 200 });
+  });
+
+  it('an imported topic has no settings of one that has left its exchange', async () => {
+    await byKafka('heir', 1, { 'cleanup.policy': 'compact' });
+    await api('DELETE', 'queues/%2F/heir-0');
+    await api('POST', 'definitions/%2F', {
+      queues: [{ name: 'heir-0', ...stream() }],
+      bindings: [{ source: 'heir', destination: 'heir-0', arguments: { 'x-stream-partition-order': 0 } }],
+      parameters: [{ component: 'kafka', name: 'heir', value: forEver }],
+    });
+    expect((await topic('heir')).settings).toEqual(forEver);
+  });
+
   it('a user needs configure on a stream to bind it as a partition', async () => {
     await api('PUT', 'topics/%2F/app', { settings: { 'retention.ms': 1000 } });
     await api('PUT', 'queues/%2F/app-payroll', stream());
