@@ -291,7 +291,7 @@ export function exchangeInTheWay(metadata: MetadataView, vhost: string, wanted: 
 export const queueInTheWay = (vhost: string, topic: string, stream: string): BrokerError =>
   new BrokerError(
     'invalid-topic',
-    `${topicText(vhost, topic)} needs the name '${stream}' for a partition, and a queue has it: choose another name, or delete the queue`,
+    `${topicText(vhost, topic)} needs the name '${stream}' for a partition, and a queue has it: choose another name, or delete the queue with its messages`,
   );
 
 function additionRefusal(session: SessionContext, topic: string, partitions: Partitions): BrokerError | null {

@@ -3,9 +3,10 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { MetadataView, PolicyRecord, TopicTerms } from '../../../cluster/index.ts';
+import type { Binding } from '../../broker/api.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
 import type { Item } from './definitions.ts';
-import type { PartitionBinding, PartitionPlan } from './import-partitions.ts';
+import type { PartitionPlan } from './import-partitions.ts';
 import type { TenantChange } from './import-tenants.ts';
 import { keyOf } from './import-topics.ts';
 
@@ -51,42 +52,44 @@ export function changingRetention({ policies }: MetadataView, { changes }: Plann
 }
 
 /** The plain topic that a binding makes a partition. Undefined: the stream is new, or topics have no records yet. */
-const joining = (metadata: MetadataView, { vhost, wanted }: PartitionBinding['item']) =>
+const joining = (metadata: MetadataView, { vhost, wanted }: Item<Binding>) =>
   metadata.topics.withId(metadata.queue(vhost, wanted.destination.name)?.uid ?? 0);
 
 const hasTerms = (topic: TopicTerms | undefined): boolean =>
   topic !== undefined && (topic.defaults !== null || Object.keys(topic.settings).length > 0);
 
-/** The binding of the lowest partition of each topic. */
-function lowestBindings({ partitions }: Planned): Map<string, PartitionBinding> {
-  const lowest = new Map<string, PartitionBinding>();
-  for (const binding of partitions.joining) {
-    const key = keyOf(binding.item.vhost, binding.item.wanted.source);
-    if (!lowest.has(key) || binding.number < lowest.get(key)!.number) lowest.set(key, binding);
-  }
-  return lowest;
+/** The bindings that make partitions. Those of one list are made together, so that no producer sees a part of a topic. */
+export interface BindingStages {
+  /** The lowest partition of each new topic with existing streams. It gives the topic its terms, and must not be overtaken while it waits for its policy. */
+  readonly founding: readonly Item<Binding>[];
+  readonly early: readonly (readonly Item<Binding>[])[];
+  /** After the settings, because they make an existing stream follow them. A stream that has the topic's settings already must join while that is so. */
+  readonly late: readonly (readonly Item<Binding>[])[];
 }
 
-/**
- * The bindings that do not come with the others. `first`: the one that makes a new topic. `late`: after the settings,
- * because it makes an existing stream follow them. A stream that has the topic's settings already must join while that is so.
- */
-export function bindingStages(metadata: MetadataView, plan: Planned): ReadonlyMap<object, 'first' | 'late'> {
-  const [stages, lowest] = [new Map<object, 'first' | 'late'>(), lowestBindings(plan)];
-  // Without records, to find a topic walks all its bindings.
-  const existing = new Map(
-    Array.from(lowest, ([key, { item }]) => [key, metadata.topics.inPartitions(item.vhost, item.wanted.source)]),
-  );
-  for (const { item } of plan.partitions.joining) {
+export function bindingStages(metadata: MetadataView, { partitions }: Planned): BindingStages {
+  const topics = new Map<string, Item<Binding>[]>();
+  for (const { item } of [...partitions.joining].sort((left, right) => left.number - right.number)) {
     const key = keyOf(item.vhost, item.wanted.source);
-    const found = existing.get(key);
-    const first = found !== undefined ? undefined : lowest.get(key)!.item;
-    const [own, topic] = [joining(metadata, item), first === undefined ? found : joining(metadata, first)];
-    if (item === first) stages.set(item, 'first');
-    else if (own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, topic?.settings)))
-      stages.set(item, 'late');
+    if (!topics.has(key)) topics.set(key, []);
+    topics.get(key)!.push(item);
   }
-  return stages;
+  const founding: Item<Binding>[] = [];
+  const [early, late]: [Item<Binding>[][], Item<Binding>[][]] = [[], []];
+  for (const items of topics.values()) {
+    const first = items[0]!;
+    const found = metadata.topics.inPartitions(first.vhost, first.wanted.source);
+    const settings = (found ?? joining(metadata, first))?.settings;
+    if (found === undefined && items.some((item) => joining(metadata, item) !== undefined))
+      founding.push(items.shift()!);
+    const isLate = (item: Item<Binding>) => {
+      const own = joining(metadata, item);
+      return own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, settings));
+    };
+    early.push(items.filter((item) => !isLate(item)));
+    late.push(items.filter(isLate));
+  }
+  return { founding, early, late };
 }
 
 /** Returns the settings, by which a topic that bindings assemble of existing streams keeps those that the file does not name. */

@@ -9,7 +9,7 @@
 // After the check, only a lost majority or simultaneous changes can interrupt an import. The error says how far the import came, and repeating it
 // completes the import.
 
-import type { TenantCommand } from '../../../cluster/index.ts';
+import { type TenantCommand, topicBounds } from '../../../cluster/index.ts';
 import type { RequestClient } from '../../broker/client.ts';
 import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
@@ -82,11 +82,15 @@ export async function carryOut(
     }
   }
   const stages = bindingStages(context.cluster.metadata, plan);
-  const bindings = (stage?: 'first' | 'late') =>
-    stepsOf(
-      plan.bindings.filter((binding) => stages.get(binding) === stage),
-      (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply)),
-    );
+  const bindings = (items: ImportPlan['bindings']) =>
+    stepsOf(items, (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply)));
+  function* together(lists: readonly ImportPlan['bindings'][]) {
+    for (const [list, items] of lists.entries())
+      for (let at = 0; at < items.length; at += topicBounds.partitions)
+        for (const step of bindings(items.slice(at, at + topicBounds.partitions)))
+          yield { ...step, set: `${list} ${at}` };
+  }
+  const staged = new Set(plan.partitions.joining.map(({ item }) => item));
   const early = earlySettings(context.cluster.metadata, plan);
   /** Groups of steps in the order in which they run, because each group needs the ones before it. */
   const groups: readonly Iterable<Step>[] = [
@@ -99,10 +103,11 @@ export async function carryOut(
     stepsOf(plan.queues, (client, wanted) =>
       client.ask<unknown>((channel, reply) => channel.declareQueue(wanted, reply)),
     ),
-    bindings('first'),
-    bindings(),
+    bindings(stages.founding),
+    together(stages.early),
+    bindings(plan.bindings.filter((one) => !staged.has(one))),
     stepsOf(plan.settings, changeTopic),
-    bindings('late'),
+    together(stages.late),
     changesOf(plan.late),
   ];
   const all = [plan.changes, plan.topics, plan.exchanges, plan.queues, plan.bindings, plan.settings, plan.late];

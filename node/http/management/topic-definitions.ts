@@ -11,6 +11,7 @@ import {
   type ExchangeRecord,
   kafkaDefaults,
   type MetadataView,
+  noTerms,
   ofKafkaArgument,
   orderArgument,
   partitionBinding,
@@ -39,12 +40,15 @@ export function* topicsIn(metadata: MetadataView, vhosts: Iterable<string>): Gen
 /** True if one command makes the topic as it is. */
 function isInOnePiece(metadata: MetadataView, topic: TopicState): boolean {
   const { vhost, name, partitions } = topic;
-  const declared = partitions[0]!.stream.arguments;
+  // Beside defaults, declared limits have no effect. They differ in every topic that has grown after a change of its retention.
+  const limits = topic.defaults === null ? null : retentionOf(noTerms, {});
+  const termsOf = ({ arguments: table }: QueueRecord) => (limits === null ? table : withRetention(table, limits));
+  const declared = termsOf(partitions[0]!.stream);
   const exchange = metadata.exchange(vhost, name);
   return (
     partitions.length <= topicBounds.partitions &&
     partitions.every(
-      ({ number, isOwn, stream }, at) => isOwn && number === at && isDeepStrictEqual(stream.arguments, declared),
+      ({ number, isOwn, stream }, at) => isOwn && number === at && isDeepStrictEqual(termsOf(stream), declared),
     ) &&
     (exchange === undefined || differentExchange(exchange, topicExchange(name, topic)) === null)
   );

@@ -309,7 +309,7 @@ describe.each([
   });
 
   it.each([
-    ['mixed', true, { 'x-max-age': '1h' }],
+    ['mixed', true, { 'x-max-age': '1h', 'x-stream-max-segment-size-bytes': 5_000_000 }],
     ['transient', false, {}],
   ])('the parts of a %s topic can be declared as before after a restore', async (name, durable, table) => {
     const parts = {
@@ -325,6 +325,14 @@ describe.each([
     await api('POST', `definitions/${name}`, parts);
     for (const file of [(await api('GET', `definitions/${name}`)).body, parts])
       expect(await api('POST', `definitions/${name}-copy`, file)).toMatchObject({ status: 200 });
+  });
+
+  it('a topic that has grown after a change of its retention is exported in one piece', async () => {
+    await byKafka('larger', 1);
+    await api('PUT', 'topics/%2F/larger', { settings: forEver });
+    await api('PUT', 'topics/%2F/larger', { partitions: 2 });
+    const { topics } = (await api('GET', 'definitions/%2F')).body;
+    expect(topics).toContainEqual(expect.objectContaining({ name: 'larger', partitions: 2 }));
   });
 
   it('an imported topic has no settings of one that has left its exchange', async () => {
