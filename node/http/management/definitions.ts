@@ -4,6 +4,7 @@
 import {
   type BindingRecord,
   type Cluster,
+  type ExchangeRecord,
   holdParameters,
   type MetadataView,
   type QueueRecord,
@@ -38,6 +39,8 @@ export interface Item<T> {
   readonly what: string;
   readonly wanted: T;
 }
+
+export const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
 
 type InVhost = { readonly vhost: string };
 type Parameter = InVhost & { readonly component: string; readonly name: string; readonly value: unknown };
@@ -87,9 +90,20 @@ export async function exportDefinitions(
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
   const defineQueue = (queue: QueueRecord) => queueDefinition(withSettings(queue, ofStreams.get(queue.uid)));
   // A topic needs its exchange, even if that is not durable.
-  const ofTopics = new Set(all.flatMap((one) => (one.isPartitioned ? `${one.vhost}\0${one.name}` : [])));
-  const isKept = (of: string, exchange: string) =>
-    metadata.exchange(of, exchange)?.durable === true || ofTopics.has(`${of}\0${exchange}`);
+  const ofTopics = new Set(all.flatMap((one) => (one.isPartitioned ? keyOf(one.vhost, one.name) : [])));
+  // Sections are read in different turns, and a binding needs both its ends in the file.
+  const ends = { queue: new Set<string>(), exchange: new Set<string>() };
+  const takesQueue = (queue: QueueRecord) => {
+    if (isExported(queue)) ends.queue.add(keyOf(queue.vhost, queue.name));
+    return isExported(queue);
+  };
+  const takesExchange = ({ vhost: of, name, durable, predeclared }: ExchangeRecord) => {
+    if (!durable && !ofTopics.has(keyOf(of, name))) return false;
+    ends.exchange.add(keyOf(of, name));
+    return !predeclared;
+  };
+  const takesBinding = ({ vhost: of, source, destination: { kind, name } }: BindingRecord) =>
+    ends.exchange.has(keyOf(of, source)) && ends[kind].has(keyOf(of, name));
   function* bindings() {
     yield* metadata.bindings();
     yield* removedBindings(metadata, topics);
@@ -103,16 +117,13 @@ export async function exportDefinitions(
     ...(vhost === null ? await tenants() : {}),
     parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
     policies: await inVhost(policies.policies(false, scope), describePolicy),
-    queues: await inVhost(metadata.queues(), defineQueue, isExported),
+    queues: await inVhost(metadata.queues(), defineQueue, takesQueue),
     exchanges: await inVhost(
       metadata.exchanges(),
       (one) => exchangeDefinition(withTrueMark(metadata, one)),
-      (one) => !one.predeclared && isKept(one.vhost, one.name),
+      takesExchange,
     ),
-    bindings: await inVhost(bindings(), defineBinding, ({ vhost: of, source, destination: { kind, name } }) => {
-      const lasts = kind === 'queue' ? metadata.queue(of, name)?.home === null : isKept(of, name);
-      return lasts && isKept(of, source);
-    }),
+    bindings: await inVhost(bindings(), defineBinding, takesBinding),
     // Other brokers and older releases remark on a section that they do not know.
     ...(topics.length === 0 ? {} : { topics: await inVhost(topics, (one) => topicDefinition(metadata, one)) }),
   };

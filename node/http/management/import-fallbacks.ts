@@ -12,8 +12,9 @@ import {
   type TopicState,
   withChanges,
 } from '../../../cluster/index.ts';
+import { keyOf } from './definitions.ts';
 import { changingRetention, type Planned } from './import-order.ts';
-import { keyOf, type LeftOutSetting } from './import-topics.ts';
+import type { LeftOutSetting } from './import-topics.ts';
 import type { Turns } from './turns.ts';
 
 /** Returns one problem for each such topic. */

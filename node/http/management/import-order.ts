@@ -5,10 +5,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { MetadataView, PolicyRecord, TopicTerms } from '../../../cluster/index.ts';
 import type { Binding } from '../../broker/api.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
-import type { Item } from './definitions.ts';
-import type { PartitionPlan } from './import-partitions.ts';
+import { type Item, keyOf } from './definitions.ts';
+import type { PartitionBinding, PartitionPlan } from './import-partitions.ts';
 import type { TenantChange } from './import-tenants.ts';
-import { keyOf } from './import-topics.ts';
 
 export interface Planned {
   readonly changes: readonly TenantChange[];
@@ -60,28 +59,37 @@ const hasTerms = (topic: TopicTerms | undefined): boolean =>
 
 /** The bindings that make partitions. Those of one list are made together, so that no producer sees a part of a topic. */
 export interface BindingStages {
-  /** The lowest partition of each new topic with existing streams. It gives the topic its terms, and must not be overtaken while it waits for its policy. */
+  /** The founder of each new topic with existing streams, which must not be overtaken while it waits for its policy. */
   readonly founding: readonly Item<Binding>[];
   readonly early: readonly (readonly Item<Binding>[])[];
   /** After the settings, because they make an existing stream follow them. A stream that has the topic's settings already must join while that is so. */
   readonly late: readonly (readonly Item<Binding>[])[];
 }
 
+/** The binding that gives a new topic its terms: the lowest. Among existing streams without terms it is the next, since clients see no topic until it has partition 0. */
+export function founderOf(metadata: MetadataView, bindings: readonly PartitionBinding[]): PartitionBinding {
+  const sorted = [...bindings].sort((left, right) => left.number - right.number);
+  const owns = sorted.map(({ item }) => joining(metadata, item));
+  const isFree = owns[0] !== undefined && !owns.some(hasTerms);
+  return sorted.find(({ number }) => isFree && number > 0) ?? sorted[0]!;
+}
+
 export function bindingStages(metadata: MetadataView, { partitions }: Planned): BindingStages {
-  const topics = new Map<string, Item<Binding>[]>();
-  for (const { item } of [...partitions.joining].sort((left, right) => left.number - right.number)) {
-    const key = keyOf(item.vhost, item.wanted.source);
+  const topics = new Map<string, PartitionBinding[]>();
+  for (const binding of [...partitions.joining].sort((left, right) => left.number - right.number)) {
+    const key = keyOf(binding.item.vhost, binding.item.wanted.source);
     if (!topics.has(key)) topics.set(key, []);
-    topics.get(key)!.push(item);
+    topics.get(key)!.push(binding);
   }
   const founding: Item<Binding>[] = [];
   const [early, late]: [Item<Binding>[][], Item<Binding>[][]] = [[], []];
-  for (const items of topics.values()) {
-    const first = items[0]!;
-    const found = metadata.topics.inPartitions(first.vhost, first.wanted.source);
-    const settings = (found ?? joining(metadata, first))?.settings;
-    if (found === undefined && items.some((item) => joining(metadata, item) !== undefined))
-      founding.push(items.shift()!);
+  for (const bindings of topics.values()) {
+    const founder = founderOf(metadata, bindings).item;
+    const found = metadata.topics.inPartitions(founder.vhost, founder.wanted.source);
+    const settings = (found ?? joining(metadata, founder))?.settings;
+    const goesAhead = found === undefined && bindings.some(({ item }) => joining(metadata, item) !== undefined);
+    if (goesAhead) founding.push(founder);
+    const items = bindings.flatMap(({ item }) => (goesAhead && item === founder ? [] : item));
     const isLate = (item: Item<Binding>) => {
       const own = joining(metadata, item);
       return own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, settings));

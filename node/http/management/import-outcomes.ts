@@ -21,11 +21,10 @@ import {
 } from '../../../cluster/index.ts';
 import type { ExchangeDeclaration } from '../../broker/api.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
-import type { Item } from './definitions.ts';
+import { type Item, keyOf } from './definitions.ts';
 import { finderOf } from './import-fallbacks.ts';
-import { changingRetention, type Planned } from './import-order.ts';
+import { changingRetention, founderOf, type Planned } from './import-order.ts';
 import type { PartitionBinding } from './import-partitions.ts';
-import { keyOf } from './import-topics.ts';
 import type { Turns } from './turns.ts';
 
 interface PlannedStreams extends Planned {
@@ -174,7 +173,7 @@ function* followersOf(metadata: MetadataView, plan: PlannedStreams, topic: Chang
     }
   // A new topic in one piece has nothing but what the file says.
   if (joining.length === 0 || (present === undefined && plan.isOfOnePiece(vhost, 'exchange', name))) return;
-  const first = joining.reduce((lowest, one) => (one.number < lowest.number ? one : lowest));
+  const first = founderOf(metadata, joining);
   const founder = present === undefined && topics.hasRecords ? first.item.wanted.destination.name : null;
   const terms = present ?? foundedBy(metadata, plan, first);
   for (const { item } of joining) {

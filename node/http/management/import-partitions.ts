@@ -5,8 +5,7 @@
 
 import { type MetadataView, orderArgument } from '../../../cluster/index.ts';
 import type { Binding } from '../../broker/api.ts';
-import type { Item } from './definitions.ts';
-import { keyOf } from './import-topics.ts';
+import { type Item, keyOf } from './definitions.ts';
 
 /** A binding that asks to make a stream a partition. */
 export interface PartitionBinding {

@@ -23,7 +23,7 @@ import {
 } from '../../broker/topics/changes.ts';
 import { mayLimit, validSettings } from '../../broker/topics/settings.ts';
 import type { ManagementOptions } from './context.ts';
-import type { Given, Item } from './definitions.ts';
+import { type Given, type Item, keyOf } from './definitions.ts';
 import { readPartitions, readSettings } from './topic-definitions.ts';
 import {
   badRequest,
@@ -34,8 +34,6 @@ import {
   throwIfAny,
   Unsupported,
 } from './values.ts';
-
-export const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
 
 type Limits = Pick<ManagementOptions, 'argumentsBytesMax' | 'importPartitionsMax'>;
 

@@ -68,10 +68,10 @@ export async function carryOut(
   // Steps are made when they are due: all at once would take a long turn.
   function* stepsOf<T extends object>(
     items: readonly Item<T>[],
-    declare: (client: RequestClient, wanted: T) => Promise<unknown>,
+    declare: (client: RequestClient, wanted: T, vhost: string) => Promise<unknown>,
   ) {
     for (const { vhost, what, wanted } of items) {
-      const run = () => context.as(request, vhost, (client) => declare(client, wanted), true);
+      const run = () => context.as(request, vhost, (client) => declare(client, wanted, vhost), true);
       yield { what, length: JSON.stringify(wanted).length + partitionsIn(wanted) * partitionLength, run };
     }
   }
@@ -81,6 +81,8 @@ export async function carryOut(
       yield { what, length: JSON.stringify(command).length, set: policyVhostOf(one), run: () => change(command) };
     }
   }
+  const changeTopic = (client: RequestClient, wanted: TopicChange, vhost: string) =>
+    applyTopic(client, wanted, () => context.cluster.metadata.topics.inPartitions(vhost, wanted.name) !== undefined);
   const stages = bindingStages(context.cluster.metadata, plan);
   const bindings = (items: ImportPlan['bindings']) =>
     stepsOf(items, (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply)));
@@ -123,10 +125,16 @@ export async function carryOut(
 }
 
 /** A declaration also gives its settings to a topic that exists, which a client may have made since the import began. */
-async function changeTopic(client: RequestClient, wanted: TopicChange): Promise<void> {
-  const { isNew } = await client.ask<TopicChanged>((channel, reply) => channel.changeTopic(wanted, reply));
+async function applyTopic(client: RequestClient, wanted: TopicChange, isThere: () => boolean): Promise<void> {
+  const ask = (change: TopicChange) => client.ask<TopicChanged>((channel, reply) => channel.changeTopic(change, reply));
+  const { isNew } = await ask(wanted).catch((error: unknown) => {
+    if (wanted.kind !== 'declare' || !(error instanceof BrokerError) || !isThere()) throw error;
+    // An existing topic keeps its arguments.
+    const { arguments: _, ...rest } = wanted;
+    return ask(rest);
+  });
   if (wanted.kind === 'declare' && !isNew && Object.keys(wanted.settings).length > 0)
-    await changeTopic(client, { kind: 'configure', name: wanted.name, changes: wanted.settings });
+    await ask({ kind: 'configure', name: wanted.name, changes: wanted.settings });
 }
 
 function* batchesOf(steps: Iterable<Step>): Generator<readonly Step[]> {

@@ -534,24 +534,3 @@ it('no topic is assembled at an exchange that would give it other defaults than 
   const { status, body } = await world.ask('POST', '../../definitions/%2F', { ...file, exchanges });
   expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*delete it first/)]);
 });
-
-it('a topic of new streams appears with all its partitions, since producers choose by their number', async () => {
-  const names = Array.from({ length: 60 }, (_, i) => `whole${i}`);
-  const files = names.map((name, i) => inParts(name, i === 0 ? [0] : [1, 0]));
-  const seen = new Set<number | undefined>();
-  const change = cluster().changeMetadata.bind(cluster());
-  const watched = vi.spyOn(cluster(), 'changeMetadata').mockImplementation((command, reply) =>
-    change(command, (result) => {
-      for (const name of names.slice(1)) seen.add(partitionsOf('/', name)?.length);
-      reply(result);
-    }),
-  );
-  onTestFinished(() => watched.mockRestore());
-  const sections = ['exchanges', 'queues', 'bindings'] as const;
-  await api(
-    'POST',
-    'definitions/%2F',
-    Object.fromEntries(sections.map((one) => [one, files.flatMap((file): object[] => file[one])])),
-  );
-  expect([...seen]).toEqual([undefined, 2]);
-});

@@ -1,0 +1,73 @@
+// Exports and imports of topics while clients are at work.
+
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { ImportPlan } from '../../../node/http/management/import-plan.ts';
+import { HttpWorld } from '../../support/http-world.ts';
+
+let world: HttpWorld;
+async function api(method: string, path: string, given?: unknown) {
+  const { status, body } = await world.ask(method, `../../${path}`, given);
+  expect(status, body?.reason).toBeLessThan(300);
+  return body;
+}
+const cluster = () => world.cluster.node(1).cluster;
+
+beforeAll(async () => {
+  world = await HttpWorld.start(1, 50);
+  await vi.waitFor(() => api('PUT', 'topics/%2F/first', {}), 30_000);
+}, 60_000);
+afterAll(() => world.close());
+
+it.each(['new', 'existing'])(
+  'a topic of %s streams appears with all its partitions, since producers choose by their number',
+  async (kind) => {
+    const names = Array.from({ length: 40 }, (_, i) => `${kind}${i}`);
+    const bindings = names.flatMap((source) =>
+      [1, 0, 2].map((i) => ({ source, destination: `${source}-${i}`, arguments: { 'x-stream-partition-order': i } })),
+    );
+    const parts = {
+      exchanges: names.map((name) => ({ name, arguments: { 'x-super-stream': true } })),
+      queues: bindings.map(({ destination }) => ({ name: destination, arguments: { 'x-queue-type': 'stream' } })),
+      parameters: names.map((name) => ({ component: 'kafka', name, value: { 'retention.ms': '-1' } })),
+    };
+    if (kind === 'existing') await api('POST', 'definitions/%2F', parts);
+    const seen = new Set<number>();
+    const beforeGap = (name: string) =>
+      cluster()
+        .metadata.topics.find('/', name)
+        ?.partitions.filter(({ number }, at) => number === at).length ?? 0;
+    const change = cluster().changeMetadata.bind(cluster());
+    const watched = vi.spyOn(cluster(), 'changeMetadata').mockImplementation((command, reply) =>
+      change(command, (result) => {
+        for (const name of names) seen.add(beforeGap(name));
+        reply(result);
+      }),
+    );
+    onTestFinished(() => watched.mockRestore());
+    await api('POST', 'definitions/%2F', { ...parts, bindings });
+    expect([...seen]).toEqual([0, 3]);
+  },
+);
+
+it('a topic that a client makes during an import gets the partitions and settings of the file', async () => {
+  const read = ImportPlan.read.bind(ImportPlan);
+  const overtaken = vi.spyOn(ImportPlan, 'read').mockImplementation(async (...given) => {
+    const plan = await read(...given);
+    await api('PUT', 'topics/%2F/raced', { partitions: 1 });
+    return plan;
+  });
+  onTestFinished(() => overtaken.mockRestore());
+  const topic = { name: 'raced', partitions: 2, settings: { 'retention.ms': '-1' } };
+  await api('POST', 'definitions/%2F', { topics: [{ ...topic, arguments: { 'x-max-age': '1h' } }] });
+  expect(await api('GET', 'topics/%2F/raced')).toMatchObject(topic);
+});
+
+it.each(['queues', 'exchanges'] as const)(
+  'an export has no bindings of %s that were made after their section',
+  async (section) => {
+    expect((await api('GET', 'definitions/%2F')).bindings).not.toEqual([]);
+    const earlier = vi.spyOn(cluster().metadata, section).mockReturnValue([]);
+    onTestFinished(() => earlier.mockRestore());
+    expect((await api('GET', 'definitions/%2F')).bindings).toEqual([]);
+  },
+);
