@@ -66,17 +66,24 @@ export interface BindingStages {
   readonly late: readonly (readonly Item<Binding>[])[];
 }
 
-/** The binding that gives a new topic its terms: the lowest. Among existing streams without terms it is the next, since clients see no topic until it has partition 0. */
+/** Clients see no topic until it has partition 0, so that comes last. */
+const inOrder = (bindings: readonly PartitionBinding[]): PartitionBinding[] =>
+  [...bindings].sort((left, right) => (left.number || 2 ** 32) - (right.number || 2 ** 32));
+
+/** The binding that gives a new topic its terms: the lowest, or among existing streams without terms the first whose age suffices for all. */
 export function founderOf(metadata: MetadataView, bindings: readonly PartitionBinding[]): PartitionBinding {
-  const sorted = [...bindings].sort((left, right) => left.number - right.number);
-  const owns = sorted.map(({ item }) => joining(metadata, item));
-  const isFree = owns[0] !== undefined && !owns.some(hasTerms);
-  return sorted.find(({ number }) => isFree && number > 0) ?? sorted[0]!;
+  const lowest = bindings.reduce((least, one) => (one.number < least.number ? one : least));
+  if (joining(metadata, lowest.item) === undefined || bindings.some(({ item }) => hasTerms(joining(metadata, item))))
+    return lowest;
+  // Without Kafka's defaults each stream keeps its own age.
+  const ageOf = ({ item, isOfKafka }: PartitionBinding) =>
+    isOfKafka ? (metadata.topics.retention(joining(metadata, item)?.id ?? 0)?.age ?? 0) : 0;
+  return inOrder(bindings).reduce((longest, one) => (ageOf(one) > ageOf(longest) ? one : longest));
 }
 
 export function bindingStages(metadata: MetadataView, { partitions }: Planned): BindingStages {
   const topics = new Map<string, PartitionBinding[]>();
-  for (const binding of [...partitions.joining].sort((left, right) => left.number - right.number)) {
+  for (const binding of inOrder(partitions.joining)) {
     const key = keyOf(binding.item.vhost, binding.item.wanted.source);
     if (!topics.has(key)) topics.set(key, []);
     topics.get(key)!.push(binding);

@@ -46,6 +46,11 @@ it.each(['new', 'existing'])(
     onTestFinished(() => watched.mockRestore());
     await api('POST', 'definitions/%2F', { ...parts, bindings });
     expect([...seen]).toEqual([0, 3]);
+    // The bindings of a large topic need several entries.
+    const bound = watched.mock.calls.flatMap(([one]) =>
+      one.kind === 'bind' && one.source === names[0] ? one.destination.name : [],
+    );
+    expect(bound.at(-1)).toBe(`${names[0]}-0`);
   },
 );
 

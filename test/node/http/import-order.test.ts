@@ -534,3 +534,14 @@ it('no topic is assembled at an exchange that would give it other defaults than 
   const { status, body } = await world.ask('POST', '../../definitions/%2F', { ...file, exchanges });
   expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*delete it first/)]);
 });
+
+it.each([0, 1])('an import is completed whose partition %i was declared with the longest age', async (longest) => {
+  const name = `resumed${longest}`;
+  const { queues, ...rest } = inParts(name, [0, 1]);
+  const file = {
+    ...rest,
+    queues: queues.map((one, i) => ({ ...one, arguments: queues[i === longest ? 1 : 0]!.arguments })),
+  };
+  await api('POST', 'definitions/%2F', { ...file, bindings: [] });
+  expect(await agesBy(file)).toEqual(['none']);
+});
