@@ -70,14 +70,12 @@ export interface BindingStages {
 const inOrder = (bindings: readonly PartitionBinding[]): PartitionBinding[] =>
   [...bindings].sort((left, right) => (left.number || 2 ** 32) - (right.number || 2 ** 32));
 
-/** The binding that gives a new topic its terms: the lowest, or among existing streams without terms the first whose age suffices for all. */
+/** The binding that gives a new topic its terms: the lowest if a stream has terms, or else the first whose age suffices for all. */
 export function founderOf(metadata: MetadataView, bindings: readonly PartitionBinding[]): PartitionBinding {
-  const lowest = bindings.reduce((least, one) => (one.number < least.number ? one : least));
-  if (joining(metadata, lowest.item) === undefined || bindings.some(({ item }) => hasTerms(joining(metadata, item))))
-    return lowest;
+  if (bindings.some(({ item }) => hasTerms(joining(metadata, item))))
+    return bindings.reduce((lowest, one) => (one.number < lowest.number ? one : lowest));
   // Without Kafka's defaults each stream keeps its own age.
-  const ageOf = ({ item, isOfKafka }: PartitionBinding) =>
-    isOfKafka ? (metadata.topics.retention(joining(metadata, item)?.id ?? 0)?.age ?? 0) : 0;
+  const ageOf = ({ age, isOfKafka }: PartitionBinding) => (isOfKafka ? age : 0);
   return inOrder(bindings).reduce((longest, one) => (ageOf(one) > ageOf(longest) ? one : longest));
 }
 
@@ -96,7 +94,8 @@ export function bindingStages(metadata: MetadataView, { partitions }: Planned): 
     const settings = (found ?? joining(metadata, founder))?.settings;
     const goesAhead = found === undefined && bindings.some(({ item }) => joining(metadata, item) !== undefined);
     if (goesAhead) founding.push(founder);
-    const items = bindings.flatMap(({ item }) => (goesAhead && item === founder ? [] : item));
+    const items = bindings.flatMap(({ item }) => (found === undefined && item === founder ? [] : item));
+    if (found === undefined && !goesAhead) items.unshift(founder);
     const isLate = (item: Item<Binding>) => {
       const own = joining(metadata, item);
       return own !== undefined && !(hasTerms(own) && isDeepStrictEqual(own.settings, settings));

@@ -18,6 +18,7 @@ import {
   settingsOf,
   type TopicTerms,
   withChanges,
+  withRetention,
 } from '../../../cluster/index.ts';
 import type { ExchangeDeclaration } from '../../broker/api.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
@@ -76,12 +77,12 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       defaults: isPlain ? null : (defaults.get(keyOf(vhost, name)) ?? null),
     });
     if (turns.isOver) await turns.next();
-    for (const { stream, own, terms, isForeign } of followersOf(metadata, plan, topic)) {
+    if (!finders.has(vhost)) finders.set(vhost, [finderOf(plan, vhost, metadata.policies), finderOf(plan, vhost)]);
+    const [merged, ofFile] = finders.get(vhost)!;
+    for (const { stream, own, terms, isForeign } of followersOf(metadata, plan, topic, merged)) {
       if (turns.isOver) await turns.next();
       const before = metadata.topics.retention(stream.uid);
       if (before === undefined) continue;
-      if (!finders.has(vhost)) finders.set(vhost, [finderOf(plan, vhost, metadata.policies), finderOf(plan, vhost)]);
-      const [merged, ofFile] = finders.get(vhost)!;
       const limitsBy = (finder: PolicyFinder, by: TopicTerms, declared: Arguments) => {
         const { policy, operatorPolicy } = finder.find('streams', stream.name);
         return retentionOf(by, declared, policy?.definition, operatorPolicy?.definition);
@@ -155,7 +156,12 @@ function* changedTopics(metadata: MetadataView, plan: PlannedStreams): Generator
         yield { vhost, what: 'policies', name, isPlain: !isPartitioned, changes: {}, joining: [] };
 }
 
-function* followersOf(metadata: MetadataView, plan: PlannedStreams, topic: Changed): Generator<Follower> {
+function* followersOf(
+  metadata: MetadataView,
+  plan: PlannedStreams,
+  topic: Changed,
+  finder: PolicyFinder,
+): Generator<Follower> {
   const { topics } = metadata;
   const { vhost, name, isPlain, joining } = topic;
   const uid = metadata.queue(vhost, name)?.uid ?? 0;
@@ -175,7 +181,7 @@ function* followersOf(metadata: MetadataView, plan: PlannedStreams, topic: Chang
   if (joining.length === 0 || (present === undefined && plan.isOfOnePiece(vhost, 'exchange', name))) return;
   const first = founderOf(metadata, joining);
   const founder = present === undefined && topics.hasRecords ? first.item.wanted.destination.name : null;
-  const terms = present ?? foundedBy(metadata, plan, first);
+  const terms = present ?? foundedBy(metadata, first, finder);
   for (const { item } of joining) {
     const stream = metadata.queue(vhost, item.wanted.destination.name);
     if (stream === undefined) continue;
@@ -184,8 +190,12 @@ function* followersOf(metadata: MetadataView, plan: PlannedStreams, topic: Chang
   }
 }
 
-/** The terms of a topic that begins with this binding, before policies extend them (`topics.ts` of the metadata). */
-function foundedBy(metadata: MetadataView, plan: PlannedStreams, { item, isOfKafka }: PartitionBinding): TopicTerms {
+/** The terms of a topic that begins with this binding (`topics.ts` of the metadata). */
+function foundedBy(
+  metadata: MetadataView,
+  { item, age, isOfKafka }: PartitionBinding,
+  finder: PolicyFinder,
+): TopicTerms {
   // Without records the parameter of an earlier topic applies again.
   if (!metadata.topics.hasRecords) {
     const left = metadata.parameters.parameter(item.vhost, settingsComponent, item.wanted.source);
@@ -195,11 +205,16 @@ function foundedBy(metadata: MetadataView, plan: PlannedStreams, { item, isOfKaf
   const stream = metadata.queue(item.vhost, name);
   const own = metadata.topics.withId(stream?.uid ?? 0) ?? noTerms;
   if (own.defaults !== null || !isOfKafka) return own;
-  const declared = stream?.arguments ?? plan.argumentsOf(item.vhost, name) ?? {};
+  const declared = stream?.arguments ?? withRetention({}, { age, bytes: never, compaction: null });
   const { settings } = reconcile({ ...own, defaults: kafkaDefaults }, [
     { declared, applied: retentionOf(own, declared) },
   ]);
-  return { settings, defaults: kafkaDefaults };
+  const terms = { settings, defaults: kafkaDefaults };
+  const policy = finder.find('streams', name).policy?.definition;
+  const applied = retentionOf(own, declared, policy);
+  // An age that has become a setting is raised to that of a longer policy.
+  if (retentionOf(terms, declared, policy).age >= applied.age) return terms;
+  return { ...terms, settings: { ...settings, 'retention.ms': settingsOf(applied)['retention.ms']! } };
 }
 
 const never = Number.POSITIVE_INFINITY;

@@ -11,6 +11,8 @@ import { type Item, keyOf } from './definitions.ts';
 export interface PartitionBinding {
   readonly item: Item<Binding>;
   readonly number: number;
+  /** The age that the stream is declared with, in milliseconds. */
+  readonly age: number;
   /** The exchange gives a new topic Kafka's defaults. */
   readonly isOfKafka: boolean;
   /** The marks of an export (`topic-definitions.ts`). */

@@ -6,10 +6,12 @@
 import {
   type Arguments,
   type MetadataView,
+  noTerms,
   ofKafkaArgument,
   orderArgument,
   partitionName,
   predeclaredExchanges,
+  retentionOf,
   routingTypeOf,
   settingsComponent,
   topicExchange,
@@ -399,7 +401,16 @@ export class ImportPlan {
     if (declared !== undefined && declared['x-queue-type'] !== 'stream') return declared['x-queue-type'] === undefined;
     const routesOnly = flagOf(given.routes_only, `${what}.routes_only`);
     const isUnbound = flagOf(given.unbound, `${what}.unbound`);
-    this.partitions.add({ item, number, routesOnly, isUnbound, isOfKafka: ofExchange?.[ofKafkaArgument] === true });
+    const stream = this.#metadata.queue(vhost, name) ?? this.#queues.get(keyOf(vhost, name));
+    const { age } = retentionOf(noTerms, stream?.arguments ?? {});
+    this.partitions.add({
+      item,
+      number,
+      age,
+      routesOnly,
+      isUnbound,
+      isOfKafka: ofExchange?.[ofKafkaArgument] === true,
+    });
     return !routesOnly;
   }
 }

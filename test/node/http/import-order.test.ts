@@ -545,3 +545,17 @@ it.each([0, 1])('an import is completed whose partition %i was declared with the
   await api('POST', 'definitions/%2F', { ...file, bindings: [] });
   expect(await agesBy(file)).toEqual(['none']);
 });
+
+it.each([
+  ['new', ['10Y', '7D'], 3650],
+  ['new', ['7D', '10Y'], 3650],
+  ['existing', ['10D', '10D'], 30],
+  ['mixed', ['7D', '10D'], 30],
+])('a topic of %s streams with the ages %j shortens none', async (kind, ages, days) => {
+  const name = `${kind}${ages[0]}`;
+  const queues = ages.map((age, i) => ({ name: `${name}-${i}`, arguments: { ...ofStream, 'x-max-age': age } }));
+  if (kind !== 'new')
+    await agesBy({ queues: queues.slice(0, kind === 'mixed' ? 1 : 2), policies: [policy(name, `^${name}`, '30D')] });
+  await agesBy({ ...inParts(name, [0, 1]), queues, policies: kind === 'new' ? [] : [policy(name, `^${name}`, '30D')] });
+  expect(cluster().metadata.topics.find('/', name)!.settings).toEqual({ 'retention.ms': `${days * 86_400_000}` });
+});
