@@ -87,7 +87,11 @@ const adviceFor = ({ topics }: MetadataView, { vhost, name, id }: TopicState): s
 type Finders = readonly [before: PolicyFinder, after: PolicyFinder];
 
 /** Finds among the policies of the file, and those of `present` that it does not replace. */
-export function finderOf({ changes }: Planned, vhost: string, present?: MetadataView['policies']): PolicyFinder {
+export function finderOf(
+  { changes }: Pick<Planned, 'changes'>,
+  vhost: string,
+  present?: MetadataView['policies'],
+): PolicyFinder {
   const policies = (isOperator: boolean) => {
     const merged = new Map<string, PolicyRecord>(
       Array.from(present?.policies(isOperator, vhost) ?? [], (one) => [one.name, one]),

@@ -75,7 +75,7 @@ export function founderOf(metadata: MetadataView, bindings: readonly PartitionBi
   if (bindings.some(({ item }) => hasTerms(joining(metadata, item))))
     return bindings.reduce((lowest, one) => (one.number < lowest.number ? one : lowest));
   // Without Kafka's defaults each stream keeps its own age.
-  const ageOf = ({ age, isOfKafka }: PartitionBinding) => (isOfKafka ? age : 0);
+  const ageOf = ({ age, ageByPolicy, isOfKafka }: PartitionBinding) => (isOfKafka ? Math.max(age, ageByPolicy) : 0);
   return inOrder(bindings).reduce((longest, one) => (ageOf(one) > ageOf(longest) ? one : longest));
 }
 

@@ -35,6 +35,7 @@ interface PlannedStreams extends Planned {
   isOfOnePiece(vhost: string, kind: 'exchange' | 'queue', name: string): boolean;
   /** The arguments in the section `queues`, where an export has the stream's limits. */
   argumentsOf(vhost: string, stream: string): Arguments | undefined;
+  policiesAfter(vhost: string): PolicyFinder;
 }
 
 /** A topic that gets settings or partitions, or whose policies may change. */
@@ -59,7 +60,7 @@ interface Follower {
 /** Returns one problem for each topic with such a stream. */
 export async function outcomeProblems(metadata: MetadataView, plan: PlannedStreams, turns: Turns): Promise<string[]> {
   const problems: string[] = [];
-  const finders = new Map<string, readonly [merged: PolicyFinder, ofFile: PolicyFinder]>();
+  const finders = new Map<string, PolicyFinder>();
   const defaults = new Map(
     plan.topics.map(({ vhost, wanted }) => [
       keyOf(vhost, wanted.name),
@@ -77,8 +78,8 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       defaults: isPlain ? null : (defaults.get(keyOf(vhost, name)) ?? null),
     });
     if (turns.isOver) await turns.next();
-    if (!finders.has(vhost)) finders.set(vhost, [finderOf(plan, vhost, metadata.policies), finderOf(plan, vhost)]);
-    const [merged, ofFile] = finders.get(vhost)!;
+    if (!finders.has(vhost)) finders.set(vhost, finderOf(plan, vhost));
+    const [merged, ofFile] = [plan.policiesAfter(vhost), finders.get(vhost)!];
     for (const { stream, own, terms, isForeign } of followersOf(metadata, plan, topic, merged)) {
       if (turns.isOver) await turns.next();
       const before = metadata.topics.retention(stream.uid);

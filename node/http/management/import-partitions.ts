@@ -11,8 +11,9 @@ import { type Item, keyOf } from './definitions.ts';
 export interface PartitionBinding {
   readonly item: Item<Binding>;
   readonly number: number;
-  /** The age that the stream is declared with, in milliseconds. */
+  /** The age that the stream is declared with, and the one under its policy after the import, in milliseconds. */
   readonly age: number;
+  readonly ageByPolicy: number;
   /** The exchange gives a new topic Kafka's defaults. */
   readonly isOfKafka: boolean;
   /** The marks of an export (`topic-definitions.ts`). */

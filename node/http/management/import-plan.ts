@@ -9,6 +9,7 @@ import {
   noTerms,
   ofKafkaArgument,
   orderArgument,
+  type PolicyFinder,
   partitionName,
   predeclaredExchanges,
   retentionOf,
@@ -31,7 +32,7 @@ import { nearest } from '../../settings/nearest.ts';
 import type { Document, Section } from './body.ts';
 import type { Context } from './context.ts';
 import { flagOf, type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';
-import { fallbackProblems } from './import-fallbacks.ts';
+import { fallbackProblems, finderOf } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
 import { assembledSettings, contradictions, orderProblems } from './import-order.ts';
@@ -107,6 +108,7 @@ export class ImportPlan {
   readonly #bindings: Item<Binding>[] = [];
   /** The arguments in the section `queues`, by vhost and name. */
   readonly #arguments = new Map<string, Arguments>();
+  readonly #finders = new Map<string, PolicyFinder>();
   /** The virtual host to import into. Null: all virtual hosts. */
   readonly #vhost: string | null;
   /** The exchanges and queues that the definitions declare, by vhost and name. Null: the declaration is not taken. */
@@ -265,6 +267,12 @@ export class ImportPlan {
     return this.#topics.makes(vhost, kind, name);
   }
 
+  /** Finds among the policies that the import leaves a virtual host with. Only after those of the file are read. */
+  policiesAfter(vhost: string): PolicyFinder {
+    if (!this.#finders.has(vhost)) this.#finders.set(vhost, finderOf(this.#tenants, vhost, this.#metadata.policies));
+    return this.#finders.get(vhost)!;
+  }
+
   argumentsOf(vhost: string, stream: string): Arguments | undefined {
     return this.#arguments.get(keyOf(vhost, stream));
   }
@@ -403,10 +411,13 @@ export class ImportPlan {
     const isUnbound = flagOf(given.unbound, `${what}.unbound`);
     const stream = this.#metadata.queue(vhost, name) ?? this.#queues.get(keyOf(vhost, name));
     const { age } = retentionOf(noTerms, stream?.arguments ?? {});
+    const { policy } = this.policiesAfter(vhost).find('streams', name);
+    const ageByPolicy = retentionOf(noTerms, stream?.arguments ?? {}, policy?.definition).age;
     this.partitions.add({
       item,
       number,
       age,
+      ageByPolicy,
       routesOnly,
       isUnbound,
       isOfKafka: ofExchange?.[ofKafkaArgument] === true,

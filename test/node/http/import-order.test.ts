@@ -559,3 +559,17 @@ it.each([
   await agesBy({ ...inParts(name, [0, 1]), queues, policies: kind === 'new' ? [] : [policy(name, `^${name}`, '30D')] });
   expect(cluster().metadata.topics.find('/', name)!.settings).toEqual({ 'retention.ms': `${days * 86_400_000}` });
 });
+
+it.each(['7D', '10D'])(
+  'until a new topic has its settings, none caps the policy of a partition declared with %s',
+  async (age) => {
+    const name = `capped${age}`;
+    const queues = [age, '10D'].map((one, i) => ({
+      name: `${name}-${i}`,
+      arguments: { ...ofStream, 'x-max-age': one },
+    }));
+    await agesBy({ ...inParts(name, [0, 1]), queues, policies: [policy(name, `^${name}-0`, '30D')] });
+    const { metadata } = cluster();
+    expect(metadata.topics.retention(metadata.queue('/', `${name}-0`)!.uid)!.age).toBe(30 * 86_400_000);
+  },
+);
