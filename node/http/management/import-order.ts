@@ -2,7 +2,7 @@
 // old and the new one.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { MetadataView, PolicyRecord, TopicTerms } from '../../../cluster/index.ts';
+import { kafkaDefaults, type MetadataView, type PolicyRecord, type TopicTerms } from '../../../cluster/index.ts';
 import type { Binding } from '../../broker/api.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
 import { type Item, keyOf } from './definitions.ts';
@@ -11,6 +11,7 @@ import type { TenantChange } from './import-tenants.ts';
 
 export interface Planned {
   readonly changes: readonly TenantChange[];
+  readonly topics: readonly Item<TopicChange>[];
   readonly settings: readonly Item<TopicChange>[];
   readonly partitions: PartitionPlan;
 }
@@ -79,16 +80,20 @@ export function founderOf(metadata: MetadataView, bindings: readonly PartitionBi
   return inOrder(bindings).reduce((longest, one) => (ageOf(one) > ageOf(longest) ? one : longest));
 }
 
-export function bindingStages(metadata: MetadataView, { partitions }: Planned): BindingStages {
+function joiningByTopic({ partitions }: Planned): Map<string, PartitionBinding[]> {
   const topics = new Map<string, PartitionBinding[]>();
   for (const binding of inOrder(partitions.joining)) {
     const key = keyOf(binding.item.vhost, binding.item.wanted.source);
     if (!topics.has(key)) topics.set(key, []);
     topics.get(key)!.push(binding);
   }
+  return topics;
+}
+
+export function bindingStages(metadata: MetadataView, plan: Planned): BindingStages {
   const founding: Item<Binding>[] = [];
   const [early, late]: [Item<Binding>[][], Item<Binding>[][]] = [[], []];
-  for (const bindings of topics.values()) {
+  for (const bindings of joiningByTopic(plan).values()) {
     const founder = founderOf(metadata, bindings).item;
     const found = metadata.topics.inPartitions(founder.vhost, founder.wanted.source);
     const settings = (found ?? joining(metadata, founder))?.settings;
@@ -117,6 +122,35 @@ export function assembledSettings(metadata: MetadataView, plan: Planned): Item<T
     const inherits = wanted.kind === 'configure' && !wanted.isPlain && inheriting.has(keyOf(vhost, wanted.name));
     return inherits ? { vhost, what, wanted: { ...wanted, replacesAll: false } } : item;
   });
+}
+
+/** Returns the settings with an age for each new topic whose founder brings none, and whose default would shorten another stream. */
+export function withLongestAges(metadata: MetadataView, plan: Planned): readonly Item<TopicChange>[] {
+  if (!metadata.topics.hasRecords) return plan.settings;
+  const isLong = ({ age }: PartitionBinding) => age > Number(kafkaDefaults['retention.ms']);
+  const settings = new Map(
+    plan.settings.map((item) => [
+      item.wanted.kind === 'configure' && !item.wanted.isPlain ? keyOf(item.vhost, item.wanted.name) : item,
+      item,
+    ]),
+  );
+  const inOnePiece = new Set(plan.topics.map(({ vhost, wanted }) => keyOf(vhost, wanted.name)));
+  for (const [key, bindings] of joiningByTopic(plan)) {
+    const founder = founderOf(metadata, bindings);
+    const {
+      vhost,
+      what,
+      wanted: { source: name },
+    } = founder.item;
+    if (!founder.isOfKafka || isLong(founder) || !bindings.some(isLong) || inOnePiece.has(key)) continue;
+    if (metadata.topics.inPartitions(vhost, name) || bindings.some(({ item }) => hasTerms(joining(metadata, item))))
+      continue;
+    const wanted = settings.get(key)?.wanted ?? { kind: 'configure', name, changes: {}, isPlain: false };
+    if (wanted.kind !== 'configure' || wanted.replacesAll) continue;
+    const changes = { 'retention.ms': `${founder.ageByPolicy}`, ...wanted.changes };
+    settings.set(key, { vhost, what, wanted: { ...wanted, changes } });
+  }
+  return [...settings.values()];
 }
 
 /** An existing stream cannot both join a topic and get settings of its own. */

@@ -21,7 +21,6 @@ import {
   withRetention,
 } from '../../../cluster/index.ts';
 import type { ExchangeDeclaration } from '../../broker/api.ts';
-import type { TopicChange } from '../../broker/topics/api.ts';
 import { type Item, keyOf } from './definitions.ts';
 import { finderOf } from './import-fallbacks.ts';
 import { changingRetention, founderOf, type Planned } from './import-order.ts';
@@ -30,7 +29,6 @@ import type { Turns } from './turns.ts';
 
 interface PlannedStreams extends Planned {
   readonly exchanges: readonly Item<ExchangeDeclaration>[];
-  readonly topics: readonly Item<TopicChange>[];
   /** True for the exchange, or a stream, of a topic that the file has in one piece. */
   isOfOnePiece(vhost: string, kind: 'exchange' | 'queue', name: string): boolean;
   /** The arguments in the section `queues`, where an export has the stream's limits. */
@@ -99,7 +97,7 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       if (setting === undefined) continue;
       const advice = isForeign
         ? `In the file it is no partition of topic '${name}': unbind it first`
-        : `That is by a policy, or a setting of topic '${name}', that the file lacks: add it to the file, or change it first`;
+        : `That is by a policy, or a setting or default of topic '${name}', that the file lacks: add it to the file, or change it first`;
       problems.push(
         `${what}: stream '${stream.name}' in vhost '${vhost}' would get ${setting}=${settingsOf(after)[setting]}, which can delete records that both the stream and the file keep. ${advice}`,
       );

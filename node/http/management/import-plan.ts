@@ -35,7 +35,7 @@ import { flagOf, type Given, type Item, readBinding, readExchange, readQueue } f
 import { fallbackProblems, finderOf } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
-import { assembledSettings, contradictions, orderProblems } from './import-order.ts';
+import { assembledSettings, contradictions, orderProblems, withLongestAges } from './import-order.ts';
 import { displacedProblems, markProblems, outcomeProblems } from './import-outcomes.ts';
 import { PartitionPlan } from './import-partitions.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
@@ -144,6 +144,7 @@ export class ImportPlan {
     plan.bindings = plan.partitions.settle(plan.#bindings);
     plan.settings = plan.#topics.configurations(plan, (problem) => plan.leftOut.push(problem));
     plan.settings = assembledSettings(plan.#metadata, plan);
+    plan.settings = withLongestAges(plan.#metadata, plan);
     await plan.#checkLimits();
     const fallbacks = await fallbackProblems(plan.#metadata, plan, plan.#topics.incomplete, context.turns);
     for (const problem of [

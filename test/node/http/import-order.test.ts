@@ -561,7 +561,7 @@ it.each([
 });
 
 it.each(['7D', '10D'])(
-  'until a new topic has its settings, none caps the policy of a partition declared with %s',
+  'a new topic keeps both the age of one partition and the policy of another, declared with %s',
   async (age) => {
     const name = `capped${age}`;
     const queues = [age, '10D'].map((one, i) => ({
@@ -570,6 +570,14 @@ it.each(['7D', '10D'])(
     }));
     await agesBy({ ...inParts(name, [0, 1]), queues, policies: [policy(name, `^${name}-0`, '30D')] });
     const { metadata } = cluster();
-    expect(metadata.topics.retention(metadata.queue('/', `${name}-0`)!.uid)!.age).toBe(30 * 86_400_000);
+    for (const stream of queues)
+      expect(metadata.topics.retention(metadata.queue('/', stream.name)!.uid)!.age).toBe(30 * 86_400_000);
   },
 );
+
+it('an import is completed in which one stream has the longest age, and another a longer policy', async () => {
+  const queues = ['7D', '10D'].map((age, i) => ({ name: `again-${i}`, arguments: { ...ofStream, 'x-max-age': age } }));
+  const begun = { queues, policies: [policy('again', '^again-0', '30D')] };
+  await agesBy(begun);
+  expect(await agesBy({ ...withParameter(inParts('again', [0, 1]), 'again', {}), ...begun })).toEqual(['2592000s']);
+});
