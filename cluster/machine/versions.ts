@@ -77,6 +77,7 @@ export const shardVersions: readonly StoreBounds[] = [
   sixteenthStoreBounds,
   seventeenthStoreBounds,
   eighteenthStoreBounds,
+  eighteenthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -90,6 +91,7 @@ const ninthMetadataRules: MetadataRules = { ...eighthMetadataRules, groupKinds: 
 const tenthMetadataRules: MetadataRules = { ...ninthMetadataRules, groupKinds: ['queues', 'streams'] };
 const eleventhMetadataRules: MetadataRules = { ...tenthMetadataRules, hasProcesses: true };
 const fourteenthMetadataRules: MetadataRules = { ...eleventhMetadataRules, hasTopics: true };
+const eighteenthMetadataRules: MetadataRules = { ...fourteenthMetadataRules, awaitsSweep: true };
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   metadataRules,
@@ -108,7 +110,8 @@ export const metadataVersions: readonly MetadataRules[] = [
   fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
-  { ...fourteenthMetadataRules, awaitsSweep: true },
+  eighteenthMetadataRules,
+  eighteenthMetadataRules,
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
 
@@ -169,6 +172,8 @@ export const since = {
   sparedParts: 18,
   /** `policiesVersion` in commands that change the limits of streams. */
   matchedStreams: 18,
+  /** `expects` of `configureTopic`. */
+  expectedSettings: 19,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -60,6 +60,7 @@ export const Refusal = {
   otherSettings: 82,
   /** A command of older versions would change the settings of a topic past its record. */
   topicHasRecord: 83,
+  settingsChanged: 84,
 } as const;
 export type Refusal = (typeof Refusal)[keyof typeof Refusal];
 
@@ -119,6 +120,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [Refusal.otherSettings]:
     'the stream has other settings than the topic whose partition it would become: give both the same settings first',
   [Refusal.topicHasRecord]: 'the upgrade of the cluster has just ended: try again',
+  [Refusal.settingsChanged]: 'other clients are changing the same setting: try again',
 };
 
 /** Returns the sentence for a refusal. `value`: from a result with the code `refused`. */

@@ -78,6 +78,10 @@ export function retentionOf(
   };
 }
 
+/** Null: the topic has no such setting. */
+export const ownSetting = (settings: TopicSettings, name: string): string | null =>
+  Object.hasOwn(settings, name) ? settings[name]! : null;
+
 /** Returns settings after changes, in which null removes a setting. */
 export const withChanges = (settings: TopicSettings, changes: Readonly<Record<string, string | null>>): TopicSettings =>
   Object.fromEntries(

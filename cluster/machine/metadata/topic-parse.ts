@@ -20,10 +20,10 @@ export function parseTopicCommand(value: Fields): TopicCommand | null {
       return isNode(id) && added !== null ? { kind, id, ...added } : null;
     }
     case 'configureTopic': {
-      const { changes, replacesAll } = value;
-      return isNode(id) && areChanges(changes) && typeof replacesAll === 'boolean'
-        ? { kind, id, changes, replacesAll }
-        : null;
+      const { changes, replacesAll, expects } = value;
+      if (!isNode(id) || !areChanges(changes) || typeof replacesAll !== 'boolean') return null;
+      if (expects === undefined) return { kind, id, changes, replacesAll };
+      return areValues(expects) ? { kind, id, changes, replacesAll, expects } : null;
     }
     case 'deleteTopic':
       return isNode(id) ? { kind, id } : null;
@@ -61,9 +61,11 @@ function arePartitions(value: unknown): value is NewPartitions['partitions'] {
   return value.every(isPair) && areDistinct(0) && areDistinct(1);
 }
 
+const areValues = (value: unknown): value is Readonly<Record<string, string | null>> =>
+  isObject(value) && Object.values(value).every((text) => text === null || typeof text === 'string');
+
 const areChanges = (value: unknown): value is Readonly<Record<string, string | null>> =>
-  isObject(value) &&
-  Object.entries(value).every(([name, text]) => text === null || (typeof text === 'string' && isReadable(name, text)));
+  areValues(value) && Object.entries(value).every(([name, text]) => text === null || isReadable(name, text));
 
 const areSettings = (value: unknown): value is TopicSettings =>
   areChanges(value) && !Object.values(value).includes(null);

@@ -72,6 +72,8 @@ export type TopicCommand =
       readonly changes: Readonly<Record<string, string | null>>;
       /** True: the settings that `changes` does not name are removed. */
       readonly replacesAll: boolean;
+      /** The values from which `changes` were computed; null: the setting was absent. The command is refused if the topic has others. */
+      readonly expects?: Readonly<Record<string, string | null>>;
       /** The version of the policies that the streams are matched with. An outdated one is refused. `cluster/` adds this field, its callers do not. */
       readonly policiesVersion?: number;
     }

@@ -18,7 +18,15 @@ import { type Binding, bindingsOf, type ExchangeNode, live, type QueueNode, type
 import type { GroupRows } from './group-rows.ts';
 import { Refusal } from './refusals.ts';
 import type { Outcome } from './tenants.ts';
-import { isSameRetention, retentionOf, settingsBytes, settingsOf, topicBounds, withChanges } from './topic-limits.ts';
+import {
+  isSameRetention,
+  ownSetting,
+  retentionOf,
+  settingsBytes,
+  settingsOf,
+  topicBounds,
+  withChanges,
+} from './topic-limits.ts';
 import {
   boundPartitions,
   defaultsOf,
@@ -170,8 +178,10 @@ export class Topics implements TopologyWatcher {
   }
 
   #configure(topic: TopicState, command: CommandOf<'configureTopic'>, rows: GroupRows): Outcome {
-    const { changes, replacesAll, policiesVersion } = command;
+    const { changes, replacesAll, expects = {}, policiesVersion } = command;
     if (this.#isStale(topic.vhost, policiesVersion)) return refusedFor(Refusal.stalePolicies);
+    if (Object.entries(expects).some(([name, value]) => ownSetting(topic.settings, name) !== value))
+      return refusedFor(Refusal.settingsChanged);
     const { id, name, isPartitioned, defaults, partitions } = topic;
     const settings = withChanges(replacesAll ? {} : topic.settings, changes);
     if (settingsBytes(settings) > topicBounds.settingsBytes) return refusedFor(Refusal.settingsTooLarge);

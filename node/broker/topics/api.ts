@@ -61,6 +61,8 @@ export type TopicChange = { readonly name: string; readonly isTrial?: boolean } 
       readonly kind: 'configure';
       /** Null removes a setting. */
       readonly changes: Readonly<Record<string, string | null>>;
+      /** Changes of lists, by setting. Each applies to the value that the topic has when the change takes effect. */
+      readonly edits?: Readonly<Record<string, ListEdit>>;
       /** True: the settings that `changes` does not name are removed. */
       readonly replacesAll?: boolean;
       /** Which of two topics with one name is meant: the plain stream, or the one in partitions. Absent: the one that is not hidden. */
@@ -69,6 +71,12 @@ export type TopicChange = { readonly name: string; readonly isTrial?: boolean } 
   /** With `id`, a later topic of this name is not found. */
   | { readonly kind: 'delete'; readonly id?: number }
 );
+
+export interface ListEdit {
+  readonly operation: 'append' | 'subtract';
+  /** With commas between them. */
+  readonly items: string;
+}
 
 export interface TopicChanged {
   readonly isNew: boolean;

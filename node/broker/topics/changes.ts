@@ -5,6 +5,7 @@ import {
   type Arguments,
   type CommandReply,
   exchangeDifference,
+  isInForce,
   kafkaDefaults,
   type MetadataView,
   noTerms,
@@ -32,7 +33,7 @@ import { bind, differentQueue, invalidQueue } from '../topology.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { NewTopic, TopicChange, TopicChanged } from './api.ts';
 import { changeByParts } from './by-parts.ts';
-import { settingProblem } from './settings.ts';
+import { editedList, retentionOfAll, settingProblem, settingsShown } from './settings.ts';
 import { partitionsBeforeGap } from './table.ts';
 
 type ChangeOf<K extends TopicChange['kind']> = Extract<TopicChange, { readonly kind: K }>;
@@ -45,13 +46,14 @@ interface Plan {
 }
 
 /** How often a change is checked again if another one was faster. */
-const attemptsMax = 4;
+const attemptsMax = 16;
 /** After these refusals the check finds what has happened meanwhile. */
 const outdated: readonly number[] = [
   Refusal.topicExists,
   Refusal.nameTaken,
   Refusal.partitionExists,
   Refusal.topicHasRecord,
+  Refusal.settingsChanged,
 ];
 const errorOfRefusals: ReadonlyMap<number, ErrorCode> = new Map([
   [Refusal.topicExists, 'topic-exists'],
@@ -62,6 +64,7 @@ const errorOfRefusals: ReadonlyMap<number, ErrorCode> = new Map([
   [Refusal.tooManyParameters, 'limit-reached'],
   [Refusal.queueLimit, 'limit-reached'],
   [Refusal.stalePolicies, 'unavailable'],
+  [Refusal.settingsChanged, 'unavailable'],
 ]);
 const nameBytesMax = 255;
 const plainStream: Arguments = { 'x-queue-type': 'stream' };
@@ -106,7 +109,13 @@ export function notedChange(
   const { kind, name, isTrial } = change;
   if (isTrial === true) return reply;
   if (kind === 'delete') return noted(session, 'deleteTopic', name, reply);
-  if (kind === 'configure') return noted(session, 'configureTopic', name, reply, change.changes);
+  if (kind === 'configure') {
+    const edits = Object.entries(change.edits ?? {}).map(([key, { operation, items }]) => [
+      key,
+      `${operation} ${items}`,
+    ]);
+    return noted(session, 'configureTopic', name, reply, { ...change.changes, ...Object.fromEntries(edits) });
+  }
   if (kind === 'grow') return noted(session, 'declareTopic', name, reply, { partitions: change.count });
   const partitions = typeof change.partitions === 'number' ? change.partitions : change.partitions.length;
   return noted(session, 'declareTopic', name, reply, { partitions, ...change.settings });
@@ -183,17 +192,35 @@ function planChange(
       return planDeclaration(session, change, topic);
     case 'grow':
       return planGrowth(session, change, topic);
-    case 'configure': {
-      const { changes, replacesAll = false } = change;
-      const command = { kind: 'configureTopic', id: topic.id, changes, replacesAll } as const;
-      return invalidSettings(changes, replacesAll ? {} : topic.settings) ?? { command, topic };
-    }
+    case 'configure':
+      return planSettings(session.broker.cluster.metadata, change, topic);
     case 'delete':
       if (change.id !== undefined && change.id !== topic.id) return noTopic(topic.vhost, topic.name);
       return { command: { kind: 'deleteTopic', id: topic.id }, topic };
     default:
       return change satisfies never;
   }
+}
+
+function planSettings(metadata: MetadataView, change: ChangeOf<'configure'>, topic: TopicState): Plan | BrokerError {
+  const { edits = {}, replacesAll = false } = change;
+  const changes = new Map(Object.entries(change.changes));
+  const expects = new Map<string, string | null>();
+  // No list depends on the number of replicas.
+  const shown = settingsShown(topic.settings, retentionOfAll(metadata, topic.partitions), 1);
+  for (const [name, edit] of Object.entries(edits)) {
+    const setting = shown.find((one) => one.name === name);
+    if (setting !== undefined && setting.kind !== 'list')
+      return new BrokerError('invalid-setting', `${name} is no list: nothing can be appended or subtracted`);
+    changes.set(name, editedList(setting?.value ?? '', edit));
+    expects.set(name, setting?.own ?? null);
+  }
+  const isChecked = expects.size > 0 && isInForce('expectedSettings', metadata.machineVersion);
+  const command = {
+    ...({ kind: 'configureTopic', id: topic.id, changes: Object.fromEntries(changes), replacesAll } as const),
+    ...(isChecked ? { expects: Object.fromEntries(expects) } : {}),
+  };
+  return invalidSettings(command.changes, replacesAll ? {} : topic.settings) ?? { command, topic };
 }
 
 function rightsRefusal({ rights }: SessionContext, names: readonly string[]): BrokerError | null {

@@ -11,7 +11,7 @@ import {
   settingsOf,
   type TopicSettings,
 } from '../../../cluster/index.ts';
-import type { BatchRules, ShownSetting } from './api.ts';
+import type { BatchRules, ListEdit, ShownSetting } from './api.ts';
 
 interface TopicSetting {
   readonly kind: ShownSetting['kind'];
@@ -131,6 +131,18 @@ export function validSettings(settings: TopicSettings): TopicSettings {
     return [[name, settingsOf(retentionOf(alone, {}))[name]!] as const];
   });
   return Object.fromEntries(valid);
+}
+
+const itemsOf = (list: string): string[] =>
+  list
+    .split(',')
+    .map((item) => item.trim())
+    .filter((item) => item !== '');
+
+export function editedList(list: string, { operation, items }: ListEdit): string {
+  const [present, named] = [itemsOf(list), new Set(itemsOf(items))];
+  const edited = operation === 'append' ? new Set([...present, ...named]) : present.filter((item) => !named.has(item));
+  return [...edited].join(',');
 }
 
 /** A change of settings makes a new object. */

@@ -1,6 +1,6 @@
 // Shows and changes Kafka's settings of topics, and tells tools what there is to tell about nodes.
 
-import type { Topic } from '../../broker/topics/api.ts';
+import type { ListEdit } from '../../broker/topics/api.ts';
 import { BrokerError } from '../../errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
@@ -59,37 +59,21 @@ async function change(
   if (repeated.has(name)) return refuse(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
   const [twice] = repeatsIn(changes);
   if (twice !== undefined) return refuse(ErrorCode.invalidRequest, `setting '${twice}' is named twice`);
-  const topic: Topic | BrokerError = client.topics.find(name, 'configure');
+  const topic = client.topics.find(name, 'configure');
   if (topic instanceof BrokerError) return refuse(codeOf(topic), topic.detail);
-  const shown = new Map(client.topics.settings(topic).map((setting) => [setting.name, setting]));
   const wanted = new Map<string, string | null>();
+  const edits = new Map<string, ListEdit>();
   for (const { name: key, operation, value } of changes) {
-    const known = shown.get(key);
-    if (operation === Operation.remove) wanted.set(key, null);
-    else if (operation !== Operation.set && operation !== Operation.append && operation !== Operation.subtract)
-      return refuse(ErrorCode.invalidRequest, `there is no operation ${operation} on settings`);
-    else if (operation !== Operation.set && known !== undefined && known.kind !== 'list')
-      return refuse(ErrorCode.invalidConfig, `${key} is no list: nothing can be appended or subtracted`);
-    else wanted.set(key, merged(known?.value, operation, (value ?? '').trim()));
+    const text = (value ?? '').trim();
+    if (operation === Operation.set) wanted.set(key, text);
+    else if (operation === Operation.remove) wanted.set(key, null);
+    else if (operation === Operation.append) edits.set(key, { operation: 'append', items: text });
+    else if (operation === Operation.subtract) edits.set(key, { operation: 'subtract', items: text });
+    else return refuse(ErrorCode.invalidRequest, `there is no operation ${operation} on settings`);
   }
-  const change = { kind: 'configure', name, changes: Object.fromEntries(wanted), replacesAll, isTrial } as const;
+  const settings = { changes: Object.fromEntries(wanted), edits: Object.fromEntries(edits) };
+  const change = { kind: 'configure', name, ...settings, replacesAll, isTrial } as const;
   return { kind, name, ...(await attempt(() => changeTopic(client, change))) };
-}
-
-const itemsOf = (list: string): string[] =>
-  list
-    .split(',')
-    .map((item) => item.trim())
-    .filter((item) => item !== '');
-
-function merged(old: string | undefined, operation: number, value: string): string {
-  if (operation === Operation.set) return value;
-  const has = itemsOf(old ?? '');
-  const given = itemsOf(value);
-  const named = new Set(given);
-  return (
-    operation === Operation.append ? [...new Set([...has, ...given])] : has.filter((item) => !named.has(item))
-  ).join(',');
 }
 
 async function changeAll(

@@ -139,6 +139,18 @@ describe('a topic', () => {
     expect(bench.run(configureTopic(id, { a: 'x'.repeat(4_096) }))).toEqual(refused(Refusal.settingsTooLarge));
   });
 
+  it('refuses a change that was computed from a value which it no longer has', () => {
+    const bench = new TopicBench();
+    bench.run(createTopic('t', 1));
+    const change = (value: string, from: string | null) =>
+      Object.assign(configureTopic(bench.idOf('t'), { 'retention.ms': value }), { expects: { 'retention.ms': from } });
+    const [first, second] = bench.run(change('1000', null), change('2000', null));
+    expect([first![0], [second]]).toEqual([ResultCode.ok, refused(Refusal.settingsChanged)]);
+    expect(bench.limits('t-0')).toEqual(keeping(1_000));
+    bench.run(change('2000', '1000'));
+    expect(bench.limits('t-0')).toEqual(keeping(2_000));
+  });
+
   it('is missed by late commands for an earlier topic of its name', () => {
     const bench = new TopicBench();
     bench.run(createTopic('t', 1, forEver));
