@@ -20,9 +20,13 @@ export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = async (c
   resources: await client.turns.map(resources, ({ kind, name, keys }) => {
     const head = { kind, name, message: null, settings: [] };
     if (kind === Resource.broker) {
-      // The empty name asks for what clients have set for all nodes, and a node does not know the files of the others.
-      const settings = name === `${client.topics.node}` ? describeSettings(nodeSettings(client), keys, true) : [];
-      return { ...head, error: ErrorCode.none, settings };
+      // The empty name asks for what clients have set for all nodes.
+      if (name === '') return { ...head, error: ErrorCode.none };
+      const { node } = client.topics;
+      if (name === `${node}`)
+        return { ...head, error: ErrorCode.none, settings: describeSettings(nodeSettings(client), keys, true) };
+      const message = `a node knows only its own settings, and this is node ${node}`;
+      return { ...head, error: ErrorCode.invalidRequest, message };
     }
     if (kind !== Resource.topic)
       return { ...head, error: ErrorCode.invalidRequest, message: `there are no settings of kind ${kind}` };

@@ -74,3 +74,10 @@ test('the audit log has what was appended or subtracted', async () => {
   await edit(0, 'noted', 'cleanup.policy', append, 'compact');
   expect(JSON.stringify(world.audit.at(-1))).toContain('"cleanup.policy":"append compact"');
 });
+
+test.each(['2', '99', 'abc'])("node 1 refuses to describe the settings of node '%s'", async (name) => {
+  expect(await describe(clients[0]!, 4, name)).toMatchObject({
+    error: ErrorCode.invalidRequest,
+    message: expect.stringContaining('this is node 1'),
+  });
+});
