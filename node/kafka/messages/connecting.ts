@@ -98,9 +98,9 @@ export const metadata = api(
 export const ofBrokers = 1;
 export const describeCluster = api(
   60,
-  [0, 1],
+  [0, 2],
   0,
-  struct({ asksOperations: boolean, endpoints: since(1, int8, ofBrokers) }),
+  struct({ asksOperations: boolean, endpoints: since(1, int8, ofBrokers), asksFenced: since(2, boolean, false) }),
   struct({
     pause: int32,
     error: int16,
@@ -108,7 +108,7 @@ export const describeCluster = api(
     endpoints: since(1, int8, ofBrokers),
     clusterId: text,
     controller: int32,
-    brokers: array(struct({ ...broker, rack: nullableText })),
+    brokers: array(struct({ ...broker, rack: nullableText, isFenced: since(2, boolean, false) })),
     operations: int32,
   }),
 );

@@ -108,7 +108,7 @@ export const answerCluster: HandlerOf<typeof describeCluster> = (client, { asksO
     endpoints: ofBrokers,
     clusterId: client.topics.clusterId,
     controller: brokers[0]!.node,
-    brokers,
+    brokers: brokers.map((broker) => ({ ...broker, isFenced: false })),
     operations: asksOperations ? clusterOperations : operationsUnknown,
   };
 };

@@ -166,11 +166,12 @@ const variants: Partial<Record<Operation, Readonly<Record<string, Fields>>>> = {
     'unknown topic': { 'resources.name': 'unknown' },
     'unknown setting': { 'resources.keys': ['unknown'] },
     node: { 'resources.kind': 4, 'resources.name': '1', 'resources.keys': ['node.id'] },
+    'another node': { 'resources.kind': 4, 'resources.name': '99', 'resources.keys': ['node.id'] },
     'all nodes': { 'resources.kind': 4, 'resources.name': '', 'resources.keys': ['node.id'] },
   },
   AlterConfigs: changes,
   IncrementalAlterConfigs: { ...changes, 'append to a number': { 'resources.settings.operation': 2 } },
-  DescribeCluster: { operations: { asksOperations: true } },
+  DescribeCluster: { operations: { asksOperations: true }, 'fenced nodes': { asksFenced: true } },
 };
 
 export const rules = {
