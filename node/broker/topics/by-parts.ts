@@ -68,8 +68,9 @@ function stagesOf(cluster: Cluster, command: TopicCommand, topic: TopicState | n
         uid,
         arguments: limited({ ...topic!, settings }, stream.arguments),
       });
-      // Streams first: after half a change the shown settings are the old ones, so a tool repeats it.
-      return [partitions.map(configure), stored(cluster, topic!, settings)];
+      // Limits delete at once, so the step that the bound on parameters can refuse comes before them. The settings come last: after half a change a tool sees
+      // the old ones, and repeats it.
+      return [reserved(cluster, topic!, settings), partitions.map(configure), stored(cluster, topic!, settings)];
     }
     case 'deleteTopic':
       return [
@@ -84,6 +85,13 @@ function stagesOf(cluster: Cluster, command: TopicCommand, topic: TopicState | n
 
 const limited = (terms: TopicTerms, declared: Arguments): Arguments =>
   withRetention(declared, retentionOf(terms, declared));
+
+/** Makes an empty parameter if the settings need a new one. */
+function reserved({ metadata }: Cluster, { vhost, name }: TopicState, settings: TopicSettings): MetadataCommand[] {
+  const isThere = metadata.parameters.parameter(vhost, settingsComponent, name) !== undefined;
+  if (isThere || Object.keys(settings).length === 0) return [];
+  return [{ kind: 'setParameter', vhost, component: settingsComponent, name, value: {} }];
+}
 
 function stored(
   { metadata }: Cluster,

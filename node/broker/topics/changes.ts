@@ -19,6 +19,7 @@ import {
   type TopicCommand,
   type TopicState,
   type TopicTerms,
+  tenantLimits,
   topicBounds,
   topicExchange,
   withChanges,
@@ -95,10 +96,15 @@ export function changeTopic(
     }
     if (result.code === ResultCode.notFound) return fail(noTopic(session.vhost, change.name));
     if (attempts > 1 && outdated.includes(result.value)) return changeTopic(session, change, reply, attempts - 1);
-    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${refusalText(result.value)}`;
+    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${reasonOf(result.value)}`;
     fail(new BrokerError(errorOfRefusals.get(result.value) ?? 'precondition-failed', text));
   });
 }
+
+const reasonOf = (refusal: number): string =>
+  refusal === Refusal.tooManyParameters
+    ? `until the upgrade is finished, each topic with settings takes one of the ${tenantLimits.parameters} parameters of its virtual host, and none is free: "warren upgrade finish" lifts that limit`
+    : refusalText(refusal);
 
 /** Returns the reply that also makes an entry in the audit log. */
 export function notedChange(
