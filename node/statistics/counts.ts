@@ -120,6 +120,8 @@ export interface Finding {
     readonly vhost?: string;
     /** The name of the node, for a problem of a shard's replica. */
     readonly node?: string;
+    /** The topic, for a problem that is reported at its first stream. */
+    readonly topic?: string;
   };
   /** Milliseconds since 1970. */
   readonly since: number;

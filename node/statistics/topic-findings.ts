@@ -17,12 +17,12 @@ export class TopicFindings {
 
   look(metadata: MetadataView): Condition[] {
     const { topics } = metadata;
-    if (!topics.hasRecords) return this.#findDrifted(metadata).map(driftOf);
+    if (!topics.hasRecords) return listed(this.#findDrifted(metadata), driftOf);
     this.#unseen = null;
     this.#drifted = [];
-    return topics
-      .irregular(listedMax)
-      .flatMap((topic) => [gapOf(metadata, topic), adjustmentOf(topic)].filter((one) => one !== null));
+    return listed(topics.irregular(listedMax + 1), (topic) =>
+      [gapOf(metadata, topic), adjustmentOf(topic)].filter((one) => one !== null),
+    );
   }
 
   #findDrifted(metadata: MetadataView): TopicState[] {
@@ -40,17 +40,31 @@ export class TopicFindings {
     }
     const present = candidates.flatMap(({ vhost, name }) => topics.find(vhost, name) ?? []);
     const byStream = new Map(present.map((topic) => [topic.partitions[0]!.uid, topic]));
-    this.#drifted = [...byStream.values()].filter((topic) => topics.hasDrifted(topic)).slice(0, listedMax);
+    this.#drifted = [...byStream.values()].filter((topic) => topics.hasDrifted(topic)).slice(0, listedMax + 1);
     return this.#drifted;
   }
 }
+
+const notListed: Condition = {
+  severity: 'warning',
+  kind: 'topics-not-listed',
+  object: { kind: 'cluster', name: 'topics' },
+  text: `More than ${listedMax} topics have findings`,
+  cause: `only the first ${listedMax} are listed, and the others follow when those are dealt with`,
+  hint: 'see the retention of all topics with "warren topics"',
+};
+
+const listed = (topics: readonly TopicState[], findingsOf: (topic: TopicState) => Condition | Condition[]) => [
+  ...topics.slice(0, listedMax).flatMap((topic) => findingsOf(topic)),
+  ...(topics.length > listedMax ? [notListed] : []),
+];
 
 function* allTopics(metadata: MetadataView): Generator<TopicState> {
   for (const vhost of [...metadata.vhosts()]) yield* metadata.topics.all(vhost);
 }
 
-const objectOf = ({ vhost, partitions }: TopicState) =>
-  ({ kind: 'queue', name: partitions[0]!.stream.name, vhost }) as const;
+const objectOf = ({ vhost, name, partitions }: TopicState) =>
+  ({ kind: 'queue', name: partitions[0]!.stream.name, vhost, topic: name }) as const;
 
 function gapOf(metadata: MetadataView, topic: TopicState): Condition | null {
   const { vhost, name, partitions } = topic;

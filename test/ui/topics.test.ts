@@ -121,6 +121,15 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await page.getByText('Virtual host /, 3 partitions').waitFor();
   });
 
+  it('lead from a finding to its topic, which shows it too', async () => {
+    await makeTopic('holed', 3);
+    await api('DELETE', 'queues/%2F/holed-1');
+    const page = await visitors().enter(at('#/'));
+    await page.getByRole('link', { name: 'Open topic', exact: true }).click();
+    await page.locator('[data-page="topic"]').getByText('Topic holed lacks partition 1').waitFor();
+    await api('DELETE', 'topics/%2F/holed');
+  });
+
   it('publish a record with a key to the partition that they show', async () => {
     await api('PUT', 'topics/%2F/prices', { partitions: 2, settings: { 'retention.ms': 999_999_999 } });
     const page = await visitors().enter(at('#/topics/%2F/prices?partition=1'));

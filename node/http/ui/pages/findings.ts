@@ -12,12 +12,25 @@ export function useFindings(): readonly Finding[] | null {
   return told?.status === 200 ? told.body.findings : null;
 }
 
-function linkOf({ object: { kind, name, vhost = '/' } }: Finding): readonly [title: string, link: string] {
+function linkOf({ kind: rule, object }: Finding): readonly [title: string, link: string] {
+  const { kind, name, vhost = '/', topic } = object;
+  if (topic !== undefined) return ['Open topic', linkTo('topics', vhost, topic)];
+  if (rule === 'topics-not-listed') return ['Open topics', linkTo('topics')];
   if (kind === 'queue') return ['Open queue', linkTo('queues', vhost, name)];
   return kind === 'group' ? ['Open group', linkTo('groups', vhost, name)] : ['Open nodes', linkTo('nodes')];
 }
 
 const sentence = (text: string): string => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
+
+/** Shows the findings about one topic, if it has any. */
+export function FindingsOfTopic({ vhost, name }: { vhost: string; name: string }) {
+  return useFindings()
+    ?.filter(({ object }) => object.vhost === vhost && object.topic === name)
+    .map(
+      ({ kind, text, cause, hint }) =>
+        html`<p key=${kind} class="panel pad" role="status"><b>${sentence(text)}</b> ${sentence(cause)} ${sentence(hint)}</p>`,
+    );
+}
 
 /** Shows the findings, each with a link to its object. `calm`: a last line that says what works. */
 export function Findings({ findings, calm }: { findings: readonly Finding[]; calm: string }) {

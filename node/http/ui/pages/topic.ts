@@ -3,6 +3,7 @@
 import { Chart, type Points } from './chart.ts';
 import { historyOf, queueKey, rateOf, remember } from './figures.ts';
 import { Find } from './find.ts';
+import { FindingsOfTopic } from './findings.ts';
 import { byteSize, count, counted, dash, duration, rate } from './format.ts';
 import { html } from './html.ts';
 import { useLast, useLive } from './live.ts';
@@ -41,6 +42,7 @@ export function TopicPage({ route }: { route: Route }) {
         <button class="btn" onClick=${() => changeRetention(topic)}>Change retention…</button>
         ${!topic.plain && html`<button class="btn" onClick=${() => addPartitions(topic)}>Add partitions…</button>`}</div></div>
       <p class="muted">Virtual host ${vhost}, ${topic.plain ? 'a plain stream' : counted(topic.partitions, 'partition')}</p></div>
+    <${FindingsOfTopic} vhost=${vhost} name=${topic.name} />
     <${Summary} topic=${topic} at=${answer.at} />
     <${Charts} topic=${topic} at=${answer.at} />
     <${TopicReaders} topic=${topic} />

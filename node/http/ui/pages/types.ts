@@ -243,7 +243,13 @@ export interface ClusterView {
 export interface Finding {
   readonly severity: 'critical' | 'warning';
   readonly kind: string;
-  readonly object: { readonly kind: string; readonly name: string; readonly vhost?: string; readonly node?: string };
+  readonly object: {
+    readonly kind: string;
+    readonly name: string;
+    readonly vhost?: string;
+    readonly node?: string;
+    readonly topic?: string;
+  };
   /** Milliseconds since 1970. */
   readonly since: number;
   readonly text: string;
