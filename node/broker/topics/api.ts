@@ -54,8 +54,8 @@ export interface NewTopic {
 /** Each change takes the right to configure the topic and all its streams. With `isTrial` it is only checked. */
 export type TopicChange = { readonly name: string; readonly isTrial?: boolean } & (
   | ({ readonly kind: 'create' } & NewTopic)
-  /** Makes the topic, or adds the partitions and bindings that it lacks. An existing topic keeps its settings. */
-  | ({ readonly kind: 'declare' } & NewTopic)
+  /** Makes the topic, or adds the partitions and bindings that it lacks. An existing topic keeps its settings. `keepsUnbound`: its partitions are not bound again. */
+  | ({ readonly kind: 'declare'; readonly keepsUnbound?: boolean } & NewTopic)
   | { readonly kind: 'grow'; readonly count: number }
   | {
       readonly kind: 'configure';

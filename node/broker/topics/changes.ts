@@ -84,7 +84,9 @@ export function changeTopic(
   const succeed = () => reply({ ok: true, value: { isNew: command?.kind === 'createTopic', added } });
   if (change.isTrial === true) return succeed();
   const finish = () =>
-    change.kind === 'declare' && topic !== null ? bindAgain(session, topic, succeed, fail) : succeed();
+    change.kind === 'declare' && !change.keepsUnbound && topic !== null
+      ? bindAgain(session, topic, succeed, fail)
+      : succeed();
   if (command === null) return finish();
   send(session, command, topic, (result) => {
     if (result === null) return fail(metadataUnavailable());
@@ -175,13 +177,13 @@ function planOf(session: SessionContext, change: TopicChange): Plan | BrokerErro
   const { name } = change;
   const refused = rightsRefusal(session, [name]);
   if (refused !== null) return refused;
-  const isPlain = change.kind === 'configure' ? change.isPlain : undefined;
+  const isPlain = change.kind === 'configure' ? change.isPlain : change.kind === 'declare' ? false : undefined;
   const hidden = isPlain ? metadata.topics.withId(metadata.queue(vhost, name)?.uid ?? 0) : undefined;
   const topic =
     isPlain === false ? metadata.topics.inPartitions(vhost, name) : (hidden ?? metadata.topics.find(vhost, name));
   if (change.kind === 'create' && topic !== undefined)
     return new BrokerError('topic-exists', `${topicText(vhost, name)} exists`);
-  if (change.kind === 'create' || (change.kind === 'declare' && topic?.isPartitioned !== true))
+  if (change.kind === 'create' || (change.kind === 'declare' && topic === undefined))
     return planCreation(session, change);
   if (topic === undefined || (isPlain && topic.isPartitioned)) return noTopic(vhost, name);
   const streams = topic.partitions.map(({ stream }) => stream.name);

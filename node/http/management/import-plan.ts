@@ -264,6 +264,11 @@ export class ImportPlan {
     return this.#topics.makes(vhost, 'exchange', name) || this.#assembled.has(keyOf(vhost, name));
   }
 
+  /** True if such a topic has partition 0, and so hides a stream of its name. */
+  hidesStream(vhost: string, name: string): boolean {
+    return this.#topics.makes(vhost, 'exchange', name) || this.partitions.streamOf(vhost, name, 0) !== undefined;
+  }
+
   isOfOnePiece(vhost: string, kind: 'exchange' | 'queue', name: string): boolean {
     return this.#topics.makes(vhost, kind, name);
   }
@@ -316,6 +321,15 @@ export class ImportPlan {
     this.exchanges.push({ vhost, what, wanted });
   }
 
+  /** The exchange that the cluster has after the import. Null: the file has it, and it is not taken. */
+  #exchange(vhost: string, name: string): ExchangeDeclaration | null | undefined {
+    return (
+      this.#presentExchange(vhost, name) ??
+      this.#exchangeOfTopic(vhost, name) ??
+      this.#exchanges.get(keyOf(vhost, name))
+    );
+  }
+
   #exchangeOfTopic(vhost: string, name: string): ExchangeDeclaration | undefined {
     return this.#topics.makes(vhost, 'exchange', name)
       ? topicExchange(name, { settings: {}, defaults: null })
@@ -342,7 +356,8 @@ export class ImportPlan {
         throw badRequest(`'${given.name}' is a partition of a topic, and no queue`);
       return void this.#queues.set(key, given);
     }
-    const wanted = { ...given, arguments: this.#topics.declared(vhost, given.name) ?? given.arguments };
+    const mayBeHidden = this.#exchange(vhost, given.name)?.arguments['x-super-stream'] === true;
+    const wanted = { ...given, arguments: this.#topics.declared(vhost, given.name, mayBeHidden) ?? given.arguments };
     const type = wanted.arguments['x-queue-type'];
     if (typeof type === 'string' && !queueTypes(this.#metadata).includes(type))
       throw new Unsupported(`unsupported queue type '${type}'`);
@@ -369,10 +384,7 @@ export class ImportPlan {
     // Each queue is bound to the default exchange by its name; some exports include these bindings.
     if (source === '' && kind === 'queue' && wanted.routingKey === destination.name) return;
     if (source === '') throw badRequest('nothing can be bound to the default exchange');
-    const exchange = (name: string) =>
-      this.#presentExchange(vhost, name) ??
-      this.#exchangeOfTopic(vhost, name) ??
-      this.#exchanges.get(keyOf(vhost, name));
+    const exchange = (name: string) => this.#exchange(vhost, name);
     const queue = (name: string) =>
       this.#metadata.queue(vhost, name) ??
       this.#topics.streams.get(keyOf(vhost, name)) ??

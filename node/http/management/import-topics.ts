@@ -46,6 +46,7 @@ type Configuration = Item<Extract<TopicChange, { readonly kind: 'configure' }>>;
 /** What the other sections say about a name. */
 interface TopicsOfFile {
   makesPartitions(vhost: string, name: string): boolean;
+  hidesStream(vhost: string, name: string): boolean;
   makesStream(vhost: string, name: string): boolean;
   /** Undefined: the file does not say. */
   ownerOf(vhost: string, name: string): Owner | undefined;
@@ -118,10 +119,12 @@ export class TopicPlan {
     return (kind === 'exchange' ? this.#inOnePiece : this.streams).has(keyOf(vhost, name));
   }
 
-  /** The arguments that take the place of those in the section `queues`; undefined: none do. */
-  declared(vhost: string, stream: string): Arguments | undefined {
+  /** The arguments that take the place of those in the section `queues`; undefined: none do. `mayBeHidden`: a super stream has the stream's name. */
+  declared(vhost: string, stream: string, mayBeHidden: boolean): Arguments | undefined {
     const given = this.#declared.get(keyOf(vhost, stream));
-    return given && (this.#metadata.queue(vhost, stream)?.arguments ?? given);
+    // Without records a hidden stream gets no settings, so it needs them as its arguments.
+    const getsSettings = this.#metadata.topics.hasRecords || !mayBeHidden;
+    return given && (this.#metadata.queue(vhost, stream)?.arguments ?? (getsSettings ? given : undefined));
   }
 
   /** One change of settings for each topic, which can have both a parameter and an entry in `topics`. `leaveOut` is called for those without a topic. */
@@ -159,7 +162,7 @@ export class TopicPlan {
     const { topics } = this.#metadata;
     const found = topics.find(vhost, name);
     // Without records a name has one set of settings, and the topic in partitions owns it.
-    if (owner === 'plain' && !topics.hasRecords && (found?.isPartitioned || this.makes(vhost, 'exchange', name)))
+    if (owner === 'plain' && !topics.hasRecords && (found?.isPartitioned || file.hidesStream(vhost, name)))
       return `a topic hides stream '${name}', which can have no settings until the upgrade is finished`;
     const uid = this.#metadata.queue(vhost, name)?.uid ?? 0;
     const isThere = {
@@ -173,7 +176,7 @@ export class TopicPlan {
 
   #readInOnePiece(vhost: string, item: Given, what: string, name: string, settings: TopicSettings): void {
     const metadata = this.#metadata;
-    const existing = metadata.topics.find(vhost, name);
+    const existing = metadata.topics.inPartitions(vhost, name) ?? metadata.topics.find(vhost, name);
     const isThere = existing?.isPartitioned === true;
     const wanted: NewTopic = {
       name,
@@ -207,7 +210,9 @@ export class TopicPlan {
       throw badRequest(`a cluster can have ${topicBounds.topics} topics: delete some, or import fewer`);
     this.#inOnePiece.add(keyOf(vhost, name));
     for (const stream of streams) this.streams.set(keyOf(vhost, stream), { vhost, what, wanted: { name: stream } });
-    this.declarations.push({ vhost, what, wanted: { kind: 'declare', ...wanted, settings: isThere ? {} : settings } });
+    // The section `bindings` says which existing partitions are bound.
+    const declaration = { kind: 'declare', ...wanted, settings: isThere ? {} : settings, keepsUnbound: true } as const;
+    this.declarations.push({ vhost, what, wanted: declaration });
     if (isThere) this.#configure(vhost, what, name, settings, false);
   }
 

@@ -63,6 +63,40 @@ describe.each([
     for (const path of ['topics', 'queues']) await api('DELETE', `${path}/%2F/twin`);
   });
 
+  it('a stream that an assembled topic hides is restored with its age', async () => {
+    const { status } = await api('POST', 'definitions/%2F', {
+      topics: [{ name: 'shade', settings: forEver, streams: [{ name: 'shade', arguments: { 'x-max-age': '2D' } }] }],
+      exchanges: [{ name: 'shade', arguments: { 'x-super-stream': true } }],
+      queues: ['shade', 'shade-0'].map((name) => ({ name, ...stream() })),
+      bindings: [{ source: 'shade', destination: 'shade-0', arguments: { 'x-stream-partition-order': 0 } }],
+    });
+    expect([status, (await api('GET', 'queues/%2F/shade')).body.retention.milliseconds]).toEqual([200, null]);
+    for (const path of ['topics', 'queues']) await api('DELETE', `${path}/%2F/shade`);
+  });
+
+  it('an import makes partition 0 again, though a stream has the name of the topic', async () => {
+    await api('PUT', 'queues/%2F/double', stream());
+    await api('PUT', 'stream/super-streams/%2F/double', { partitions: 2 });
+    await api('DELETE', 'queues/%2F/double-0');
+    const { status } = await api('POST', 'definitions/%2F', { topics: [{ name: 'double', partitions: 2 }] });
+    expect([status, await topic('double')]).toMatchObject([200, { plain: false, partitions: 2 }]);
+    for (const path of ['topics', 'queues']) await api('DELETE', `${path}/%2F/double`);
+  });
+
+  it.runIf(hasRecords)('an import leaves a partition unbound, unless the file has its binding', async () => {
+    await api('PUT', 'topics/%2F/loose', { partitions: 2 });
+    const path = 'bindings/%2F/e/loose/q/loose-1';
+    const exported = async () => (await api('GET', 'definitions/%2F')).body;
+    const boundAfter = async (file: object) => {
+      expect((await api('POST', 'definitions/%2F', file)).status).toBe(200);
+      return (await api('GET', path)).body.length;
+    };
+    const earlier = await exported();
+    await api('DELETE', `${path}/${(await api('GET', path)).body[0].properties_key}`);
+    expect([await boundAfter(await exported()), await boundAfter(earlier)]).toEqual([0, 1]);
+    await api('DELETE', 'topics/%2F/loose');
+  });
+
   it('a topic is made, grown, configured, listed and deleted', async () => {
     const made = await api('PUT', 'topics/%2F/orders', { partitions: 2, settings: { 'retention.ms': day } });
     expect([made.status, made.headers.get('x-added-partitions')]).toEqual([201, '2']);
