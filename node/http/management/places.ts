@@ -13,10 +13,16 @@ export function readPlace(text: string, what: string, words: string): Place {
   throw badRequest(`${what}, and ${time ?? `not ${words}, an offset, ${timesAllowed}`}`);
 }
 
-/** Throws for an offset beyond `end` that looks like a time, as Kafka's tools print it. Taken for an offset, it would skip all records. */
-export function checkOffset(offset: number, end: number, what: string): void {
+/** Says how to write the time that a number may stand for, as Kafka's tools print it or as a day such as 20300131. Null: it looks like none. */
+export function timeHint(offset: number): string | null {
   const time = epochOf(offset);
-  if (time === null || offset <= end) return;
-  const shown = new Date(time).toISOString();
-  throw badRequest(`${what}, and no record has such an offset. If it is the time ${shown}, write that, or @${offset}`);
+  if (time !== null) return `If it is the time ${new Date(time).toISOString()}, write that, or @${offset}`;
+  const day = /^(20\d\d)(\d\d)(\d\d)$/.exec(`${offset}`)?.slice(1).join('-');
+  return day !== undefined && typeof readTime(day, 0) === 'number' ? `If it is the day ${day}, write that` : null;
+}
+
+/** Throws for an offset beyond `end` that looks like a time. Taken for an offset, it would skip all records. */
+export function checkOffset(offset: number, end: number, what: string): void {
+  const hint = offset > end ? timeHint(offset) : null;
+  if (hint !== null) throw badRequest(`${what}, and no record has such an offset. ${hint}`);
 }

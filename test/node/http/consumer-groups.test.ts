@@ -237,6 +237,7 @@ describe('a consumer group', () => {
     [{ to: -1 }, 'may mean the end, the beginning or a step back'],
     [{ to: '2026-02-30' }, 'the calendar has no such time'],
     [{ to: 1_767_225_600_000 }, 'If it is the time 2026-01-01T00:00:00.000Z'],
+    [{ to: '20261229' }, 'If it is the day 2026-12-29'],
     [{ to: '1767225600' }, 'If it is the time 2026-01-01T00:00:00.000Z'],
     [{ to: 'latest', dry_run: 'true' }, 'dry_run must be true or false'],
     [{ to: 'latest', protocol: 'amqp' }, "no reader 'billing'"],

@@ -56,6 +56,7 @@ describe('GET queues/VHOST/STREAM/messages', () => {
 
   test.each([
     ['s/messages?offset=soon', "offset is 'soon', and not first, last, next, an offset"],
+    ['s/messages?offset=20261229', 'If it is the day 2026-12-29'],
     ['s/messages?offset=1767225600000', 'If it is the time 2026-01-01T00:00:00.000Z'],
     ['s/messages?offset=2026-02-30', 'the calendar has no such time'],
     ['s/messages?offset=first&wait_seconds=500', 'wait_seconds must be a number from 0 to 30'],
