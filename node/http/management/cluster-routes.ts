@@ -26,7 +26,7 @@ export function clusterRoutes(context: Context): Route[] {
     ok(await list(rows, describedKind, query, options, turns));
   const exported = async (request: Requester, vhost: string | null) => {
     context.changes.note(request, { event: 'exportDefinitions', ...(vhost === null ? {} : { vhost }), result: 'ok' });
-    return ok({ ...versions, ...(await exportDefinitions(cluster, vhost, turns)) });
+    return ok({ ...versions, ...(await exportDefinitions(cluster, vhost, options, turns)) });
   };
   return [
     route('GET', 'cluster-name', 'the name of the cluster', () =>

@@ -16,6 +16,7 @@ import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../broke
 import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../broker/names.ts';
 import { keepsGroups } from '../../broker/topics/group-store.ts';
 import { describeUser } from './access-routes.ts';
+import type { BodyLimits } from './body.ts';
 import { described, Rows } from './lists.ts';
 import { bindingDefinition, exchangeDefinition, queueDefinition } from './objects.ts';
 import { describeParameter, describePolicy } from './policy-routes.ts';
@@ -23,12 +24,12 @@ import {
   needsDefinition,
   removedBindings,
   routesOnly,
-  topicDefinition,
+  topicDefinitions,
   topicsIn,
   withSettings,
   withTrueMark,
 } from './topic-definitions.ts';
-import { collect, type Turns } from './turns.ts';
+import { collect, flatMapInTurns, type Turns } from './turns.ts';
 import { badRequest, type Description, readArguments, shortText, Unsupported } from './values.ts';
 
 export type Given = { readonly [name: string]: unknown };
@@ -52,6 +53,7 @@ export const importedFileParameter = 'definitions_file_sha256';
 export async function exportDefinitions(
   { metadata }: Cluster,
   vhost: string | null,
+  { valueBytesMax }: Pick<BodyLimits, 'valueBytesMax'>,
   turns: Turns,
 ): Promise<Description> {
   const { access, parameters, policies } = metadata;
@@ -113,6 +115,9 @@ export async function exportDefinitions(
     ...('unbound' in one ? { unbound: true } : {}),
     ...(routesOnly(metadata, one) ? { routes_only: true } : {}),
   });
+  // A file with indents is up to three times as long.
+  const defineTopic = (one: TopicState) =>
+    topicDefinitions(metadata, one, valueBytesMax / 4).map((entry) => ({ vhost: one.vhost, ...entry }));
   return {
     ...(vhost === null ? await tenants() : {}),
     parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
@@ -125,7 +130,9 @@ export async function exportDefinitions(
     ),
     bindings: await inVhost(bindings(), defineBinding, takesBinding),
     // Other brokers and older releases remark on a section that they do not know.
-    ...(topics.length === 0 ? {} : { topics: await inVhost(topics, (one) => topicDefinition(metadata, one)) }),
+    ...(topics.length === 0
+      ? {}
+      : { topics: await inVhost(await flatMapInTurns(topics, defineTopic, turns), (one) => one) }),
   };
 }
 

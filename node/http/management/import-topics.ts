@@ -58,13 +58,14 @@ export class TopicPlan {
   /** The streams of those, by virtual host and name. */
   readonly streams = new Map<string, Item<{ readonly name: string }>>();
   readonly incomplete: LeftOutSetting[] = [];
-  count = 0;
   readonly #metadata: MetadataView;
   readonly #options: Limits;
   readonly #configurations: Configuration[] = [];
   /** What streams of other topics are declared with, by virtual host and name. */
   readonly #declared = new Map<string, Arguments>();
   readonly #inOnePiece = new Set<string>();
+  /** The topics with a list of streams, which several entries can share. */
+  readonly #listed = new Set<string>();
   /** Topics whose reading has thrown. */
   readonly #refused = new Set<string>();
   #partitions = 0;
@@ -88,7 +89,10 @@ export class TopicPlan {
       this.#refused.add(keyOf(vhost, name));
       throw error;
     }
-    this.count++;
+  }
+
+  get count(): number {
+    return this.#inOnePiece.size + this.#listed.size;
   }
 
   /** Throws if an existing stream would join a topic that does not get the settings of the file. */
@@ -142,12 +146,19 @@ export class TopicPlan {
         continue;
       }
       const [key, isPlain] = [`${owner} ${keyOf(vhost, name)}`, owner === 'plain'];
-      const changes = { ...merged.get(key)?.wanted.changes, ...wanted.changes };
+      const earlier = merged.get(key);
+      const changes = { ...earlier?.wanted.changes, ...wanted.changes };
+      const isNew = wanted.replacesAll === true && earlier?.wanted.replacesAll !== false;
       // A new topic in one piece is made with the settings of its entry.
-      const replacesAll = wanted.replacesAll === true && (isPlain || !this.makes(vhost, 'exchange', name));
-      merged.set(key, { vhost, what, wanted: { ...wanted, changes, isPlain, replacesAll } });
+      const replacesAll = isNew && (isPlain || !this.makes(vhost, 'exchange', name));
+      const isContinued = earlier !== undefined && Object.keys(wanted.changes).length === 0;
+      merged.set(key, {
+        vhost,
+        what: isContinued ? earlier.what : what,
+        wanted: { ...wanted, changes, isPlain, replacesAll },
+      });
     }
-    return [...merged.values()];
+    return [...merged.values()].filter(({ wanted }) => wanted.replacesAll || Object.keys(wanted.changes).length > 0);
   }
 
   #ownerOf(file: TopicsOfFile, vhost: string, { name, isPlain }: Configuration['wanted']): Owner {
@@ -237,6 +248,7 @@ export class TopicPlan {
       };
       this.#declared.set(keyOf(vhost, shortText(stream.name, `${place}.name`)), declaredOf(declared));
     }
+    this.#listed.add(`${isPlain} ${keyOf(vhost, name)}`);
     this.#configure(vhost, what, name, settings, isPlain, hasStreams);
   }
 
@@ -250,7 +262,6 @@ export class TopicPlan {
   ): void {
     const existing = isPlain ? this.#metadata.queue(vhost, name) : this.#metadata.topics.find(vhost, name);
     const replacesAll = existing === undefined && !hasStreams;
-    if (!replacesAll && Object.keys(changes).length === 0) return;
     this.#configurations.push({
       vhost,
       what,

@@ -1,7 +1,7 @@
 // Topics in definitions: the section `topics`, which RabbitMQ skips. The parts of topics are in the other sections too, so that RabbitMQ gets super streams.
 //
 //   { name, settings, partitions | binding-keys, arguments, defaults }   a topic that is made in one piece
-//   { name, settings, streams: [{ name, arguments }] }                   a plain topic, or one that its bindings assemble
+//   { name, settings, streams: [{ name, arguments }] }                   a plain topic, or one that its bindings assemble; further entries can continue a long list
 //
 // The section `queues` has the streams with their settings as arguments. This section has the arguments that they were declared with.
 
@@ -64,7 +64,8 @@ const hasDefaultsByMark = (metadata: MetadataView, { vhost, name, isPartitioned,
 export const needsDefinition = (topic: TopicState): boolean =>
   topic.partitions.some(({ isOwn }) => isOwn) || topic.defaults !== null || Object.keys(topic.settings).length > 0;
 
-export function topicDefinition(metadata: MetadataView, topic: TopicState): Description {
+/** Returns one entry, or several if the list of streams would exceed `listBytesMax`: an import takes no long item. The first one has the settings. */
+export function topicDefinitions(metadata: MetadataView, topic: TopicState, listBytesMax: number): Description[] {
   const { name, defaults, partitions } = topic;
   const head = { name, settings: validSettings(topic.settings) };
   if (!isInOnePiece(metadata, topic)) {
@@ -76,15 +77,32 @@ export function topicDefinition(metadata: MetadataView, topic: TopicState): Desc
       name: stream.name,
       arguments: argumentsAsJson(declared(stream)),
     }));
-    return { ...head, streams };
+    return piecesOf(streams, listBytesMax).map((some, at) => ({ ...(at === 0 ? head : { name }), streams: some }));
   }
   const keys = partitions.map(({ stream }) => keyOf(name, stream.name));
-  return {
-    ...head,
-    ...(keys.every((key, number) => key === `${number}`) ? { partitions: keys.length } : { 'binding-keys': keys }),
-    arguments: argumentsAsJson(partitions[0]!.stream.arguments),
-    ...(defaults === null ? {} : { defaults }),
-  };
+  return [
+    {
+      ...head,
+      ...(keys.every((key, number) => key === `${number}`) ? { partitions: keys.length } : { 'binding-keys': keys }),
+      arguments: argumentsAsJson(partitions[0]!.stream.arguments),
+      ...(defaults === null ? {} : { defaults }),
+    },
+  ];
+}
+
+function piecesOf(items: readonly Description[], bytesMax: number): Description[][] {
+  const pieces: Description[][] = [];
+  let left = 0;
+  for (const item of items) {
+    const bytes = Buffer.byteLength(JSON.stringify(item));
+    if (bytes > left) {
+      pieces.push([]);
+      left = bytesMax;
+    }
+    pieces.at(-1)!.push(item);
+    left -= bytes;
+  }
+  return pieces;
 }
 
 /** Returns the exchange without Kafka's mark if that would give its restored topic the wrong defaults. */

@@ -48,6 +48,22 @@ export async function collect<T>(items: Iterable<T>, fits: (item: T) => boolean,
   return found;
 }
 
+/** Like `flatMap`, in turns. */
+export async function flatMapInTurns<T, R>(
+  items: Iterable<T>,
+  map: (item: T) => R | readonly R[],
+  turns: Turns,
+): Promise<R[]> {
+  const mapped: R[] = [];
+  for (const item of items) {
+    if (turns.isOver) await turns.next();
+    const result = map(item);
+    if (Array.isArray(result)) for (const one of result) mapped.push(one);
+    else mapped.push(result as R);
+  }
+  return mapped;
+}
+
 /** Starts an operation for each item, in order and in turns, and waits for all of them. */
 export async function settleInTurns<T, R>(
   items: readonly T[],

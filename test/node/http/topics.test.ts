@@ -361,6 +361,26 @@ describe.each([
       expect(await api('POST', `definitions/${name}-copy`, file)).toMatchObject({ status: 200 });
   });
 
+  it('an assembled topic with more streams than one item can hold is restored', async () => {
+    const names = Array.from({ length: 30 }, (_, at) => `long-${at}`);
+    for (const name of ['long', 'long-copy']) await administer({ kind: 'setVhost', name });
+    await api('POST', 'definitions/long', {
+      exchanges: [{ name: 'long', arguments: { 'x-super-stream': true } }],
+      queues: names.map((name, at) => ({ name, ...stream({ 'x-max-age': `${at + 1}h` }) })),
+      bindings: names.map((destination, at) => ({
+        source: 'long',
+        destination,
+        arguments: { 'x-stream-partition-order': at },
+      })),
+      parameters: [{ component: 'kafka', name: 'long', value: forEver }],
+    });
+    const exported = (await api('GET', 'definitions/long')).body;
+    const { status, body } = await api('POST', 'definitions/long-copy', exported);
+    expect([status, body]).toMatchObject([200, { imported: { topics: 1 }, skipped: [] }]);
+    expect(await topic('long', 'long-copy')).toMatchObject({ partitions: 30, settings: forEver });
+    expect((await api('GET', 'definitions/long-copy')).body.topics).toEqual(exported.topics);
+  });
+
   it('a topic that has grown after a change of its retention is exported in one piece', async () => {
     await byKafka('larger', 1);
     await api('PUT', 'topics/%2F/larger', { settings: forEver });
