@@ -114,7 +114,7 @@ export class TopicTable implements TopicsView {
       if (topic !== undefined) yield topic;
     }
     for (const queue of home?.queues.values() ?? []) {
-      const topic = this.#plain(queue);
+      const topic = this.#places.has(queue.record.uid) ? undefined : this.#plain(queue);
       if (topic !== undefined) yield topic;
     }
   }

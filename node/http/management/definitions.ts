@@ -106,10 +106,10 @@ export async function exportDefinitions(
   };
   const takesBinding = ({ vhost: of, source, destination: { kind, name } }: BindingRecord) =>
     ends.exchange.has(keyOf(of, source)) && ends[kind].has(keyOf(of, name));
-  function* bindings() {
-    yield* metadata.bindings();
-    yield* removedBindings(metadata, topics);
-  }
+  const bindings = async () => [
+    ...(await collect(metadata.bindings(), takesBinding, turns)),
+    ...(await flatMapInTurns(topics, (one) => removedBindings(metadata, one), turns)).filter(takesBinding),
+  ];
   const defineBinding = (one: BindingRecord) => ({
     ...bindingDefinition(one),
     ...('unbound' in one ? { unbound: true } : {}),
@@ -128,7 +128,7 @@ export async function exportDefinitions(
       (one) => exchangeDefinition(withTrueMark(metadata, one)),
       takesExchange,
     ),
-    bindings: await inVhost(bindings(), defineBinding, takesBinding),
+    bindings: await inVhost(await bindings(), defineBinding),
     // Other brokers and older releases remark on a section that they do not know.
     ...(topics.length === 0
       ? {}

@@ -15,7 +15,7 @@ import {
 import { keyOf } from './definitions.ts';
 import { changingRetention, type Planned } from './import-order.ts';
 import type { LeftOutSetting } from './import-topics.ts';
-import type { Turns } from './turns.ts';
+import { flatMapInTurns, type Turns } from './turns.ts';
 
 /** Returns one problem for each such topic. */
 export async function fallbackProblems(
@@ -25,7 +25,7 @@ export async function fallbackProblems(
   turns: Turns,
 ): Promise<string[]> {
   const vhosts = changingRetention(metadata, plan);
-  const problems = leftOutProblems(metadata, plan, incomplete, vhosts);
+  const problems = await leftOutProblems(metadata, plan, incomplete, vhosts, turns);
   // Without records a policy only shortens.
   if (!metadata.topics.hasRecords) return problems;
   const settings = new Map(
@@ -46,22 +46,25 @@ export async function fallbackProblems(
 }
 
 /** `vhosts`: those whose policies change. */
-function leftOutProblems(
+async function leftOutProblems(
   metadata: MetadataView,
   plan: Planned,
   incomplete: readonly LeftOutSetting[],
   vhosts: ReadonlySet<string>,
-): string[] {
+  turns: Turns,
+): Promise<string[]> {
   if (incomplete.length === 0) return [];
   const { topics } = metadata;
   const uidOf = (vhost: string, stream: string) => metadata.queue(vhost, stream)?.uid ?? 0;
   /** The topics that an existing stream joins, or that exist and get other settings of limits; and those streams. */
   const changed = new Set<string>();
   for (const { item } of plan.partitions.joining) {
+    if (turns.isOver) await turns.next();
     if (uidOf(item.vhost, item.wanted.destination.name) > 0)
       for (const name of [item.wanted.source, item.wanted.destination.name]) changed.add(keyOf(item.vhost, name));
   }
   for (const { vhost, wanted } of plan.settings) {
+    if (turns.isOver) await turns.next();
     if (wanted.kind !== 'configure') continue;
     const { name, isPlain, changes } = wanted;
     const present = isPlain
@@ -70,12 +73,13 @@ function leftOutProblems(
     if (present && followedSettings.some((key) => key in changes && changes[key] !== present.settings[key]))
       for (const one of [name, ...present.partitions.map(({ stream }) => stream.name)]) changed.add(keyOf(vhost, one));
   }
-  return incomplete.flatMap(({ vhost, what, wanted: { name, setting, exempts } }) => {
+  const problemOf = ({ vhost, what, wanted: { name, setting, exempts } }: LeftOutSetting) => {
     const isStream = (stream: string) => topics.retention(uidOf(vhost, stream)) !== undefined;
     const exists = topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
     if (!changed.has(keyOf(vhost, name)) && !(exempts && exists && vhosts.has(vhost))) return [];
     return `${what}: the setting ${setting} of '${name}' cannot be taken, as it is unreadable, or that name is a partition or no topic. Without it the rest of the file can delete records: correct or remove it`;
-  });
+  };
+  return flatMapInTurns(incomplete, problemOf, turns);
 }
 
 /** The command for topics does not reach one that another of its name hides. */

@@ -27,6 +27,7 @@ export async function orderLimits(
   /** Names of new queues, by virtual host with a limit. */
   const added = new Map<string, Set<string>>();
   for (const { vhost, wanted: queue } of queues) {
+    if (turns.isOver) await turns.next();
     if ((present(vhost) < 0 && !wanted.has(vhost)) || metadata.queue(vhost, queue.name) !== undefined) continue;
     added.set(vhost, (added.get(vhost) ?? new Set()).add(queue.name));
   }

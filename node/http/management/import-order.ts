@@ -8,6 +8,7 @@ import type { TopicChange } from '../../broker/topics/api.ts';
 import { type Item, keyOf } from './definitions.ts';
 import type { PartitionBinding, PartitionPlan } from './import-partitions.ts';
 import type { TenantChange } from './import-tenants.ts';
+import { flatMapInTurns, type Turns } from './turns.ts';
 
 export interface Planned {
   readonly changes: readonly TenantChange[];
@@ -80,26 +81,17 @@ export function founderOf(metadata: MetadataView, bindings: readonly PartitionBi
   return inOrder(bindings).reduce((longest, one) => (ageOf(one) > ageOf(longest) ? one : longest));
 }
 
-function joiningByTopic({ partitions }: Planned): Map<string, PartitionBinding[]> {
-  const topics = new Map<string, PartitionBinding[]>();
-  for (const binding of inOrder(partitions.joining)) {
-    const key = keyOf(binding.item.vhost, binding.item.wanted.source);
-    if (!topics.has(key)) topics.set(key, []);
-    topics.get(key)!.push(binding);
-  }
-  return topics;
-}
-
-export function bindingStages(metadata: MetadataView, plan: Planned): BindingStages {
+export async function bindingStages(metadata: MetadataView, plan: Planned, turns: Turns): Promise<BindingStages> {
   const founding: Item<Binding>[] = [];
   const [early, late]: [Item<Binding>[][], Item<Binding>[][]] = [[], []];
-  for (const bindings of joiningByTopic(plan).values()) {
+  for (const bindings of plan.partitions.joiningByTopic.values()) {
+    if (turns.isOver) await turns.next();
     const founder = founderOf(metadata, bindings).item;
     const found = metadata.topics.inPartitions(founder.vhost, founder.wanted.source);
     const settings = (found ?? joining(metadata, founder))?.settings;
     const goesAhead = found === undefined && bindings.some(({ item }) => joining(metadata, item) !== undefined);
     if (goesAhead) founding.push(founder);
-    const items = bindings.flatMap(({ item }) => (found === undefined && item === founder ? [] : item));
+    const items = inOrder(bindings).flatMap(({ item }) => (found === undefined && item === founder ? [] : item));
     if (found === undefined && !goesAhead) items.unshift(founder);
     const isLate = (item: Item<Binding>) => {
       const own = joining(metadata, item);
@@ -112,20 +104,23 @@ export function bindingStages(metadata: MetadataView, plan: Planned): BindingSta
 }
 
 /** Returns the settings, by which a topic that bindings assemble of existing streams keeps those that the file does not name. */
-export function assembledSettings(metadata: MetadataView, plan: Planned): Item<TopicChange>[] {
-  const inheriting = new Set<string>();
-  for (const { item } of plan.partitions.joining)
-    if (metadata.queue(item.vhost, item.wanted.destination.name) !== undefined)
-      inheriting.add(keyOf(item.vhost, item.wanted.source));
-  return plan.settings.map((item) => {
+export function assembledSettings(metadata: MetadataView, plan: Planned, turns: Turns): Promise<Item<TopicChange>[]> {
+  const exists = ({ item }: PartitionBinding) => metadata.queue(item.vhost, item.wanted.destination.name) !== undefined;
+  const inheriting = (item: Item<TopicChange>): Item<TopicChange> => {
     const { vhost, what, wanted } = item;
-    const inherits = wanted.kind === 'configure' && !wanted.isPlain && inheriting.has(keyOf(vhost, wanted.name));
+    const joins = plan.partitions.joiningByTopic.get(keyOf(vhost, wanted.name)) ?? [];
+    const inherits = wanted.kind === 'configure' && !wanted.isPlain && joins.some(exists);
     return inherits ? { vhost, what, wanted: { ...wanted, replacesAll: false } } : item;
-  });
+  };
+  return flatMapInTurns(plan.settings, inheriting, turns);
 }
 
 /** Returns the settings with an age for each new topic whose founder brings none, and whose default would shorten another stream. */
-export function withLongestAges(metadata: MetadataView, plan: Planned): readonly Item<TopicChange>[] {
+export async function withLongestAges(
+  metadata: MetadataView,
+  plan: Planned,
+  turns: Turns,
+): Promise<readonly Item<TopicChange>[]> {
   if (!metadata.topics.hasRecords) return plan.settings;
   const isLong = ({ age }: PartitionBinding) => age > Number(kafkaDefaults['retention.ms']);
   const settings = new Map(
@@ -135,7 +130,8 @@ export function withLongestAges(metadata: MetadataView, plan: Planned): readonly
     ]),
   );
   const inOnePiece = new Set(plan.topics.map(({ vhost, wanted }) => keyOf(vhost, wanted.name)));
-  for (const [key, bindings] of joiningByTopic(plan)) {
+  for (const [key, bindings] of plan.partitions.joiningByTopic) {
+    if (turns.isOver) await turns.next();
     const founder = founderOf(metadata, bindings);
     const {
       vhost,
@@ -154,37 +150,39 @@ export function withLongestAges(metadata: MetadataView, plan: Planned): readonly
 }
 
 /** An existing stream cannot both join a topic and get settings of its own. */
-export function contradictions(metadata: MetadataView, plan: Planned): string[] {
+export function contradictions(metadata: MetadataView, plan: Planned, turns: Turns): Promise<string[]> {
   const plain = new Set(
     plan.settings.flatMap(({ vhost, wanted }) =>
       wanted.kind === 'configure' && wanted.isPlain ? keyOf(vhost, wanted.name) : [],
     ),
   );
-  return plan.partitions.joining.flatMap(({ item: { vhost, what, wanted } }) => {
+  const problemOf = ({ item: { vhost, what, wanted } }: PartitionBinding) => {
     const { name } = wanted.destination;
     if (!plain.has(keyOf(vhost, name)) || metadata.queue(vhost, name) === undefined) return [];
     return `${what}: stream '${name}' would be a partition of topic '${wanted.source}', and the file gives it settings of its own. Remove those, or this binding`;
-  });
+  };
+  return flatMapInTurns(plan.partitions.joining, problemOf, turns);
 }
 
 /** While policies change, no order is safe for a stream that joins a topic with terms. */
-export function orderProblems(metadata: MetadataView, plan: Planned): string[] {
+export function orderProblems(metadata: MetadataView, plan: Planned, turns: Turns): Promise<string[]> {
   const vhosts = changingRetention(metadata, plan);
   const configured = new Set(plan.settings.map(({ vhost, wanted }) => keyOf(vhost, wanted.name)));
-  return plan.partitions.joining.flatMap(({ item, isOfKafka }) => {
+  const problemOf = ({ item, isOfKafka }: PartitionBinding) => {
     const { vhost, what, wanted } = item;
     const own = joining(metadata, item);
     if (!vhosts.has(vhost) || own === undefined) return [];
     const hadTerms = hasTerms(own) || hasTerms(metadata.topics.inPartitions(vhost, wanted.source));
     if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
     return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, and a limit in between could delete records. Import the policies and the rest as two files, first the one that keeps records longer`;
-  });
+  };
+  return flatMapInTurns(plan.partitions.joining, problemOf, turns);
 }
 
 /** The settings of existing topics that come before the policies: a topic whose policy leaves must not fall back to its default meanwhile. */
-export function earlySettings(metadata: MetadataView, plan: Planned): Item<TopicChange>[] {
+export function earlySettings(metadata: MetadataView, plan: Planned, turns: Turns): Promise<Item<TopicChange>[]> {
   const vhosts = changingRetention(metadata, plan);
-  return plan.settings.flatMap(({ vhost, what, wanted }) => {
+  const earlyPart = ({ vhost, what, wanted }: Item<TopicChange>): Item<TopicChange> | [] => {
     if (wanted.kind !== 'configure' || wanted.replacesAll || !vhosts.has(vhost)) return [];
     const { name, isPlain, changes: all } = wanted;
     const isThere = isPlain
@@ -196,5 +194,6 @@ export function earlySettings(metadata: MetadataView, plan: Planned): Item<Topic
     return isThere && changes.length > 0
       ? { vhost, what, wanted: { ...wanted, changes: Object.fromEntries(changes) } }
       : [];
-  });
+  };
+  return flatMapInTurns(plan.settings, earlyPart, turns);
 }

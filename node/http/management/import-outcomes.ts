@@ -25,7 +25,7 @@ import { type Item, keyOf } from './definitions.ts';
 import { finderOf } from './import-fallbacks.ts';
 import { changingRetention, founderOf, type Planned } from './import-order.ts';
 import type { PartitionBinding } from './import-partitions.ts';
-import type { Turns } from './turns.ts';
+import { flatMapInTurns, type Turns } from './turns.ts';
 
 interface PlannedStreams extends Planned {
   readonly exchanges: readonly Item<ExchangeDeclaration>[];
@@ -43,7 +43,7 @@ interface Changed {
   readonly name: string;
   readonly isPlain: boolean;
   readonly changes: Readonly<Record<string, string | null>>;
-  readonly joining: PartitionBinding[];
+  readonly joining: readonly PartitionBinding[];
 }
 
 /** An existing stream of such a topic. `own`: its terms before the import; `terms`: those that the changes apply to. */
@@ -121,37 +121,36 @@ export function displacedProblems({ settings, partitions }: Planned): string[] {
 }
 
 /** A topic that bindings assemble gets its defaults from its exchange, which an earlier topic can have left. */
-export function markProblems(metadata: MetadataView, plan: PlannedStreams): string[] {
-  const marks = new Map(
-    plan.partitions.joining.map(({ item, isOfKafka }) => [keyOf(item.vhost, item.wanted.source), isOfKafka]),
-  );
-  return plan.exchanges.flatMap(({ vhost, what, wanted: { name, arguments: table } }) => {
+export function markProblems(metadata: MetadataView, plan: PlannedStreams, turns: Turns): Promise<string[]> {
+  const problemOf = ({ vhost, what, wanted: { name, arguments: table } }: Item<ExchangeDeclaration>) => {
     const isMarked = table[ofKafkaArgument] === true;
-    if (marks.get(keyOf(vhost, name)) !== !isMarked || plan.isOfOnePiece(vhost, 'exchange', name)) return [];
+    const isOfKafka = plan.partitions.joiningByTopic.get(keyOf(vhost, name))?.[0]?.isOfKafka;
+    if (isOfKafka !== !isMarked || plan.isOfOnePiece(vhost, 'exchange', name)) return [];
     if (metadata.topics.inPartitions(vhost, name) !== undefined) return [];
     return `${what}: the existing exchange '${name}' differs in ${ofKafkaArgument}, and would give the topic another retention than the file: delete it first`;
-  });
+  };
+  return flatMapInTurns(plan.exchanges, problemOf, turns);
 }
 
 function* changedTopics(metadata: MetadataView, plan: PlannedStreams): Generator<Changed> {
   const { settings, partitions } = plan;
-  const topics = new Map<string, Changed>();
+  const seen = new Set<string>();
   for (const { vhost, what, wanted } of settings) {
     if (wanted.kind !== 'configure') continue;
     const { name, isPlain = false, changes } = wanted;
-    topics.set(`${isPlain} ${keyOf(vhost, name)}`, { vhost, what, name, isPlain, changes, joining: [] });
+    const key = keyOf(vhost, name);
+    seen.add(`${isPlain} ${key}`);
+    yield { vhost, what, name, isPlain, changes, joining: isPlain ? [] : (partitions.joiningByTopic.get(key) ?? []) };
   }
-  for (const binding of partitions.joining) {
-    const { vhost, what, wanted } = binding.item;
-    const key = `false ${keyOf(vhost, wanted.source)}`;
-    if (!topics.has(key))
-      topics.set(key, { vhost, what, name: wanted.source, isPlain: false, changes: {}, joining: [] });
-    topics.get(key)!.joining.push(binding);
+  for (const [key, joining] of partitions.joiningByTopic) {
+    if (seen.has(`false ${key}`)) continue;
+    seen.add(`false ${key}`);
+    const { vhost, what, wanted } = joining[0]!.item;
+    yield { vhost, what, name: wanted.source, isPlain: false, changes: {}, joining };
   }
-  yield* topics.values();
   for (const vhost of changingRetention(metadata, plan))
     for (const { name, isPartitioned } of metadata.topics.all(vhost))
-      if (!topics.has(`${!isPartitioned} ${keyOf(vhost, name)}`))
+      if (!seen.has(`${!isPartitioned} ${keyOf(vhost, name)}`))
         yield { vhost, what: 'policies', name, isPlain: !isPartitioned, changes: {}, joining: [] };
 }
 

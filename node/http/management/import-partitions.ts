@@ -6,6 +6,7 @@
 import { type MetadataView, orderArgument } from '../../../cluster/index.ts';
 import type { Binding } from '../../broker/api.ts';
 import { type Item, keyOf } from './definitions.ts';
+import { flatMapInTurns, sortInTurns, type Turns } from './turns.ts';
 
 /** A binding that asks to make a stream a partition. */
 export interface PartitionBinding {
@@ -26,6 +27,8 @@ const placeOf = (vhost: string, topic: string, number: number): string => `${key
 export class PartitionPlan {
   /** The bindings that make a new partition in this cluster. */
   readonly joining: PartitionBinding[] = [];
+  /** The same, by virtual host and topic. */
+  readonly joiningByTopic = new Map<string, PartitionBinding[]>();
   /** The bindings that make a partition in the file, but whose stream stays outside of that topic here. */
   readonly displaced: PartitionBinding[] = [];
   readonly #metadata: MetadataView;
@@ -54,21 +57,22 @@ export class PartitionPlan {
   }
 
   /** Comes after the last `add`. `taken`: all bindings that the import takes. Returns those to make. */
-  settle(taken: readonly Item<Binding>[]): Item<Binding>[] {
-    const lengthOf = ({ item }: PartitionBinding) => item.wanted.source.length;
-    for (const { item, number, routesOnly } of [...this.#asked.values()].sort(
-      (left, right) => lengthOf(right) - lengthOf(left),
-    )) {
+  async settle(taken: readonly Item<Binding>[], turns: Turns): Promise<Item<Binding>[]> {
+    const longerFirst = (left: PartitionBinding, right: PartitionBinding) =>
+      right.item.wanted.source.length - left.item.wanted.source.length;
+    for (const { item, number, routesOnly } of await sortInTurns([...this.#asked.values()], longerFirst, turns)) {
+      if (turns.isOver) await turns.next();
       const { source, destination } = item.wanted;
       const [stream, place] = [keyOf(item.vhost, destination.name), placeOf(item.vhost, source, number)];
       if (routesOnly || this.#topics.has(stream) || this.#streams.has(place)) continue;
       this.#topics.set(stream, source);
       this.#streams.set(place, destination.name);
     }
-    return taken.flatMap((item) => {
+    const stepOf = (item: Item<Binding>) => {
       const binding = this.#asked.get(item);
       return binding === undefined ? item : (this.#stepOf(binding) ?? []);
-    });
+    };
+    return flatMapInTurns(taken, stepOf, turns);
   }
 
   /** Null: nothing is to be done. */
@@ -82,6 +86,9 @@ export class PartitionPlan {
     if (present?.topic === source && present.number === number) return isBound || isUnbound ? null : item;
     const counts = !routesOnly && this.streamOf(vhost, source, number) === destination.name;
     if (counts && !isBound && present === undefined && !this.#numbersOf(vhost, source).has(number)) {
+      const key = keyOf(vhost, source);
+      if (!this.joiningByTopic.has(key)) this.joiningByTopic.set(key, []);
+      this.joiningByTopic.get(key)!.push(binding);
       this.joining.push(binding);
       return item;
     }

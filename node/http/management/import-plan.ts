@@ -141,22 +141,9 @@ export class ImportPlan {
         const section = document.get(kind);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
-    plan.bindings = plan.partitions.settle(plan.#bindings);
-    plan.settings = plan.#topics.configurations(plan, (problem) => plan.leftOut.push(problem));
-    plan.settings = assembledSettings(plan.#metadata, plan);
-    plan.settings = withLongestAges(plan.#metadata, plan);
+    await plan.#settle();
     await plan.#checkLimits();
-    const fallbacks = await fallbackProblems(plan.#metadata, plan, plan.#topics.incomplete, context.turns);
-    for (const problem of [
-      ...contradictions(plan.#metadata, plan),
-      ...displacedProblems(plan),
-      ...markProblems(plan.#metadata, plan),
-      ...orderProblems(plan.#metadata, plan),
-      ...fallbacks,
-    ])
-      plan.#wrong.push(problem);
-    if (plan.isValid)
-      for (const problem of await outcomeProblems(plan.#metadata, plan, context.turns)) plan.#wrong.push(problem);
+    await plan.#checkRetention();
     return plan;
   }
 
@@ -240,6 +227,28 @@ export class ImportPlan {
           this.#isCut = problems.length >= problemsMax;
         }
       }
+  }
+
+  /** Decides what depends on all sections: the partitions, and the settings of each topic. */
+  async #settle(): Promise<void> {
+    const { turns } = this.#context;
+    this.bindings = await this.partitions.settle(this.#bindings, turns);
+    this.settings = await this.#topics.configurations(this, (problem) => this.leftOut.push(problem), turns);
+    this.settings = await assembledSettings(this.#metadata, this, turns);
+    this.settings = await withLongestAges(this.#metadata, this, turns);
+  }
+
+  async #checkRetention(): Promise<void> {
+    const [metadata, { turns }] = [this.#metadata, this.#context];
+    for (const problem of [
+      ...(await contradictions(metadata, this, turns)),
+      ...displacedProblems(this),
+      ...(await markProblems(metadata, this, turns)),
+      ...(await orderProblems(metadata, this, turns)),
+      ...(await fallbackProblems(metadata, this, this.#topics.incomplete, turns)),
+    ])
+      this.#wrong.push(problem);
+    if (this.isValid) for (const problem of await outcomeProblems(metadata, this, turns)) this.#wrong.push(problem);
   }
 
   async #checkLimits(): Promise<void> {

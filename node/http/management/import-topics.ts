@@ -25,6 +25,7 @@ import { mayLimit, validSettings } from '../../broker/topics/settings.ts';
 import type { ManagementOptions } from './context.ts';
 import { type Given, type Item, keyOf } from './definitions.ts';
 import { readPartitions, readSettings } from './topic-definitions.ts';
+import type { Turns } from './turns.ts';
 import {
   badRequest,
   isObject,
@@ -132,9 +133,14 @@ export class TopicPlan {
   }
 
   /** One change of settings for each topic, which can have both a parameter and an entry in `topics`. `leaveOut` is called for those without a topic. */
-  configurations(file: TopicsOfFile, leaveOut: (problem: string) => void): Item<TopicChange>[] {
+  async configurations(
+    file: TopicsOfFile,
+    leaveOut: (problem: string) => void,
+    turns: Turns,
+  ): Promise<Item<TopicChange>[]> {
     const merged = new Map<string, Configuration>();
     for (const { vhost, what, wanted } of this.#configurations) {
+      if (turns.isOver) await turns.next();
       const { name } = wanted;
       const owner = this.#ownerOf(file, vhost, wanted);
       const problem = this.#absence(file, vhost, name, owner);

@@ -83,7 +83,7 @@ export async function carryOut(
   }
   const changeTopic = (client: RequestClient, wanted: TopicChange, vhost: string) =>
     applyTopic(client, wanted, () => context.cluster.metadata.topics.inPartitions(vhost, wanted.name) !== undefined);
-  const stages = bindingStages(context.cluster.metadata, plan);
+  const stages = await bindingStages(context.cluster.metadata, plan, context.turns);
   const bindings = (items: ImportPlan['bindings']) =>
     stepsOf(items, (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply)));
   function* together(lists: readonly ImportPlan['bindings'][]) {
@@ -93,7 +93,7 @@ export async function carryOut(
           yield { ...step, set: `${list} ${at}` };
   }
   const staged = new Set(plan.partitions.joining.map(({ item }) => item));
-  const early = earlySettings(context.cluster.metadata, plan);
+  const early = await earlySettings(context.cluster.metadata, plan, context.turns);
   /** Groups of steps in the order in which they run, because each group needs the ones before it. */
   const groups: readonly Iterable<Step>[] = [
     stepsOf(early, changeTopic),

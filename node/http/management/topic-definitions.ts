@@ -134,19 +134,17 @@ export function routesOnly(
   return place?.topic !== source || place.number !== number;
 }
 
-/** Yields the bindings that clients have removed from partitions which stay in their topics, if only bindings can restore those topics. */
-export function* removedBindings(
+/** The bindings that clients have removed from partitions which stay in the topic, if only bindings can restore it. */
+export function removedBindings(
   metadata: MetadataView,
-  topics: readonly TopicState[],
-): Generator<BindingRecord & { readonly unbound: true }> {
-  for (const topic of topics) {
-    const { vhost, name, partitions } = topic;
-    for (const { number, isOwn, stream } of isInOnePiece(metadata, topic) ? [] : partitions) {
-      const holds = (one: BindingRecord) => one.source === name && one.arguments[orderArgument] === number;
-      if (isOwn && ![...metadata.bindingsTo(vhost, 'queue', stream.name)].some(holds))
-        yield { vhost, ...partitionBinding(name, number, keyOf(name, stream.name)), unbound: true };
-    }
-  }
+  topic: TopicState,
+): (BindingRecord & { readonly unbound: true })[] {
+  const { vhost, name, partitions } = topic;
+  return (isInOnePiece(metadata, topic) ? [] : partitions).flatMap(({ number, isOwn, stream }) => {
+    const holds = (one: BindingRecord) => one.source === name && one.arguments[orderArgument] === number;
+    if (!isOwn || [...metadata.bindingsTo(vhost, 'queue', stream.name)].some(holds)) return [];
+    return { vhost, ...partitionBinding(name, number, keyOf(name, stream.name)), unbound: true } as const;
+  });
 }
 
 /** Reads `partitions` or `binding-keys` of a request, or of definitions. */

@@ -76,3 +76,36 @@ it.each(['queues', 'exchanges'] as const)(
     expect((await api('GET', 'definitions/%2F')).bindings).toEqual([]);
   },
 );
+
+it('the plan of an import lets clients go on between any few topics', async () => {
+  const names = Array.from({ length: 200 }, (_, i) => `stepped${i}`);
+  const file = {
+    exchanges: names.map((name) => ({ name, arguments: { 'x-super-stream': true } })),
+    queues: names.map((name) => ({ name: `${name}-0`, arguments: { 'x-queue-type': 'stream' } })),
+    bindings: names.map((source) => ({
+      source,
+      destination: `${source}-0`,
+      arguments: { 'x-stream-partition-order': 0 },
+    })),
+    parameters: names.map((name) => ({ component: 'kafka', name, value: { 'retention.ms': '-1' } })),
+  };
+  // The lookups between two looks at the clock are work that cannot be interrupted.
+  const lookups = vi.spyOn(cluster().metadata, 'queue');
+  const counts: number[] = [];
+  const count = () => {
+    counts.push(lookups.mock.calls.length);
+    lookups.mockClear();
+    return false;
+  };
+  const read = ImportPlan.read.bind(ImportPlan);
+  const watched = vi.spyOn(ImportPlan, 'read').mockImplementation(async (context, ...given) => {
+    const looks = vi.spyOn(context.turns, 'isOver', 'get').mockImplementation(count);
+    const plan = await read(context, ...given).finally(() => looks.mockRestore());
+    count();
+    return plan;
+  });
+  onTestFinished(() => void [watched, lookups].map((spy) => spy.mockRestore()));
+  await api('POST', 'definitions/%2F', file);
+  expect(counts.reduce((sum, one) => sum + one)).toBeGreaterThan(names.length);
+  expect(Math.max(...counts.slice(1))).toBeLessThan(20);
+});
