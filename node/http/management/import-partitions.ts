@@ -27,7 +27,7 @@ const placeOf = (vhost: string, topic: string, number: number): string => `${key
 export class PartitionPlan {
   /** The bindings that make a new partition in this cluster. */
   readonly joining: PartitionBinding[] = [];
-  /** The same, by virtual host and topic. */
+  /** The bindings of `joining`, by virtual host and topic. */
   readonly joiningByTopic = new Map<string, PartitionBinding[]>();
   /** The bindings that make a partition in the file, but whose stream stays outside of that topic here. */
   readonly displaced: PartitionBinding[] = [];
