@@ -5,9 +5,11 @@ import {
   type Arguments,
   type Cluster,
   type CommandReply,
+  isSameRetention,
   type MetadataCommand,
   partitionBinding,
   partitionName,
+  Refusal,
   ResultCode,
   retentionOf,
   settingsComponent,
@@ -15,6 +17,7 @@ import {
   type TopicSettings,
   type TopicState,
   type TopicTerms,
+  tenantLimits,
   topicExchange,
   withChanges,
   withRetention,
@@ -41,7 +44,13 @@ export function changeByParts(
     const results: Parameters<CommandReply>[0][] = [];
     for (const one of stage)
       cluster.changeMetadata(one, (result) => {
-        const isCleared = one.kind === 'clearParameter' && result?.code === ResultCode.notFound;
+        // The conversion drops all parameters. A repeated deletion could meet a new topic of this name.
+        const isDropped =
+          command.kind === 'deleteTopic' &&
+          result?.code === ResultCode.refused &&
+          result.value === Refusal.topicHasRecord;
+        const isCleared =
+          one.kind === 'clearParameter' && result !== null && (isDropped || result.code === ResultCode.notFound);
         if (results.push(isCleared ? { ...result, code: ResultCode.ok } : result) < stage.length) return;
         const failure = results.find((each) => each?.code !== ResultCode.ok);
         if (failure === undefined) run(at + 1);
@@ -49,6 +58,15 @@ export function changeByParts(
       });
   };
   run(0);
+}
+
+/** True if the command needs a parameter, and its virtual host has none free. */
+export function lacksParameter(cluster: Cluster, command: TopicCommand, topic: TopicState | null): boolean {
+  const first = stagesOf(cluster, command, topic)[0]![0];
+  if (first?.kind !== 'setParameter') return false;
+  const { parameters } = cluster.metadata;
+  const isNew = parameters.parameter(first.vhost, first.component, first.name) === undefined;
+  return isNew && [...parameters.parameters(first.vhost)].length >= tenantLimits.parameters;
 }
 
 function stagesOf(cluster: Cluster, command: TopicCommand, topic: TopicState | null): Stages {
@@ -68,9 +86,15 @@ function stagesOf(cluster: Cluster, command: TopicCommand, topic: TopicState | n
         uid,
         arguments: limited({ ...topic!, settings }, stream.arguments),
       });
+      // A stream whose limits stay is left alone: the command would undo a change that another client makes meanwhile.
+      const hasDrifted = cluster.metadata.topics.hasDrifted(topic!);
+      const changed = partitions.filter(
+        ({ stream: { arguments: table } }) =>
+          hasDrifted || !isSameRetention(retentionOf(topic!, table), retentionOf({ ...topic!, settings }, table)),
+      );
       // Limits delete at once, so the step that the bound on parameters can refuse comes before them. The settings come last: after half a change a tool sees
       // the old ones, and repeats it.
-      return [reserved(cluster, topic!, settings), partitions.map(configure), stored(cluster, topic!, settings)];
+      return [reserved(cluster, topic!, settings), changed.map(configure), stored(cluster, topic!, settings)];
     }
     case 'deleteTopic':
       return [

@@ -33,8 +33,8 @@ import type { BrokerOptions, SessionContext } from '../context.ts';
 import { bind, differentQueue, invalidQueue } from '../topology.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { NewTopic, TopicChange, TopicChanged } from './api.ts';
-import { changeByParts } from './by-parts.ts';
-import { editedList, retentionOfAll, settingProblem, settingsShown } from './settings.ts';
+import { changeByParts, lacksParameter } from './by-parts.ts';
+import { editedList, settingProblem, settingsShown } from './settings.ts';
 import { partitionsBeforeGap } from './table.ts';
 
 type ChangeOf<K extends TopicChange['kind']> = Extract<TopicChange, { readonly kind: K }>;
@@ -82,7 +82,15 @@ export function changeTopic(
   const { command, topic } = plan;
   const added = command !== null && 'partitions' in command ? command.partitions.length : 0;
   const succeed = () => reply({ ok: true, value: { isNew: command?.kind === 'createTopic', added } });
-  if (change.isTrial === true) return succeed();
+  const refuse = (refusal: number) => {
+    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${reasonOf(refusal)}`;
+    fail(new BrokerError(errorOfRefusals.get(refusal) ?? 'precondition-failed', text));
+  };
+  if (change.isTrial === true) {
+    const { cluster } = session.broker;
+    const isFull = command !== null && !cluster.metadata.topics.hasRecords && lacksParameter(cluster, command, topic);
+    return isFull ? refuse(Refusal.tooManyParameters) : succeed();
+  }
   const finish = () =>
     change.kind === 'declare' && !change.keepsUnbound && topic !== null
       ? bindAgain(session, topic, succeed, fail)
@@ -98,8 +106,7 @@ export function changeTopic(
     }
     if (result.code === ResultCode.notFound) return fail(noTopic(session.vhost, change.name));
     if (attempts > 1 && outdated.includes(result.value)) return changeTopic(session, change, reply, attempts - 1);
-    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${reasonOf(result.value)}`;
-    fail(new BrokerError(errorOfRefusals.get(result.value) ?? 'precondition-failed', text));
+    refuse(result.value);
   });
 }
 
@@ -214,8 +221,8 @@ function planSettings(metadata: MetadataView, change: ChangeOf<'configure'>, top
   const { edits = {}, replacesAll = false } = change;
   const changes = new Map(Object.entries(change.changes));
   const expects = new Map<string, string | null>();
-  // No list depends on the number of replicas.
-  const shown = settingsShown(topic.settings, retentionOfAll(metadata, topic.partitions), 1);
+  // What a policy adds must not become a setting. No list depends on the number of replicas.
+  const shown = settingsShown(topic.settings, retentionOf(topic, topic.partitions[0]!.stream.arguments), 1);
   for (const [name, edit] of Object.entries(edits)) {
     const setting = shown.find((one) => one.name === name);
     if (setting !== undefined && setting.kind !== 'list')

@@ -1,9 +1,11 @@
-// Topics while an upgrade is not finished, in a virtual host that has as many parameters as it can have.
+// Topics while an upgrade is not finished, so that they change part by part. The virtual host has as many parameters as it can have.
 
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { type TenantCommand, tenantLimits } from '../../../cluster/index.ts';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { Refusal, ResultCode, type TenantCommand, tenantLimits } from '../../../cluster/index.ts';
 import { machineVersions } from '../../../cluster/machine/versions.ts';
+import type { TopicChange } from '../../../node/broker/topics/api.ts';
 import { TopicFindings } from '../../../node/statistics/topic-findings.ts';
+import { BrokerClient } from '../../support/broker-client.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 
 let world: HttpWorld;
@@ -14,29 +16,71 @@ const setParameter = (name: string, value: Record<string, string>) =>
   administer({ kind: 'setParameter', vhost: '/', component: 'kafka', name, value });
 const retentions = async (name: string) =>
   (await api('GET', `topics/%2F/${name}`)).body.streams.map(({ retention }: { retention: object }) => retention);
+const change = (one: TopicChange) =>
+  new Promise((resolve) => new BrokerClient(world.brokers[0]!, world.cluster).channel.changeTopic(one, resolve));
 const drifted = Array.from({ length: 25 }, (_, at) => `drifted${at}`);
 
 beforeAll(async () => {
   const { shard, metadata } = machineVersions;
   world = await HttpWorld.start(1, 48, {}, 5, { shard: shard.slice(0, 13), metadata: metadata.slice(0, 13) });
   await vi.waitFor(async () => expect((await api('PUT', 'topics/%2F/bare', {})).status).toBe(201), 30_000);
-  for (const name of [...drifted, 'set'])
+  for (const name of [...drifted, 'set', 'raced', 'table', 'crossed'])
     await api('PUT', `topics/%2F/${name}`, { partitions: 1, settings: { 'retention.ms': 9000 } });
   const left = tenantLimits.parameters - [...cluster().metadata.parameters.parameters('/')].length;
   await Promise.all(Array.from({ length: left }, (_, at) => setParameter(`other${at}`, {})));
 }, 60_000);
 afterAll(() => world.close());
 
-it('a change that finds no room for its settings changes no limit, and names the way out', async () => {
+it('a change that finds no room for its settings changes neither limits nor partitions, and names the way out', async () => {
   const before = await retentions('bare');
-  const { status, body } = await api('PUT', 'topics/%2F/bare', { settings: { 'retention.bytes': 1000 } });
+  const { status, body } = await api('PUT', 'topics/%2F/bare', {
+    partitions: 5,
+    settings: { 'retention.bytes': 1000 },
+  });
   expect([status >= 400, await retentions('bare')]).toEqual([true, before]);
   expect(body.reason).toMatch(/was not changed.*warren upgrade finish/);
+  const outcome = await change({ kind: 'configure', name: 'bare', changes: { 'retention.bytes': '1000' } });
+  expect([outcome, await retentions('bare')]).toMatchObject([{ ok: false }, before]);
 });
 
 it('a topic that has settings can still be changed', async () => {
   expect((await api('PUT', 'topics/%2F/set', { settings: { 'retention.ms': 5000 } })).status).toBeLessThan(300);
   expect(await retentions('set')).toMatchObject([{ milliseconds: 5000 }]);
+});
+
+it('a change of another setting at the same time does not bring back a shorter age', async () => {
+  const outcomes = await Promise.all([
+    change({ kind: 'configure', name: 'raced', changes: { 'retention.ms': '-1' } }),
+    change({ kind: 'configure', name: 'raced', changes: { 'max.message.bytes': '5000' } }),
+  ]);
+  expect([outcomes, await retentions('raced')]).toMatchObject([[{ ok: true }, { ok: true }], [{ milliseconds: null }]]);
+  await change({ kind: 'configure', name: 'raced', changes: {} });
+  expect(cluster().metadata.topics.find('/', 'raced')!.settings['retention.ms']).toBe('-1');
+});
+
+it('an append to the cleanup policy adds no deletion that only a policy causes', async () => {
+  await change({ kind: 'configure', name: 'table', changes: { 'cleanup.policy': 'compact' } });
+  await administer({ kind: 'setUser', name: 'somebody', tags: [] });
+  await api('PUT', 'policies/%2F/long', { pattern: '^table', definition: { 'max-age': '60D' } });
+  const sixtyDays = [{ milliseconds: 60 * 86_400_000 }];
+  await expect.poll(() => retentions('table'), { timeout: 30_000 }).toMatchObject(sixtyDays);
+  const edits = { 'cleanup.policy': { operation: 'append', items: 'compact' } } as const;
+  expect(await change({ kind: 'configure', name: 'table', changes: {}, edits })).toMatchObject({ ok: true });
+  expect(cluster().metadata.topics.find('/', 'table')!.settings['cleanup.policy']).toBe('compact');
+  expect(await retentions('table')).toMatchObject(sixtyDays);
+});
+
+it('a deletion succeeds if the conversion has dropped its parameter meanwhile', async () => {
+  const send = cluster().changeMetadata.bind(cluster());
+  const converted = vi
+    .spyOn(cluster(), 'changeMetadata')
+    .mockImplementation((command, reply) =>
+      command.kind === 'clearParameter'
+        ? reply({ code: ResultCode.refused, value: Refusal.topicHasRecord, extra: 0 })
+        : send(command, reply),
+    );
+  onTestFinished(() => converted.mockRestore());
+  expect(await change({ kind: 'delete', name: 'crossed' })).toMatchObject({ ok: true });
 });
 
 it('a finding says that more topics have drifted than are listed', async () => {
