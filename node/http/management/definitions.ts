@@ -86,7 +86,8 @@ export async function exportDefinitions(
     ),
   });
   const scope = vhost ?? undefined;
-  const all = await collect(topicsIn(metadata, vhost === null ? [...metadata.vhosts()] : [vhost]), everything, turns);
+  const topicKey = (one: TopicState) => `${one.isPartitioned} ${nameKey(one)}`;
+  const all = await latest(topicsIn(metadata, vhost === null ? [...metadata.vhosts()] : [vhost]), topicKey, turns);
   const topics = await collect(all, needsDefinition, turns);
   const ofStreams = new Map<number, TopicState>();
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
@@ -122,9 +123,9 @@ export async function exportDefinitions(
     ...(vhost === null ? await tenants() : {}),
     parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
     policies: await inVhost(policies.policies(false, scope), describePolicy),
-    queues: await inVhost(metadata.queues(), defineQueue, takesQueue),
+    queues: await inVhost(await latest(metadata.queues(), nameKey, turns), defineQueue, takesQueue),
     exchanges: await inVhost(
-      metadata.exchanges(),
+      await latest(metadata.exchanges(), nameKey, turns),
       (one) => exchangeDefinition(withTrueMark(metadata, one)),
       takesExchange,
     ),
@@ -134,6 +135,18 @@ export async function exportDefinitions(
       ? {}
       : { topics: await inVhost(await flatMapInTurns(topics, defineTopic, turns), (one) => one) }),
   };
+}
+
+const nameKey = ({ vhost, name }: InVhost & { readonly name: string }): string => keyOf(vhost, name);
+
+/** A list that is read in turns has a name twice if a client deletes it and makes it again. Returns the last record of each key. */
+async function latest<T>(records: Iterable<T>, keyOfRecord: (record: T) => string, turns: Turns): Promise<T[]> {
+  const found = new Map<string, T>();
+  for (const record of records) {
+    if (turns.isOver) await turns.next();
+    found.set(keyOfRecord(record), record);
+  }
+  return [...found.values()];
 }
 
 /** Each cluster makes its own streams for consumer groups, and takes no others. */

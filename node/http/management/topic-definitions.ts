@@ -32,12 +32,14 @@ import { differentExchange } from '../../broker/topology.ts';
 import { argumentsAsJson, asNumber, badRequest, type Description, isObject, shortText } from './values.ts';
 
 const partitionsUsual = 3;
+/** The list `binding-keys` cannot continue in another entry, so it may fill only half of what an import takes by default (`http.value.bytes.max`). */
+const keysBytesMax = 64 * 1024;
 
 export function* topicsIn(metadata: MetadataView, vhosts: Iterable<string>): Generator<TopicState> {
   for (const vhost of vhosts) for (const topic of metadata.topics.all(vhost)) yield metadata.topics.reconciled(topic);
 }
 
-/** True if one command makes the topic as it is. */
+/** True if one entry, and one command, makes the topic as it is. */
 function isInOnePiece(metadata: MetadataView, topic: TopicState): boolean {
   const { vhost, name, partitions } = topic;
   // Beside defaults, declared limits have no effect. They differ in every topic that has grown after a change of its retention.
@@ -47,6 +49,7 @@ function isInOnePiece(metadata: MetadataView, topic: TopicState): boolean {
   const exchange = metadata.exchange(vhost, name);
   return (
     partitions.length <= topicBounds.partitions &&
+    partitions.reduce((sum, { stream }) => sum + Buffer.byteLength(keyOf(name, stream.name)), 0) <= keysBytesMax &&
     partitions.every(
       ({ number, isOwn, stream }, at) => isOwn && number === at && isDeepStrictEqual(termsOf(stream), declared),
     ) &&

@@ -109,3 +109,33 @@ it('the plan of an import lets clients go on between any few topics', async () =
   expect(counts.reduce((sum, one) => sum + one)).toBeGreaterThan(names.length);
   expect(Math.max(...counts.slice(1))).toBeLessThan(20);
 });
+
+it('an export has only the later one of what is deleted and made again meanwhile', async () => {
+  const { metadata } = cluster();
+  const listed = () => ({
+    topics: [...metadata.topics.all('/')],
+    queues: [...metadata.queues()],
+    exchanges: [...metadata.exchanges()],
+  });
+  await api('PUT', 'topics/%2F/remade', { partitions: 1, settings: { 'retention.ms': 1000 } });
+  const before = listed();
+  await api('DELETE', 'topics/%2F/remade');
+  await api('PUT', 'topics/%2F/remade', { partitions: 1, settings: { 'retention.ms': -1 } });
+  const after = listed();
+  // A list that is read in steps visits both.
+  const both = <T extends { name: string }>(old: T[], now: T[]) =>
+    function* () {
+      yield* old.filter(({ name }) => name.startsWith('remade'));
+      yield* now;
+    };
+  const spies = [
+    vi.spyOn(metadata.topics, 'all').mockImplementation(both(before.topics, after.topics)),
+    vi.spyOn(metadata, 'queues').mockImplementation(both(before.queues, after.queues)),
+    vi.spyOn(metadata, 'exchanges').mockImplementation(both(before.exchanges, after.exchanges)),
+  ];
+  onTestFinished(() => void spies.map((spy) => spy.mockRestore()));
+  const file = await api('GET', 'definitions/%2F');
+  const remade = (section: string) => file[section].filter(({ name }: { name: string }) => name.startsWith('remade'));
+  expect(['topics', 'queues', 'exchanges'].map((section) => remade(section).length)).toEqual([1, 1, 1]);
+  expect(remade('topics')[0].settings).toEqual({ 'retention.ms': '-1' });
+});

@@ -381,6 +381,15 @@ describe.each([
     expect((await api('GET', 'definitions/long-copy')).body.topics).toEqual(exported.topics);
   });
 
+  it.runIf(hasRecords)('a topic with more binding keys than one item can hold is exported in parts', async () => {
+    const partitions = Array.from({ length: 300 }, (_, at) => `${at}`.padEnd(240, 'k'));
+    await change({ kind: 'declare', name: 'keyed', partitions, settings: forEver, isOfKafka: false });
+    const { topics } = (await api('GET', 'definitions/%2F')).body;
+    const streams = topics.filter(named('keyed')).flatMap((one: { streams?: object[] }) => one.streams ?? []);
+    expect(streams).toHaveLength(partitions.length);
+    await api('DELETE', 'topics/%2F/keyed');
+  });
+
   it('a topic that has grown after a change of its retention is exported in one piece', async () => {
     await byKafka('larger', 1);
     await api('PUT', 'topics/%2F/larger', { settings: forEver });
