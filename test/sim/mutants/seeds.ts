@@ -138,7 +138,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'late-deletion-goes-by-name': 13,
   'new-partition-misses-the-settings': 13,
   'conversion-takes-the-shorter-age': 13,
-  'snapshot-drops-the-settings-of-topics': 20,
+  'snapshot-drops-the-settings-of-topics': 16,
   'search-takes-times-as-ascending': 2,
   'new-leader-ignores-the-hold': 13,
 };
