@@ -93,7 +93,7 @@ const driftOf = (topic: TopicState): Condition => ({
   object: objectOf(topic),
   text: `Topic ${topic.name} may remove records that its settings keep`,
   cause: 'release 0.2 let the limits of its streams differ from its settings, and the upgrade is not finished',
-  hint: 'set a setting of the topic (warren topics change), also to the value that it has, or finish the upgrade: the longer limits then apply',
+  hint: 'set the retention of the topic (warren topics change), also to the value that its settings have, or finish the upgrade: the longer limits then apply',
 });
 
 function adjustmentOf(topic: TopicState): Condition | null {

@@ -5,6 +5,7 @@ import {
   type Arguments,
   type Cluster,
   type CommandReply,
+  followedSettings,
   isSameRetention,
   type MetadataCommand,
   partitionBinding,
@@ -43,15 +44,8 @@ export function changeByParts(
     if (stage === undefined) return reply({ code: ResultCode.ok, value: 0, extra: 0 });
     const results: Parameters<CommandReply>[0][] = [];
     for (const one of stage)
-      cluster.changeMetadata(one, (result) => {
-        // The conversion drops all parameters. A repeated deletion could meet a new topic of this name.
-        const isDropped =
-          command.kind === 'deleteTopic' &&
-          result?.code === ResultCode.refused &&
-          result.value === Refusal.topicHasRecord;
-        const isCleared =
-          one.kind === 'clearParameter' && result !== null && (isDropped || result.code === ResultCode.notFound);
-        if (results.push(isCleared ? { ...result, code: ResultCode.ok } : result) < stage.length) return;
+      sendPart(cluster, command, one, (result) => {
+        if (results.push(result) < stage.length) return;
         const failure = results.find((each) => each?.code !== ResultCode.ok);
         if (failure === undefined) run(at + 1);
         else reply(failure);
@@ -60,8 +54,28 @@ export function changeByParts(
   run(0);
 }
 
+/** Sends one part of `command`. The conversion can come between any two parts. */
+function sendPart(cluster: Cluster, command: TopicCommand, part: MetadataCommand, reply: CommandReply): void {
+  cluster.changeMetadata(part, (result) => {
+    if (result === null) return reply(null);
+    const refusal = result.code === ResultCode.refused ? result.value : 0;
+    // The conversion drops all parameters. A repeated deletion could meet a new topic of this name.
+    const isDropped = command.kind === 'deleteTopic' && refusal === Refusal.topicHasRecord;
+    if (part.kind === 'clearParameter' && (isDropped || result.code === ResultCode.notFound))
+      return reply({ ...result, code: ResultCode.ok });
+    if (part.kind !== 'bind' || refusal !== Refusal.otherSettings) return reply(result);
+    // The conversion has taken the new, compacted stream for a plain topic that had drifted, and has given it settings.
+    const id = cluster.metadata.queue(part.vhost, part.destination.name)?.uid ?? 0;
+    cluster.changeMetadata({ kind: 'configureTopic', id, changes: {}, replacesAll: true }, (cleared) =>
+      cleared?.code === ResultCode.ok ? cluster.changeMetadata(part, reply) : reply(cleared),
+    );
+  });
+}
+
 /** True if the command needs a parameter, and its virtual host has none free. */
 export function lacksParameter(cluster: Cluster, command: TopicCommand, topic: TopicState | null): boolean {
+  // Callers try a change without settings only to check the topic and the rights.
+  if (command.kind === 'configureTopic' && Object.keys(command.changes).length === 0) return false;
   const first = stagesOf(cluster, command, topic)[0]![0];
   if (first?.kind !== 'setParameter') return false;
   const { parameters } = cluster.metadata;
@@ -86,11 +100,12 @@ function stagesOf(cluster: Cluster, command: TopicCommand, topic: TopicState | n
         uid,
         arguments: limited({ ...topic!, settings }, stream.arguments),
       });
-      // A stream whose limits stay is left alone: the command would undo a change that another client makes meanwhile.
-      const hasDrifted = cluster.metadata.topics.hasDrifted(topic!);
+      // A stream gets limits only if the change is about them: the command would undo a change that another client makes meanwhile.
+      const namesLimits = command.replacesAll || followedSettings.some((name) => name in command.changes);
+      const endsDrift = namesLimits && cluster.metadata.topics.hasDrifted(topic!);
       const changed = partitions.filter(
         ({ stream: { arguments: table } }) =>
-          hasDrifted || !isSameRetention(retentionOf(topic!, table), retentionOf({ ...topic!, settings }, table)),
+          endsDrift || !isSameRetention(retentionOf(topic!, table), retentionOf({ ...topic!, settings }, table)),
       );
       // Limits delete at once, so the step that the bound on parameters can refuse comes before them. The settings come last: after half a change a tool sees
       // the old ones, and repeats it.

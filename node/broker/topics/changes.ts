@@ -82,8 +82,8 @@ export function changeTopic(
   const { command, topic } = plan;
   const added = command !== null && 'partitions' in command ? command.partitions.length : 0;
   const succeed = () => reply({ ok: true, value: { isNew: command?.kind === 'createTopic', added } });
-  const refuse = (refusal: number) => {
-    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${reasonOf(refusal)}`;
+  const refuse = (refusal: number, reason = reasonOf(refusal)) => {
+    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${reason}`;
     fail(new BrokerError(errorOfRefusals.get(refusal) ?? 'precondition-failed', text));
   };
   if (change.isTrial === true) {
@@ -105,10 +105,15 @@ export function changeTopic(
       return finish();
     }
     if (result.code === ResultCode.notFound) return fail(noTopic(session.vhost, change.name));
+    if (result.code === ResultCode.inequivalent) return refuse(0, leftPart);
     if (attempts > 1 && outdated.includes(result.value)) return changeTopic(session, change, reply, attempts - 1);
     refuse(result.value);
   });
 }
+
+/** Only changes by parts (`by-parts.ts`) meet this. */
+const leftPart =
+  'its exchange or one of its streams exists with other arguments, perhaps from an earlier attempt: delete those, or choose another name';
 
 const reasonOf = (refusal: number): string =>
   refusal === Refusal.tooManyParameters

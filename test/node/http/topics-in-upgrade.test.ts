@@ -24,8 +24,14 @@ beforeAll(async () => {
   const { shard, metadata } = machineVersions;
   world = await HttpWorld.start(1, 48, {}, 5, { shard: shard.slice(0, 13), metadata: metadata.slice(0, 13) });
   await vi.waitFor(async () => expect((await api('PUT', 'topics/%2F/bare', {})).status).toBe(201), 30_000);
-  for (const name of [...drifted, 'set', 'raced', 'table', 'crossed'])
+  for (const name of [...drifted, 'set', 'raced', 'astray', 'table', 'crossed'])
     await api('PUT', `topics/%2F/${name}`, { partitions: 1, settings: { 'retention.ms': 9000 } });
+  // Release 0.2 leaves a topic so if a change finds no free parameter: its stream keeps longer than it shows.
+  await change({ kind: 'create', name: 'lost', partitions: 1, settings: {}, isOfKafka: true });
+  const { uid } = cluster().metadata.queue('/', 'lost-0')!;
+  await new Promise((resolve) =>
+    cluster().changeMetadata({ kind: 'configureQueue', uid, arguments: { 'x-queue-type': 'stream' } }, resolve),
+  );
   const left = tenantLimits.parameters - [...cluster().metadata.parameters.parameters('/')].length;
   await Promise.all(Array.from({ length: left }, (_, at) => setParameter(`other${at}`, {})));
 }, 60_000);
@@ -43,19 +49,35 @@ it('a change that finds no room for its settings changes neither limits nor part
   expect([outcome, await retentions('bare')]).toMatchObject([{ ok: false }, before]);
 });
 
+it('a topic can grow without a parameter, though a change of its settings would need one', async () => {
+  const trial = await change({ kind: 'configure', name: 'lost', changes: { 'retention.ms': '-1' }, isTrial: true });
+  expect([trial, (await api('PUT', 'topics/%2F/lost', { partitions: 2 })).status]).toMatchObject([{ ok: false }, 204]);
+  await api('DELETE', 'topics/%2F/lost');
+});
+
+it('a topic that meets a stream of an earlier attempt names the way out', async () => {
+  await api('PUT', 'exchanges/%2F/left', { type: 'direct', durable: true, arguments: { 'x-super-stream': true } });
+  await api('PUT', 'queues/%2F/left-0', { durable: true, arguments: { 'x-queue-type': 'stream', 'x-max-age': '1h' } });
+  expect((await api('PUT', 'topics/%2F/left', {})).body.reason).toContain('an earlier attempt');
+});
+
 it('a topic that has settings can still be changed', async () => {
   expect((await api('PUT', 'topics/%2F/set', { settings: { 'retention.ms': 5000 } })).status).toBeLessThan(300);
   expect(await retentions('set')).toMatchObject([{ milliseconds: 5000 }]);
 });
 
-it('a change of another setting at the same time does not bring back a shorter age', async () => {
+it.each([
+  ['raced', '9000'],
+  ['astray', '10000'],
+])('a change of another setting at the same time brings no shorter age back to topic %s', async (name, shown) => {
+  await setParameter(name, { 'retention.ms': shown });
   const outcomes = await Promise.all([
-    change({ kind: 'configure', name: 'raced', changes: { 'retention.ms': '-1' } }),
-    change({ kind: 'configure', name: 'raced', changes: { 'max.message.bytes': '5000' } }),
+    change({ kind: 'configure', name, changes: { 'retention.ms': '-1' } }),
+    change({ kind: 'configure', name, changes: { 'max.message.bytes': '5000' } }),
   ]);
-  expect([outcomes, await retentions('raced')]).toMatchObject([[{ ok: true }, { ok: true }], [{ milliseconds: null }]]);
-  await change({ kind: 'configure', name: 'raced', changes: {} });
-  expect(cluster().metadata.topics.find('/', 'raced')!.settings['retention.ms']).toBe('-1');
+  expect([outcomes, await retentions(name)]).toMatchObject([[{ ok: true }, { ok: true }], [{ milliseconds: null }]]);
+  await change({ kind: 'configure', name, changes: {} });
+  expect(cluster().metadata.topics.find('/', name)!.settings['retention.ms']).toBe('-1');
 });
 
 it('an append to the cleanup policy adds no deletion that only a policy causes', async () => {

@@ -1,10 +1,11 @@
 // Topics by the management API: routes, the parameters that older releases had for them, and definitions. Before the upgrade has ended, too.
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { type Arguments, partitionBinding, type TenantCommand } from '../../../cluster/index.ts';
+import { type Arguments, partitionBinding, ResultCode, type TenantCommand } from '../../../cluster/index.ts';
 import { machineVersions } from '../../../cluster/machine/versions.ts';
 import { RequestClient } from '../../../node/broker/client.ts';
 import type { TopicChange } from '../../../node/broker/topics/api.ts';
+import { changeByParts } from '../../../node/broker/topics/by-parts.ts';
 import { TopicFindings } from '../../../node/statistics/topic-findings.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { HttpWorld } from '../../support/http-world.ts';
@@ -389,6 +390,34 @@ describe.each([
     expect(streams).toHaveLength(partitions.length);
     await api('DELETE', 'topics/%2F/keyed');
   });
+
+  it.runIf(hasRecords)(
+    'a growth by parts takes the streams that the conversion has given settings meanwhile',
+    async () => {
+      await byKafka('crossed', 1, { 'cleanup.policy': 'compact' });
+      const { cluster } = world.cluster.node(1);
+      const found = cluster.metadata.topics.find('/', 'crossed')!;
+      const send = cluster.changeMetadata.bind(cluster);
+      const converted = vi.spyOn(cluster, 'changeMetadata').mockImplementation((command, reply) =>
+        send(command, (result) => {
+          if (command.kind !== 'declareQueue') return reply(result);
+          const { uid: id } = cluster.metadata.queue('/', command.name)!;
+          send({ kind: 'configureTopic', id, changes: { 'cleanup.policy': 'delete' }, replacesAll: true }, () =>
+            reply(result),
+          );
+        }),
+      );
+      const partitions = [
+        [1, '1'],
+        [2, '2'],
+      ] as const;
+      const command = { kind: 'growTopic', id: found.id, partitions, arguments: { 'x-queue-type': 'stream' } } as const;
+      const result = await new Promise((resolve) => changeByParts(cluster, command, found, resolve));
+      converted.mockRestore();
+      const streams = Array(3).fill({ retention: { compacted: true } });
+      expect([result, await topic('crossed')]).toMatchObject([{ code: ResultCode.ok }, { partitions: 3, streams }]);
+    },
+  );
 
   it('a topic that has grown after a change of its retention is exported in one piece', async () => {
     await byKafka('larger', 1);
