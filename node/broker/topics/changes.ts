@@ -81,7 +81,11 @@ export function changeTopic(
   if (plan instanceof BrokerError) return fail(plan);
   const { command, topic } = plan;
   const added = command !== null && 'partitions' in command ? command.partitions.length : 0;
-  const succeed = () => reply({ ok: true, value: { isNew: command?.kind === 'createTopic', added } });
+  // A creation that completes an earlier one leaves the settings of that one.
+  const succeed = () =>
+    change.kind === 'create' && topic !== null
+      ? fail(topicExists(session.vhost, change.name))
+      : reply({ ok: true, value: { isNew: command?.kind === 'createTopic', added } });
   const refuse = (refusal: number, reason = reasonOf(refusal)) => {
     const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${reason}`;
     fail(new BrokerError(errorOfRefusals.get(refusal) ?? 'precondition-failed', text));
@@ -113,7 +117,7 @@ export function changeTopic(
 
 /** Only changes by parts (`by-parts.ts`) meet this. */
 const leftPart =
-  'its exchange or one of its streams exists with other arguments, perhaps from an earlier attempt: delete those, or choose another name';
+  'its exchange or one of its streams exists with other arguments, perhaps from an earlier attempt: choose another name, or delete them if nobody needs their records';
 
 const reasonOf = (refusal: number): string =>
   refusal === Refusal.tooManyParameters
@@ -181,6 +185,8 @@ function bindAgain(
 
 const topicText = (vhost: string, name: string): string => `topic '${name}' in vhost '${vhost}'`;
 export const noTopic = (vhost: string, name: string) => new BrokerError('not-found', `no ${topicText(vhost, name)}`);
+const topicExists = (vhost: string, name: string) =>
+  new BrokerError('topic-exists', `${topicText(vhost, name)} exists`);
 export const keyOf = (topic: string, stream: string): string => stream.slice(partitionName(topic, '').length);
 
 function planOf(session: SessionContext, change: TopicChange): Plan | BrokerError {
@@ -194,7 +200,7 @@ function planOf(session: SessionContext, change: TopicChange): Plan | BrokerErro
   const topic =
     isPlain === false ? metadata.topics.inPartitions(vhost, name) : (hidden ?? metadata.topics.find(vhost, name));
   if (change.kind === 'create' && topic !== undefined)
-    return new BrokerError('topic-exists', `${topicText(vhost, name)} exists`);
+    return planCompletion(session, change, topic) ?? topicExists(vhost, name);
   if (change.kind === 'create' || (change.kind === 'declare' && topic === undefined))
     return planCreation(session, change);
   if (topic === undefined || (isPlain && topic.isPartitioned)) return noTopic(vhost, name);
@@ -266,6 +272,16 @@ function planCreation(session: SessionContext, wanted: NewTopic): Plan | BrokerE
       topic: null,
     }
   );
+}
+
+/** Without records a creation can stop with its streams declared, and partition 0 not bound yet. Null: the topic is in another state. */
+function planCompletion(session: SessionContext, wanted: NewTopic, topic: TopicState): Plan | BrokerError | null {
+  const { metadata } = session.broker.cluster;
+  if (metadata.topics.hasRecords || partitionsBeforeGap(topic).length > 0) return null;
+  const keys = keysOf(wanted);
+  const absent = keys.findIndex((key) => metadata.queue(topic.vhost, partitionName(topic.name, key)) === undefined);
+  if (absent === 0) return null;
+  return planAddition(session, topic, absent < 0 ? keys : keys.slice(0, absent), undefined);
 }
 
 const termsOf = ({ settings, isOfKafka, defaults }: NewTopic): TopicTerms => ({

@@ -61,6 +61,33 @@ it('a topic that meets a stream of an earlier attempt names the way out', async 
   expect((await api('PUT', 'topics/%2F/left', {})).body.reason).toContain('an earlier attempt');
 });
 
+it.each([3, 1, 5])(
+  'a creation of %i partitions finishes one of three that stopped before its last binding',
+  async (count) => {
+    const wanted = { kind: 'create', name: `stopped${count}`, settings: {}, isOfKafka: true } as const;
+    const send = cluster().changeMetadata.bind(cluster());
+    const stopped = vi
+      .spyOn(cluster(), 'changeMetadata')
+      .mockImplementation((command, reply) =>
+        command.kind === 'bind' && command.routingKey === '0' ? reply(null) : send(command, reply),
+      );
+    expect(await change({ ...wanted, partitions: 3 }).finally(() => stopped.mockRestore())).toMatchObject({
+      ok: false,
+    });
+    expect(await change({ ...wanted, partitions: count })).toMatchObject({ error: { code: 'topic-exists' } });
+    const { partitions } = cluster().metadata.topics.find('/', wanted.name)!;
+    expect(partitions.map(({ number }) => number)).toEqual([0, 1, 2]);
+  },
+);
+
+it('a creation does not bring back the records of a half-deleted topic', async () => {
+  const wanted = { kind: 'create', name: 'halved', partitions: 2, settings: {}, isOfKafka: true } as const;
+  await change(wanted);
+  await api('DELETE', 'queues/%2F/halved-0');
+  expect(await change(wanted)).toMatchObject({ error: { code: 'topic-exists' } });
+  expect(cluster().metadata.queue('/', 'halved-0')).toBeUndefined();
+});
+
 it('a topic that has settings can still be changed', async () => {
   expect((await api('PUT', 'topics/%2F/set', { settings: { 'retention.ms': 5000 } })).status).toBeLessThan(300);
   expect(await retentions('set')).toMatchObject([{ milliseconds: 5000 }]);
