@@ -276,8 +276,11 @@ function planCreation(session: SessionContext, wanted: NewTopic): Plan | BrokerE
 
 /** Without records a creation can stop with its streams declared, and partition 0 not bound yet. Null: the topic is in another state. */
 function planCompletion(session: SessionContext, wanted: NewTopic, topic: TopicState): Plan | BrokerError | null {
-  const { metadata } = session.broker.cluster;
+  const { cluster, options } = session.broker;
+  const { metadata } = cluster;
   if (metadata.topics.hasRecords || partitionsBeforeGap(topic).length > 0) return null;
+  const invalid = invalidTopic(metadata, options, topic.vhost, wanted);
+  if (invalid !== null) return invalid;
   const keys = keysOf(wanted);
   const absent = keys.findIndex((key) => metadata.queue(topic.vhost, partitionName(topic.name, key)) === undefined);
   if (absent === 0) return null;
@@ -295,8 +298,12 @@ export function declaredOf(wanted: NewTopic): Arguments {
   return wanted.isOfKafka ? withRetention(plainStream, retentionOf(termsOf(wanted), {})) : plainStream;
 }
 
-export const keysOf = ({ partitions }: Pick<NewTopic, 'partitions'>): readonly string[] =>
-  typeof partitions === 'number' ? Array.from({ length: partitions }, (_, number) => `${number}`) : partitions;
+/** Throws for a number that `invalidTopic` refuses as too high: its list could fill the heap. */
+export function keysOf({ partitions }: Pick<NewTopic, 'partitions'>): readonly string[] {
+  if (typeof partitions !== 'number') return partitions;
+  if (partitions > topicBounds.partitions) throw new Error(`the number of partitions is unchecked: ${partitions}`);
+  return Array.from({ length: partitions }, (_, number) => `${number}`);
+}
 
 const streamOf = (name: string, table: Arguments) =>
   ({ name, durable: true, exclusive: false, autoDelete: false, arguments: table }) as const;

@@ -74,7 +74,9 @@ it.each([3, 1, 5])(
     expect(await change({ ...wanted, partitions: 3 }).finally(() => stopped.mockRestore())).toMatchObject({
       ok: false,
     });
-    expect(await change({ ...wanted, partitions: count })).toMatchObject({ error: { code: 'topic-exists' } });
+    const tooMany = await change({ ...wanted, partitions: 1_001 });
+  expect(tooMany).toMatchObject({ error: { code: 'invalid-partitions' } });
+  expect(await change({ ...wanted, partitions: count })).toMatchObject({ error: { code: 'topic-exists' } });
     const { partitions } = cluster().metadata.topics.find('/', wanted.name)!;
     expect(partitions.map(({ number }) => number)).toEqual([0, 1, 2]);
   },
