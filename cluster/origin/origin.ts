@@ -15,7 +15,7 @@ import { TimeHistogram } from '../log/time-histogram.ts';
 import { ResultCode } from '../machine/commands.ts';
 import { isVolatileGroup, metadataGroup, nodeOfVolatileGroup, volatileGroupOf } from '../machine/groups.ts';
 import type { Machine, PipeSink } from '../machine/machine.ts';
-import { refusalText } from '../machine/metadata/refusals.ts';
+import { Refusal, refusalText } from '../machine/metadata/refusals.ts';
 import type { MetadataMachine } from '../machine/metadata.ts';
 import type { MetadataCommand } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
@@ -156,8 +156,12 @@ export class LocalOrigin {
 
   /** Changes the metadata. Answers once no node routes by the state before the change. */
   change(command: MetadataCommand, reply: CommandReply): void {
-    const { metadata, lease } = this.#context;
-    this.pipe(metadataGroup).metadata(JSON.stringify(command), (result) => {
+    const { metadata, lease, options } = this.#context;
+    const json = JSON.stringify(command);
+    // A frame beyond the limit would end the node. The other half is for what shares the frame.
+    if (Buffer.byteLength(json) > options.limits.transport.frameBytesMax / 2)
+      return reply({ code: ResultCode.refused, value: Refusal.tooLarge, extra: 0 });
+    this.pipe(metadataGroup).metadata(json, (result) => {
       if (result === null) return reply(null);
       // The queue is looked at while the entry is being applied: by the time the change is visible, other clients may have used the queue.
       const isNew = command.kind === 'declareQueue' && metadata.isJustMade(result.value);

@@ -2,7 +2,7 @@
 // also of queues that were deleted and declared again, while nodes are paused, cut off and killed.
 
 import { describe, expect, test } from 'vitest';
-import { defaultLimits, ResultCode } from '../../cluster/index.ts';
+import { defaultLimits, Refusal, ResultCode } from '../../cluster/index.ts';
 import { MemoryCluster, type MemoryNode } from '../support/memory-cluster.ts';
 import { rounds } from '../support/rounds.ts';
 import { testSeeds } from '../support/seed.ts';
@@ -188,3 +188,11 @@ async function randomRun(seed: number): Promise<Ledger> {
   }
   return ledger;
 }
+
+test('a change of the metadata that no frame can hold is refused', async () => {
+  const { cluster } = (await started(3, 1)).node(1);
+  const changes = { ['x'.repeat(defaultLimits.transport.frameBytesMax)]: null };
+  const results: unknown[] = [];
+  cluster.changeMetadata({ kind: 'configureTopic', id: 1, changes, replacesAll: false }, (one) => results.push(one));
+  expect(results).toMatchObject([{ code: ResultCode.refused, value: Refusal.tooLarge }]);
+});

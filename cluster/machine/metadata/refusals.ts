@@ -61,6 +61,8 @@ export const Refusal = {
   /** A command of older versions would change the settings of a topic past its record. */
   topicHasRecord: 83,
   settingsChanged: 84,
+  /** The node has not sent the command. */
+  tooLarge: 85,
 } as const;
 export type Refusal = (typeof Refusal)[keyof typeof Refusal];
 
@@ -121,6 +123,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
     'the stream has other settings than the topic whose partition it would become: give both the same settings first',
   [Refusal.topicHasRecord]: 'the upgrade of the cluster has just ended: try again',
   [Refusal.settingsChanged]: 'other clients are changing the same setting: try again',
+  [Refusal.tooLarge]: 'the change is too large to be replicated: make it smaller',
 };
 
 /** Returns the sentence for a refusal. `value`: from a result with the code `refused`. */

@@ -34,7 +34,7 @@ import { bind, differentQueue, invalidQueue } from '../topology.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { NewTopic, TopicChange, TopicChanged } from './api.ts';
 import { changeByParts, lacksParameter } from './by-parts.ts';
-import { editedList, settingProblem, settingsShown } from './settings.ts';
+import { editedList, isKnownSetting, settingProblem, settingsShown } from './settings.ts';
 import { partitionsBeforeGap } from './table.ts';
 
 type ChangeOf<K extends TopicChange['kind']> = Extract<TopicChange, { readonly kind: K }>;
@@ -230,7 +230,10 @@ function planChange(
 
 function planSettings(metadata: MetadataView, change: ChangeOf<'configure'>, topic: TopicState): Plan | BrokerError {
   const { edits = {}, replacesAll = false } = change;
-  const changes = new Map(Object.entries(change.changes));
+  // Nothing bounds the names of removals, so those that can have no effect stay out of the log.
+  const counts = ([name, value]: [string, string | null]) =>
+    value !== null || isKnownSetting(name) || Object.hasOwn(topic.settings, name);
+  const changes = new Map(Object.entries(change.changes).filter(counts));
   const expects = new Map<string, string | null>();
   // What a policy adds must not become a setting. No list depends on the number of replicas.
   const shown = settingsShown(topic.settings, retentionOf(topic, topic.partitions[0]!.stream.arguments), 1);
@@ -322,14 +325,18 @@ export function invalidTopic(
   if (!Number.isInteger(count) || count < 1 || count > topicBounds.partitions)
     return new BrokerError('invalid-partitions', `partitions must be from 1 to ${topicBounds.partitions}`);
   const streams = keysOf(wanted).map((key) => partitionName(name, key));
-  const long = streams.find((stream) => Buffer.byteLength(stream) > nameBytesMax);
-  if (long !== undefined)
-    return new BrokerError('invalid-topic', `the name of stream '${long}' would have more than ${nameBytesMax} bytes`);
   return (
+    longName(streams) ??
     invalidSettings(settings) ??
     invalidSettings(wanted.defaults ?? {}) ??
     invalidQueue(vhost, streams[0]!, streamOf(streams[0]!, declaredOf(wanted)), limits, metadata)
   );
+}
+
+function longName(streams: readonly string[]): BrokerError | null {
+  const long = streams.find((stream) => Buffer.byteLength(stream) > nameBytesMax);
+  if (long === undefined) return null;
+  return new BrokerError('invalid-topic', `the name of stream '${long}' would have more than ${nameBytesMax} bytes`);
 }
 
 /** `before`: the settings that stay unless `changes` names them. */
@@ -372,7 +379,11 @@ function additionRefusal(session: SessionContext, topic: string, partitions: Par
   const exchange = metadata.topics.hasRecords ? undefined : metadata.exchange(vhost, topic);
   const isBegun = exchange !== undefined && exchangeDifference(exchange, topicExchange(topic, noTerms)) === null;
   const taken = isBegun ? undefined : streams.find((stream) => metadata.queue(vhost, stream) !== undefined);
-  return rightsRefusal(session, streams) ?? (taken === undefined ? null : queueInTheWay(vhost, topic, taken));
+  return (
+    longName(streams) ??
+    rightsRefusal(session, streams) ??
+    (taken === undefined ? null : queueInTheWay(vhost, topic, taken))
+  );
 }
 
 /** Returns how the partitions that a topic has differ from a declaration, or null. */
@@ -402,7 +413,7 @@ function planGrowth(session: SessionContext, { count }: ChangeOf<'grow'>, topic:
   const refuse = (text: string) => new BrokerError('invalid-partitions', text);
   if (!isPartitioned) return refuse(`'${name}' is a single stream. Make a topic with partitions, and copy the records`);
   const present = partitionsBeforeGap(topic).length;
-  if (count <= present || count > topicBounds.partitions)
+  if (!Number.isInteger(count) || count <= present || count > topicBounds.partitions)
     return refuse(
       `topic '${name}' has ${present} partitions: it can get up to ${topicBounds.partitions}, and not ${count}`,
     );

@@ -112,15 +112,17 @@ const known: Readonly<Record<string, TopicSetting>> = {
 const quotedMax = 100;
 const quoted = (text: string): string => `'${text.length > quotedMax ? `${text.slice(0, quotedMax)}…` : text}'`;
 
+export const isKnownSetting = (name: string): boolean => Object.hasOwn(known, name);
+
 /** Returns why a setting is refused, or null. */
 export function settingProblem(name: string, value: string): string | null {
-  if (!Object.hasOwn(known, name)) return `there is no topic setting ${quoted(name)}`;
+  if (!isKnownSetting(name)) return `there is no topic setting ${quoted(name)}`;
   const { allows, wanted } = known[name]!;
   return allows(value) ? null : `${name} must be ${wanted}, and not ${quoted(value)}`;
 }
 
 /** True for a setting of limits, and for an unknown name, which can be a misspelt one. */
-export const mayLimit = (name: string): boolean => followedSettings.includes(name) || !Object.hasOwn(known, name);
+export const mayLimit = (name: string): boolean => followedSettings.includes(name) || !isKnownSetting(name);
 
 /** The settings that a topic can be given again. Older releases took more: such values are left out, or written as streams have read them. */
 export function validSettings(settings: TopicSettings): TopicSettings {

@@ -75,8 +75,8 @@ it.each([3, 1, 5])(
       ok: false,
     });
     const tooMany = await change({ ...wanted, partitions: 1_001 });
-  expect(tooMany).toMatchObject({ error: { code: 'invalid-partitions' } });
-  expect(await change({ ...wanted, partitions: count })).toMatchObject({ error: { code: 'topic-exists' } });
+    expect(tooMany).toMatchObject({ error: { code: 'invalid-partitions' } });
+    expect(await change({ ...wanted, partitions: count })).toMatchObject({ error: { code: 'topic-exists' } });
     const { partitions } = cluster().metadata.topics.find('/', wanted.name)!;
     expect(partitions.map(({ number }) => number)).toEqual([0, 1, 2]);
   },

@@ -419,6 +419,26 @@ describe.each([
     },
   );
 
+  it('the removal of settings that do not exist is kept out of the log', async () => {
+    await byKafka('plainly', 1, forEver);
+    const sent = vi.spyOn(world.cluster.node(1).cluster, 'changeMetadata');
+    const changes = { 'retention.ms': null, ['x'.repeat(30_000)]: null };
+    expect(await change({ kind: 'configure', name: 'plainly', changes })).toMatchObject({ ok: true });
+    const bytes = JSON.stringify(sent.mock.calls).length;
+    sent.mockRestore();
+    expect([bytes < 1_000, (await topic('plainly')).settings]).toEqual([true, {}]);
+  });
+
+  it('a topic grows only to a whole number of partitions whose names are not too long', async () => {
+    const name = 'n'.repeat(253);
+    await change({ kind: 'declare', name, partitions: 1, settings: {}, isOfKafka: false });
+    for (const count of [4.5, Number.NaN])
+      expect(await change({ kind: 'grow', name, count })).toMatchObject({ error: { code: 'invalid-partitions' } });
+    const tooLong = { error: { detail: expect.stringContaining('more than 255 bytes') } };
+    expect(await change({ kind: 'grow', name, count: 12 })).toMatchObject(tooLong);
+    await change({ kind: 'delete', name });
+  });
+
   it('a topic that has grown after a change of its retention is exported in one piece', async () => {
     await byKafka('larger', 1);
     await api('PUT', 'topics/%2F/larger', { settings: forEver });
