@@ -9,7 +9,7 @@ import type { alterConfigs, describeConfigs, describeLogDirs, incrementalAlterCo
 import { attempt, changeTopic } from './creating.ts';
 import { mapTopics, repeatsIn } from './lists.ts';
 import { nodeSettings } from './node-settings.ts';
-import { describeSettings } from './settings.ts';
+import { byName, describeSettings } from './settings.ts';
 
 const Resource = { topic: 2, broker: 4 } as const;
 /** What an incremental change does with a value. */
@@ -75,7 +75,7 @@ async function change(
     else if (operation === Operation.subtract) edits.set(key, { operation: 'subtract', items: text });
     else return refuse(ErrorCode.invalidRequest, `there is no operation ${operation} on settings`);
   }
-  const settings = { changes: Object.fromEntries(wanted), edits: Object.fromEntries(edits) };
+  const settings = { changes: byName(wanted), edits: byName(edits) };
   const change = { kind: 'configure', name, ...settings, replacesAll, isTrial } as const;
   return { kind, name, ...(await attempt(() => changeTopic(client, change))) };
 }

@@ -9,7 +9,7 @@ import { noPause } from '../messages/api.ts';
 import type { createPartitions, createTopics, deleteTopics } from '../messages/topics.ts';
 import { encodeTopicId, resolveTopicId } from '../topic-ids.ts';
 import { repeatsIn } from './lists.ts';
-import { describeSettings } from './settings.ts';
+import { byName, describeSettings } from './settings.ts';
 
 /** An error for one topic of a request. */
 class TopicError extends Error {
@@ -78,7 +78,7 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
     if (problem !== null) throw new TopicError(ErrorCode.invalidTopic, problem);
     if (repeated.has(name)) throw namedTwice(name);
     const given = settings.flatMap(({ name: key, value }) => (value === null ? [] : [[key, value.trim()] as const]));
-    const change = newTopic(client, name, partitions, Object.fromEntries(given));
+    const change = newTopic(client, name, partitions, byName(given));
     const existing = client.topics.find(name, 'configure');
     if (!(existing instanceof BrokerError))
       throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' exists`);

@@ -6,6 +6,10 @@ import { VarintReader } from '../../records/varints.ts';
 /** The client's bytes are not the request that they claim to be. */
 export class Malformed extends Error {}
 
+/** V8 hashes a longer text by its length alone, so a set of such texts compares all pairs. Each counts as `itemsPerLongText` elements of a list. */
+export const hashedLengthMax = 16_383;
+const itemsPerLongText = 500;
+
 export class MessageReader {
   readonly version: number;
   /** Set once the head of the request has named its version. */
@@ -50,6 +54,7 @@ export class MessageReader {
     const length = this.#length(true);
     if (length === -1) return null;
     const at = this.#step(length);
+    if (length > hashedLengthMax) this.#countItems(itemsPerLongText);
     return this.#bytes.toString('utf8', at, at + length);
   }
 
@@ -86,7 +91,7 @@ export class MessageReader {
     this.#items += count;
     if (this.#items > this.#itemsMax)
       throw new Malformed(
-        `its lists have more than ${this.#itemsMax} entries: send fewer, or raise kafka.request.items.max`,
+        `its lists have more than ${this.#itemsMax} entries, of which a text over ${hashedLengthMax} bytes takes ${itemsPerLongText}: send fewer, or raise kafka.request.items.max`,
       );
   }
 

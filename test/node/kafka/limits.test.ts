@@ -53,6 +53,14 @@ test('a request with too many entries ends its connection, and the log names the
   expect(world.warnings.at(-1)).toContain('raise kafka.request.items.max');
 });
 
+test('very long names count as many entries, since sets compare all pairs of them', async () => {
+  const names = (count: number, length: number) => namesUpTo(count).map((name) => name.padStart(length, 'n'));
+  expect((await askFor(names(3, 16_383)))!.topics).toHaveLength(3);
+  expect((await askFor(names(1, 16_384)))!.topics).toHaveLength(1);
+  expect(await askFor(names(3, 16_384))).toBeNull();
+  expect(world.warnings.at(-1)).toContain('raise kafka.request.items.max');
+});
+
 test('tagged fields count as entries', () => {
   const reader = new MessageReader(Buffer.of(3, 0, 0, 1, 0, 2, 0), 0, 0, 2);
   reader.isFlexible = true;
