@@ -18,6 +18,8 @@ export type OnRefusal = (operation: OperationName, name: string, error: BrokerEr
 
 /** Cached decisions; a full cache is emptied. */
 const decisionsMax = 4_096;
+/** Holds an exchange and a routing key. Kafka's clients can ask for far longer names, which would fill the heap. */
+const decisionKeyLengthMax = 600;
 /** Name of the default exchange in permission patterns. */
 const defaultExchange = 'amq.default';
 
@@ -139,9 +141,9 @@ export class Rights {
     const permission = this.#current();
     const key = shown(resource, name);
     const grant = this.#grant;
-    if (grant !== null) return this.#decisions.get(`${right}\0${key}`, () => grant.allows(right, this.#vhost, key));
+    if (grant !== null) return this.#decide(`${right}\0${key}`, () => grant.allows(right, this.#vhost, key));
     if (permission === undefined) return false;
-    return this.#decisions.get(`${right}\0${key}`, () => isAllowed(permission[right], key));
+    return this.#decide(`${right}\0${key}`, () => isAllowed(permission[right], key));
   }
 
   #mayUseTopic(right: 'write' | 'read', exchange: string, routingKey: string): boolean {
@@ -152,7 +154,11 @@ export class Rights {
     if (rule === undefined) return true;
     const values: Readonly<Record<string, string>> = { username: user, vhost: this.#vhost };
     const pattern = rule[right].replace(/\{(username|vhost)\}/g, (_, name: string) => escaped(values[name]!));
-    return this.#decisions.get(`${right}\0${exchange}\0${routingKey}`, () => isAllowed(pattern, routingKey));
+    return this.#decide(`${right}\0${exchange}\0${routingKey}`, () => isAllowed(pattern, routingKey));
+  }
+
+  #decide(key: string, decide: () => boolean): boolean {
+    return key.length > decisionKeyLengthMax ? decide() : this.#decisions.get(key, decide);
   }
 
   /** The current permission record. */

@@ -1,11 +1,12 @@
 // Permissions: each operation of the broker works with exactly its required permissions, and fails without any one of them.
 
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { isInForce, ResultCode, type TenantCommand } from '../../../cluster/index.ts';
 import { type OperationName, operations, type Thing } from '../../../node/access/operations.ts';
 import type { BrokerChannel, Outcome, Principal } from '../../../node/broker/api.ts';
 import type { Broker } from '../../../node/broker/broker.ts';
 import { answerPeeks } from '../../../node/broker/peek.ts';
+import { Rights } from '../../../node/broker/rights.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
@@ -293,4 +294,16 @@ it('a session from before the cluster had users belongs to the user of its name 
   void apply({ kind: 'deleteUser', uid: metadata.access.user('early')!.uid });
   expect(await young.until(() => early.shutdowns === 1, 5_000)).toBe(true);
   expect([other.shutdowns, importing.shutdowns]).toEqual([0, 0]);
+});
+
+it('a session keeps no decision about a name that nothing can have, as such names could fill the heap', () => {
+  const allows = vi.fn(() => true);
+  const access = { version: 1, hadUsers: true, user: () => undefined, topicPermissionsOf: () => [] } as never;
+  const rights = new Rights(() => access, { user: 'app', uid: 1, tags: [], grant: { allows } as never }, '/');
+  const decisionsFor = (name: string) => {
+    allows.mockClear();
+    for (const _ of [1, 2]) expect(rights.refusal('declare and delete queues', 'queue', name)).toBeNull();
+    return allows.mock.calls.length;
+  };
+  expect([decisionsFor('n'.repeat(255)), decisionsFor('n'.repeat(1_000))]).toEqual([1, 2]);
 });
