@@ -1,7 +1,7 @@
 // Settings as the answers of Kafka's protocol show them. PURE.
 
 import type { ShownSetting } from '../../broker/topics/api.ts';
-import { hashedLengthMax } from '../wire/reader.ts';
+import { usualTextBytesMax } from '../wire/reader.ts';
 
 /** As clients are told where a value comes from. */
 const Source = { topic: 1, node: 4, usual: 5 } as const;
@@ -16,7 +16,7 @@ const kinds: Readonly<Record<ShownSetting['kind'], number>> = {
 
 /** Cuts overlong names, which no setting has: V8 keeps the keys of all objects in one set, beyond the request. */
 export const byName = <T>(settings: Iterable<readonly [string, T]>): Record<string, T> =>
-  Object.fromEntries(Array.from(settings, ([name, value]) => [name.slice(0, hashedLengthMax), value]));
+  Object.fromEntries(Array.from(settings, ([name, value]) => [name.slice(0, usualTextBytesMax), value]));
 
 /** `names`: those that are asked for; null or none: all. `isOfNode`: the settings are a node's, which clients cannot change. */
 export const describeSettings = (

@@ -6,8 +6,11 @@ import { VarintReader } from '../../records/varints.ts';
 /** The client's bytes are not the request that they claim to be. */
 export class Malformed extends Error {}
 
-/** V8 hashes a longer text by its length alone, so a set of such texts compares all pairs. Each counts as `itemsPerLongText` elements of a list. */
-export const hashedLengthMax = 16_383;
+/**
+ * V8 hashes a text of over 16,383 characters by its length alone, so a set of such texts compares all pairs. A key can join three texts of this length.
+ * A longer one counts as `itemsPerLongText` elements of a list.
+ */
+export const usualTextBytesMax = 5_000;
 const itemsPerLongText = 500;
 
 export class MessageReader {
@@ -54,7 +57,7 @@ export class MessageReader {
     const length = this.#length(true);
     if (length === -1) return null;
     const at = this.#step(length);
-    if (length > hashedLengthMax) this.#countItems(itemsPerLongText);
+    if (length > usualTextBytesMax) this.#countItems(itemsPerLongText);
     return this.#bytes.toString('utf8', at, at + length);
   }
 
@@ -91,7 +94,7 @@ export class MessageReader {
     this.#items += count;
     if (this.#items > this.#itemsMax)
       throw new Malformed(
-        `its lists have more than ${this.#itemsMax} entries, of which a text over ${hashedLengthMax} bytes takes ${itemsPerLongText}: send fewer, or raise kafka.request.items.max`,
+        `its lists have more than ${this.#itemsMax} entries, of which a text over ${usualTextBytesMax} bytes takes ${itemsPerLongText}: send fewer, or raise kafka.request.items.max`,
       );
   }
 

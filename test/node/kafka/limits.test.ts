@@ -55,9 +55,9 @@ test('a request with too many entries ends its connection, and the log names the
 
 test('very long names count as many entries, since sets compare all pairs of them', async () => {
   const names = (count: number, length: number) => namesUpTo(count).map((name) => name.padStart(length, 'n'));
-  expect((await askFor(names(3, 16_383)))!.topics).toHaveLength(3);
-  expect((await askFor(names(1, 16_384)))!.topics).toHaveLength(1);
-  expect(await askFor(names(3, 16_384))).toBeNull();
+  expect((await askFor(names(3, 5_000)))!.topics).toHaveLength(3);
+  expect((await askFor(names(1, 5_001)))!.topics).toHaveLength(1);
+  expect(await askFor(names(3, 5_001))).toBeNull();
   expect(world.warnings.at(-1)).toContain('raise kafka.request.items.max');
 });
 
