@@ -76,6 +76,9 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
   gone: { error: ErrorCode.unknownTopicOrPartition, message: 'the partition was deleted' },
 };
 
+/** An error about a topic quotes the name that the client gave, and the answer repeats it for each partition. */
+const messageLengthMax = 500;
+
 export const answerProduce: HandlerOf<typeof produce> = async (client, request, version) => {
   const { transactionalId, acks, topics } = request;
   const refusal: Refusal | null =
@@ -118,7 +121,7 @@ function store(
   number: number,
   records: Buffer | null,
 ): Promise<Refusal | Stored> | Refused {
-  if (topic instanceof BrokerError) return { error: codeOf(topic), message: topic.detail };
+  if (topic instanceof BrokerError) return { error: codeOf(topic), message: topic.detail.slice(0, messageLengthMax) };
   const partition = topic.partitions[number];
   if (partition === undefined)
     return { error: ErrorCode.unknownTopicOrPartition, message: `topic '${topic.name}' has no partition ${number}` };

@@ -61,6 +61,14 @@ test('very long names count as many entries, since sets compare all pairs of the
   expect(world.warnings.at(-1)).toContain('raise kafka.request.items.max');
 });
 
+test('the answer to Produce does not repeat a long name for each partition', async () => {
+  const partitions = Array.from({ length: 100 }, (_, partition) => ({ partition, records: null }));
+  const request = { transactionalId: null, acks: -1, timeout: 0, topics: [{ name: 'n'.repeat(30_000), partitions }] };
+  const answers = (await world.connect().ask(produce, 8, request))!.topics[0]!.partitions;
+  expect(answers.map(({ error }) => error)).toEqual(partitions.map(() => ErrorCode.unknownTopicOrPartition));
+  expect(Math.max(...answers.map(({ message }) => message!.length))).toBeLessThanOrEqual(500);
+});
+
 test('tagged fields count as entries', () => {
   const reader = new MessageReader(Buffer.of(3, 0, 0, 1, 0, 2, 0), 0, 0, 2);
   reader.isFlexible = true;
