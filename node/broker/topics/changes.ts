@@ -32,7 +32,7 @@ import { noted } from '../auditing.ts';
 import type { BrokerOptions, SessionContext } from '../context.ts';
 import { bind, differentQueue, invalidQueue } from '../topology.ts';
 import { metadataUnavailable } from '../unavailable.ts';
-import type { NewTopic, TopicChange, TopicChanged } from './api.ts';
+import type { NewTopic, ShownSetting, TopicChange, TopicChanged } from './api.ts';
 import { changeByParts, lacksParameter } from './by-parts.ts';
 import { editedList, isKnownSetting, settingProblem, settingsShown } from './settings.ts';
 import { partitionsBeforeGap } from './table.ts';
@@ -235,9 +235,10 @@ function planSettings(metadata: MetadataView, change: ChangeOf<'configure'>, top
     value !== null || isKnownSetting(name) || Object.hasOwn(topic.settings, name);
   const changes = new Map(Object.entries(change.changes).filter(counts));
   const expects = new Map<string, string | null>();
-  // What a policy adds must not become a setting. No list depends on the number of replicas.
-  const shown = settingsShown(topic.settings, retentionOf(topic, topic.partitions[0]!.stream.arguments), 1);
+  let shown: readonly ShownSetting[] | undefined;
   for (const [name, edit] of Object.entries(edits)) {
+    // What a policy adds must not become a setting. No list depends on the number of replicas.
+    shown ??= settingsShown(topic.settings, retentionOf(topic, topic.partitions[0]!.stream.arguments), 1);
     const setting = shown.find((one) => one.name === name);
     if (setting !== undefined && setting.kind !== 'list')
       return new BrokerError('invalid-setting', `${name} is no list: nothing can be appended or subtracted`);
