@@ -27,7 +27,7 @@ import type { Clock, Disk } from './ports.ts';
 
 export const streamsFolder = 'streams';
 /** The group in the first log that says that there is a second. No node runs it. */
-const secondLogMark = lostGroupsMark + 1;
+export const secondLogMark = lostGroupsMark + 1;
 
 export interface NodeLogOptions {
   readonly node: number;

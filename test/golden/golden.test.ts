@@ -8,6 +8,7 @@ import { isStream, type MessageView } from '../../cluster/index.ts';
 import { openLog } from '../../cluster/log/index.ts';
 import type { MetadataMachine } from '../../cluster/machine/metadata.ts';
 import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
+import { secondLogMark } from '../../cluster/node-log.ts';
 import { createClock, createDisk } from '../../cluster/os.ts';
 import type { Disk } from '../../cluster/ports.ts';
 import { openDataFolder, storeFolder } from '../../node/process/data-folder.ts';
@@ -24,6 +25,7 @@ import {
   copyQueues,
   deletedQueue,
   exchanges,
+  expectsSince,
   format,
   goldenLimits,
   groupOf,
@@ -44,6 +46,7 @@ import {
   team,
   teamBodies,
   tenantsSince,
+  tuned,
   type WorkQueue,
   workCount,
   workSince,
@@ -213,6 +216,8 @@ async function checkWork(cluster: MemoryCluster): Promise<void> {
   for (let n = 1; n <= workCount; n++) {
     expect(await cluster.until(() => status('full')?.ready === 1, 70_000)).toBe(true);
     expect(await bodies('full', 210 + n, 1)).toEqual([`stuck ${n}`]);
+    // A purge spares the message while its reader holds it.
+    expect(await cluster.until(() => status('full')?.unsettled === 0, 5_000)).toBe(true);
     node.pipe(queue('full').shard).purge(cluster.node(3), queue('full').uid, 0, () => {});
     expect(await cluster.until(() => status('full')?.ready === 0, 5_000)).toBe(true);
   }
@@ -254,7 +259,8 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
       if (taken.ok) expect(taken.folder.identity).toMatchObject({ name, node, committed: true, begun: true });
       const options = { clusterId, nodeUuid: uuid, ...goldenLimits.log! };
       const { log, groups } = await openLog(createDisk(join(path, storeFolder)), createClock(), options);
-      expect(groups.map(({ group }) => group).sort()).toEqual([0, 1, 2, 3]);
+      const marks = version < expectsSince ? [] : [secondLogMark];
+      expect(new Set(groups.map(({ group }) => group))).toEqual(new Set([0, 1, 2, 3, ...marks]));
       expect(groups.filter(({ repairTo }) => repairTo > 0)).toEqual([]);
       expect(groups.some(({ snapshot }) => snapshot.index > 0)).toBe(true);
       await log.close();
@@ -312,6 +318,9 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
     if (version >= workSince) await checkWork(cluster);
     if (version >= copiesSince) await checkCopies(cluster, copyQueues);
     if (version >= joinsSince) await checkCopies(cluster, joinQueues);
+    if (version >= expectsSince)
+      for (const row of cluster.nodes)
+        expect(row.cluster.metadata.topics.find('/', tuned.name)?.settings).toEqual({ 'retention.ms': tuned.accepted });
 
     const publisher = new Publisher();
     const after = await declareQueue(cluster, 2, 'after');

@@ -15,6 +15,7 @@ import {
   ConsumeFlag,
   type Extras,
   encodeRoute,
+  ResultCode,
   SettleOperation,
   settleFailed,
 } from '../../cluster/index.ts';
@@ -59,6 +60,7 @@ import {
   team,
   teamBodies,
   teamPublished,
+  tuned,
   type WorkQueue,
   workCount,
   workQueues,
@@ -89,6 +91,7 @@ class Scene {
     await this.#relay();
     await this.#copy('amq.direct', joinQueues, 2);
     await this.#hold();
+    await this.#tune();
     // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
   }
@@ -113,13 +116,13 @@ class Scene {
     await this.#change({ kind: 'deleteQueue', uid: this.queue(deletedQueue).uid });
   }
 
-  async #change(command: MetadataCommand): Promise<void> {
+  async #change(command: MetadataCommand, expected: number = ResultCode.ok): Promise<void> {
     let code: number | null | undefined;
     this.cluster.node(1).cluster.changeMetadata(command, (result) => {
       code = result?.code ?? null;
     });
     await this.#until(() => code !== undefined, command.kind);
-    if (code !== 0) throw new Error(`${command.kind} came to ${code}`);
+    if (code !== expected) throw new Error(`${command.kind} came to ${code}`);
   }
 
   /** Publishes messages, each in an entry of its own. */
@@ -314,6 +317,13 @@ class Scene {
       ignore,
     );
     await this.#until(() => this.#status('away')?.ready === 1 && this.#status('narrow')?.ready === 1, 'relayed copies');
+  }
+
+  async #tune(): Promise<void> {
+    const { uid } = await declareQueue(this.cluster, 1, tuned.name, { 'x-queue-type': 'stream' });
+    const change = { kind: 'configureTopic', id: uid, replacesAll: false, expects: { 'retention.ms': null } } as const;
+    await this.#change({ ...change, changes: { 'retention.ms': tuned.accepted } });
+    await this.#change({ ...change, changes: { 'retention.ms': tuned.refused } }, ResultCode.refused);
   }
 
   /** Publishes message `n` of a queue as that needs it. The queue `once` gets a repeat of its first message each time. */

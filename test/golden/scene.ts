@@ -4,7 +4,7 @@ import { Buffer } from 'node:buffer';
 import { type ClusterLimits, defaultLimits } from '../../cluster/index.ts';
 
 /** The folder of the version that last changed the layout of data folders. Folders of earlier versions stay beside it. */
-export const goldenVersion = 11;
+export const goldenVersion = 12;
 export const nodes = 3;
 
 /** Small files and frequent snapshots, so that a small folder has files of every kind. */
@@ -13,6 +13,7 @@ export const goldenLimits: Partial<ClusterLimits> = {
   replication: 3,
   snapshotEveryEntries: 60,
   log: { ...defaultLimits.log, fileBytesMax: 32 * 1024, keptBytesMax: 2 * 1024 },
+  streams: { ...defaultLimits.streams, log: { ...defaultLimits.streams.log, spareBytes: 1024 } },
 };
 
 export const clusterId = 'c'.repeat(32);
@@ -185,3 +186,7 @@ export const routeBodies = { home: ['before', 'relayed', 'after'], away: ['relay
 /** In folders from version 11 on, with the feature of machine version 18: one transfer has brought a message to two queues of a shard, and the full one refused it. */
 export const joinsSince = 11;
 export const joinQueues = { joined: copyQueues.copied, 'joined and full': copyQueues.crowded } as const;
+
+/** In folders from version 12 on, with the feature of machine version 19: two changes of a topic expected no `retention.ms`, so the second was refused. */
+export const expectsSince = 12;
+export const tuned = { name: 'tuned', accepted: '-1', refused: '1000' } as const;
