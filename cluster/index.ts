@@ -4,10 +4,6 @@ export type { Cluster, ClusterMeasures, ClusterStatus, GroupStatus, JoinRequest,
 export { openCluster } from './cluster.ts';
 export { EncryptionError } from './encryption/errors.ts';
 export { type EncryptionKeys, findNodeKey, nodeKeyPaths } from './encryption/node-key.ts';
-export type { Feed } from './feed/feed.ts';
-export type { MessageViews } from './feed/messages.ts';
-export { type Format, type Formation, FormationError, formCluster, parseFormat } from './formation.ts';
-export { type Joining, joinCluster, type Membership, parseMembership } from './joining.ts';
 export { type Death, hiddenHeaders, lastDeathOf, type Note } from './leading/deaths.ts';
 export { KeyHistory } from './leading/earlier-keys.ts';
 export { sparePath } from './log/spare-room.ts';
@@ -95,6 +91,8 @@ export {
 export { parseMaxAge } from './machine/streams/limits.ts';
 export { batchHeadBytes, isRecordBatch, offsetsOf, recordsPerByteMax } from './machine/streams/record-batch.ts';
 export { isInForce, type Novelty, notYetInForce } from './machine/versions.ts';
+export { type Format, type Formation, FormationError, formCluster, parseFormat } from './membership/formation.ts';
+export { type Joining, joinCluster, type Membership, parseMembership } from './membership/joining.ts';
 export type { ClusterLimits, ClusterOptions, HostEvents } from './options.ts';
 export { defaultLimits, LeftClusterError } from './options.ts';
 export { justMade } from './origin/origin.ts';
@@ -111,9 +109,9 @@ export {
   type StartListening,
   startListening,
   type TlsIdentity,
-} from './os.ts';
-export { compilePattern, createPattern, matches, type Pattern } from './patterns.ts';
-export { PolicyFinder } from './policies.ts';
+} from './os/index.ts';
+export { compilePattern, createPattern, matches, type Pattern } from './policies/patterns.ts';
+export { PolicyFinder } from './policies/policies.ts';
 export type {
   Address,
   CertifiedName,
@@ -131,6 +129,8 @@ export { isWithoutRoom } from './ports.ts';
 export type { AnswerQuestion } from './questions/answerer.ts';
 export type { MissingReason } from './questions/asker.ts';
 export type { Answers, AskOptions } from './questions/questions.ts';
+export type { Feed } from './remote-reads/feed.ts';
+export type { MessageViews } from './remote-reads/messages.ts';
 export type {
   LostRecords,
   StreamAnswer,

@@ -3,11 +3,10 @@
 // Streams write much more than queues. In one log they would push queues' messages out of memory, and their writes would delay queues' confirms. The second log is
 // opened with the first group of streams.
 //
-// State owned: which groups are in the second log. A mark in the first one says that there is a second: if that is lost, its replicas are rebuilt (`group/lost-groups.ts`).
+// State owned: which groups are in the second log. A mark in the first one says that there is a second: if that is lost, its replicas are rebuilt (`replica/lost-groups.ts`).
 
 import type { Configuration, SnapshotMeta } from '#raft-ts';
 import { initialConfiguration } from '#raft-ts';
-import { lostGroupsMark } from './group/lost-groups.ts';
 import { openLog, unknownIndex } from './log/index.ts';
 import { manifestCopyPath, manifestPath } from './log/manifest.ts';
 import type {
@@ -24,6 +23,7 @@ import type {
   StateSink,
 } from './log/types.ts';
 import type { Clock, Disk } from './ports.ts';
+import { lostGroupsMark } from './replica/lost-groups.ts';
 
 export const streamsFolder = 'streams';
 /** The group in the first log that says that there is a second. No node runs it. */

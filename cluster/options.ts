@@ -4,16 +4,16 @@
 import type { Raft } from '#raft-ts';
 import type { EncryptionKeys } from './encryption/node-key.ts';
 import type { Death, Note } from './leading/deaths.ts';
-import type { LeaseOptions } from './lease/lease-holder.ts';
 import type { EntryData, Log, LogOptions } from './log/types.ts';
 import type { GroupKinds } from './machine/kinds.ts';
 import type { Machine } from './machine/machine.ts';
 import type { Arguments, NodeContact } from './machine/metadata-types.ts';
 import type { MachineVersions } from './machine/versions.ts';
+import type { LeaseOptions } from './metadata-lease/holder.ts';
 import type { PipeOptions } from './origin/pipe-types.ts';
 import type { Address } from './ports.ts';
 import type { RecordFormat } from './streams/record-format.ts';
-import type { PeerAddress, TransportOptions } from './transport-types.ts';
+import type { PeerAddress, TransportOptions } from './transport/types.ts';
 
 export interface ClusterOptions {
   readonly clusterName: string;

@@ -1,4 +1,4 @@
-// All I/O of the cluster goes through these four interfaces. `os.ts` has the real ones; tests and the simulator have their own. The hot paths use
+// All I/O of the cluster goes through these four interfaces. `os/index.ts` has the real ones; tests and the simulator have their own. The hot paths use
 // callbacks instead of promises, so that their order is the order of the events themselves.
 
 /** An open file. Offsets and lengths in bytes. Errors are passed on unchanged; nothing is retried. */

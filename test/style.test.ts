@@ -105,10 +105,10 @@ const zones: readonly Zone[] = [
     globals: 'pure',
   },
   { name: 'ports', files: /^cluster\/ports\.ts$/, imports: [], modules: 'none', globals: 'ports' },
-  { name: 'os', files: /^cluster\/os(-[a-z]+)?\.ts$/, imports: ['ports', 'os'], modules: 'all', globals: 'all' },
+  { name: 'os', files: /^cluster\/os\//, imports: ['ports', 'os'], modules: 'all', globals: 'all' },
   {
     name: 'transport',
-    files: /^cluster\/transport(-types)?(\.ts$|\/)/,
+    files: /^cluster\/transport\//,
     imports: ['transport', 'ports'],
     types: ['raft-ts'],
     modules: 'computing',
@@ -624,14 +624,14 @@ describe('the checker', () => {
     ['cluster/ports.ts', "import { x } from './host/host.ts';"],
     ['cluster/log/index.ts', "import { x } from '../machine/commands.ts';"],
     ['cluster/log/index.ts', "import { open } from 'node:fs/promises';"],
-    ['cluster/transport.ts', "import { x } from './host/host.ts';"],
+    ['cluster/transport/transport.ts', "import { x } from '../host/host.ts';"],
     ['cluster/transport/a.ts', "import { createRaft } from '#raft-ts';"],
     ['cluster/transport/a.ts', "import { randomBytes } from 'node:crypto';"],
     ['cluster/transport/a.ts', "import * as all from 'node:crypto';"],
-    ['cluster/host/host.ts', "import { createPorts } from '../os.ts';"],
+    ['cluster/host/host.ts', "import { createPorts } from '../os/index.ts';"],
     ['cluster/host/host.ts', "import { x } from '../../node/errors.ts';"],
     ['cluster/host/host.ts', "import { createRaft } from 'raft-ts';"],
-    ['cluster/os.ts', "import { x } from './log/index.ts';"],
+    ['cluster/os/index.ts', "import { x } from '../log/index.ts';"],
     ['node/broker/broker.ts', "import type { Host } from '../../cluster/host/host.ts';"],
     ['node/main.ts', "const { x } = await import('../cluster/host/host.ts');"],
     ['node/main.ts', "export * from '../cluster/ports.ts';"],
@@ -660,7 +660,7 @@ describe('the checker', () => {
     ['cluster/log/index.ts', "import { crc32 } from 'node:zlib';\nimport type { Disk } from '../ports.ts';"],
     ['cluster/transport/a.ts', "import { createHmac, timingSafeEqual } from 'node:crypto';"],
     ['cluster/host/host.ts', "import { createRaft } from '#raft-ts';\nimport { x } from '../log/index.ts';"],
-    ['cluster/index.ts', "export { createPorts } from './os.ts';\nexport { openCluster } from './cluster.ts';"],
+    ['cluster/index.ts', "export { createPorts } from './os/index.ts';\nexport { openCluster } from './cluster.ts';"],
     ['node/broker/broker.ts', "import { openCluster } from '../../cluster/index.ts';"],
     ['node/message/table.ts', "import type { Arguments } from '../../cluster/index.ts';"],
     ['node/amqp/channel.ts', "import { BrokerError } from '../errors.ts';\nimport { x } from './table.ts';"],
@@ -712,7 +712,7 @@ describe('the checker', () => {
       expect(check(path, 'const now = Math.random();')).toHaveLength(1);
       expect(check(path, 'async function later(): Promise<void> {}')).toEqual([]);
     }
-    expect(check('cluster/os.ts', 'const now = Date.now();')).toEqual([]);
+    expect(check('cluster/os/index.ts', 'const now = Date.now();')).toEqual([]);
   });
 
   it.each([

@@ -33,7 +33,7 @@ const shortened = filesWith(/\/support\/rounds\.ts'/);
 
 /** Files that measure their own process: its memory, processor time, open files, timers, event loop. Each gets a process. */
 const measuring = [
-  'test/cluster/event-loop.test.ts',
+  'test/cluster/os/event-loop.test.ts',
   ...filesWith(/process\.(cpuUsage|memoryUsage)\(|\/dev\/fd|getTimerCount/).filter((path) =>
     /^test\/(cluster|node|history)/.test(path),
   ),

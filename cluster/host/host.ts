@@ -8,12 +8,7 @@
 // Invariant: no message is handed to the transport before the write that it depends on: the cores hold those back until `persisted`.
 
 import type { Ready } from '#raft-ts';
-import type { Feeds } from '../feed/feeds.ts';
-import type { Group, Turn } from '../group/group.ts';
-import { livenessOf } from '../group/liveness.ts';
-import { restoreMachine } from '../group/restore.ts';
 import type { DeadLetterCounts } from '../leading/outbox-driver.ts';
-import type { MetadataLease } from '../lease/metadata-lease.ts';
 import { LogError } from '../log/index.ts';
 import type { EntryData, GroupWrite, RecoveredGroup } from '../log/types.ts';
 import { isVolatileGroup } from '../machine/groups.ts';
@@ -21,15 +16,20 @@ import { isUpgradeHeld } from '../machine/metadata/upgrade-hold.ts';
 import type { MetadataMachine } from '../machine/metadata.ts';
 import type { MetadataCommand } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
+import type { MetadataLease } from '../metadata-lease/metadata-lease.ts';
 import type { NodeLog } from '../node-log.ts';
 import type { ClusterOptions, HostEvents } from '../options.ts';
 import type { LocalOrigin } from '../origin/origin.ts';
-import type { Room } from '../peers/room.ts';
+import type { Room } from '../peers/disk-space.ts';
 import { isWithoutRoom, type Ports, type Timer } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
+import type { Feeds } from '../remote-reads/feeds.ts';
+import { livenessOf } from '../replica/liveness.ts';
+import type { Group, Turn } from '../replica/replica.ts';
+import { restoreMachine } from '../replica/restore.ts';
 import type { StreamService } from '../streams/stream-service.ts';
-import type { Traffic } from '../traffic.ts';
 import type { HostContext, Parts } from './parts.ts';
+import type { Traffic } from './traffic.ts';
 import { createParts } from './wiring.ts';
 
 /** Rounds of work per turn: a step in one group may give another group work in the same turn. */

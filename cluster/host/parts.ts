@@ -1,35 +1,35 @@
 // Types for the parts of one node that its host drives, and for the functions of the host that parts may call. `wiring.ts` creates the parts.
 
-import type { Feeds } from '../feed/feeds.ts';
-import type { Group, Turn } from '../group/group.ts';
-import type { Rebuilds } from '../group/rebuild.ts';
 import type { Duties } from '../leading/duties.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import type { Leadership } from '../leading/leadership.ts';
 import type { Members } from '../leading/members.ts';
 import type { OutboxDriver } from '../leading/outbox-driver.ts';
 import type { PolicySweep } from '../leading/policy-sweep.ts';
-import type { MetadataLease } from '../lease/metadata-lease.ts';
 import type { RecoveredGroup } from '../log/types.ts';
+import type { MetadataLease } from '../metadata-lease/metadata-lease.ts';
 import type { NodeLog } from '../node-log.ts';
 import type { ClusterOptions, HostEvents } from '../options.ts';
 import type { LocalOrigin } from '../origin/origin.ts';
+import type { Room } from '../peers/disk-space.ts';
 import type { Leaders } from '../peers/leaders.ts';
 import type { Mail } from '../peers/mail.ts';
 import type { Neighbours } from '../peers/neighbours.ts';
 import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
-import type { Room } from '../peers/room.ts';
 import type { ClusterTime } from '../peers/time.ts';
 import type { Ports } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
-import type { Replicas } from '../replicas.ts';
+import type { Feeds } from '../remote-reads/feeds.ts';
+import type { Rebuilds } from '../replica/rebuild.ts';
+import type { Group, Turn } from '../replica/replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import type { FirstGroup } from '../streams/first-group.ts';
 import type { Segments } from '../streams/segments.ts';
 import type { StreamService } from '../streams/stream-service.ts';
-import type { Traffic } from '../traffic.ts';
-import type { Transport, TransportEvents } from '../transport-types.ts';
+import type { Transport, TransportEvents } from '../transport/types.ts';
 import type { SelfDescription } from './self-description.ts';
+import type { Traffic } from './traffic.ts';
 
 /** What the parts of a node are made from. */
 export interface HostContext {

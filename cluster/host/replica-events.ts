@@ -2,11 +2,11 @@
 //
 // State owned: the last version of the metadata's members that the parts were told of.
 
-import type { Group, GroupHost } from '../group/group.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
 import { StreamMachine } from '../machine/streams/stream-machine.ts';
 import { isInForce } from '../machine/versions.ts';
 import { LogTime } from '../peers/time.ts';
+import type { Group, GroupHost } from '../replica/replica.ts';
 import type { HostContext, Parts, PartsHost } from './parts.ts';
 
 export interface ReplicaEvents {

@@ -7,14 +7,14 @@ import { LeaderBatches } from '../leading/leader-batches.ts';
 import { isLogClosed } from '../log/index.ts';
 import type { MemberRecord } from '../machine/metadata-types.ts';
 import { LeftClusterError, type ReportEvent } from '../options.ts';
+import { Room } from '../peers/disk-space.ts';
 import { NodeMap } from '../peers/node-map.ts';
 import { Peers } from '../peers/peers.ts';
-import { Room } from '../peers/room.ts';
 import { ClusterTime } from '../peers/time.ts';
-import { Replicas } from '../replicas.ts';
-import { Traffic } from '../traffic.ts';
+import { Replicas } from '../replica/replicas.ts';
 import type { HostContext, Parts, PartsHost } from './parts.ts';
 import { createReplicaEvents } from './replica-events.ts';
+import { Traffic } from './traffic.ts';
 import {
   createDuties,
   createLeadership,

@@ -18,7 +18,6 @@
 //
 // Invariant: before a batch that names a version of the metadata, the shard's log has all rows up to that version, each once per term.
 
-import type { Group } from '../group/group.ts';
 import type { BatchHeader } from '../machine/batch.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
 import type { MetadataCommand } from '../machine/metadata-types.ts';
@@ -26,6 +25,7 @@ import type { ShardMachine } from '../machine/shard/shard.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
+import type { Group } from '../replica/replica.ts';
 import type { LeaderBatches } from './leader-batches.ts';
 import { type RaiserContext, VersionRaiser } from './version-raiser.ts';
 

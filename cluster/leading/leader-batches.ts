@@ -10,10 +10,10 @@
 // Invariant: a batch is proposed only while this node leads the group, and commits only if that leadership was real.
 
 import { crc32 } from 'node:zlib';
-import type { Group } from '../group/group.ts';
 import { OriginKind } from '../machine/batch.ts';
 import { BatchBuilder } from '../machine/batch-builder.ts';
 import type { Clock } from '../ports.ts';
+import type { Group } from '../replica/replica.ts';
 
 const bytesUsual = 4096;
 /** An entry that did less work than this was cheap: the next tick follows without a pause. */

@@ -10,11 +10,11 @@
 // `peers`. This file only asks cores to campaign, hand over or step down; the cores guarantee one leader per term, so a wrong guess here costs only
 // time. Volatile groups are left out: they have one replica.
 
-import type { Group } from '../group/group.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
 import type { ClusterLimits, ReportEvent } from '../options.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { Clock } from '../ports.ts';
+import type { Group } from '../replica/replica.ts';
 
 export interface LeadershipContext {
   readonly node: number;

@@ -19,7 +19,6 @@
 // batches (`duties.ts`); then all entries are applied, and the machine holds and owes nothing.
 
 import type { Configuration, RaftStatus } from '#raft-ts';
-import type { Group } from '../group/group.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
 import { nodesOf } from '../machine/metadata/processes.ts';
 import { nextVoters } from '../machine/metadata/voters.ts';
@@ -29,6 +28,7 @@ import { isInForce } from '../machine/versions.ts';
 import type { ClusterLimits, ReportEvent } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Peers } from '../peers/peers.ts';
+import type { Group } from '../replica/replica.ts';
 
 /** What to ask of the metadata now: which groups to make, move and end, and who should lead them. */
 export type Plan = (view: MetadataView, alive: ReadonlySet<number>) => readonly MetadataCommand[];

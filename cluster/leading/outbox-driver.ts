@@ -11,8 +11,6 @@
 //
 // Invariants: one route at a time per shard; rows for one target are sent in order; the rows and bytes in flight are bounded.
 
-import type { MessageViews } from '../feed/messages.ts';
-import type { Group } from '../group/group.ts';
 import { bytesOf } from '../machine/batch-builder.ts';
 import { ResultCode } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
@@ -24,6 +22,8 @@ import type { ShardMachine } from '../machine/shard/shard.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { OutboxOptions } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
+import type { MessageViews } from '../remote-reads/messages.ts';
+import type { Group } from '../replica/replica.ts';
 import { isStream } from '../streams/stream-service.ts';
 import { type DeadLetter, type DeadMessage, deadLetterOf, type PropertyFormat } from './dead-letter.ts';
 import { type JoinedRows, joinRows, refusedRows } from './joined-rows.ts';

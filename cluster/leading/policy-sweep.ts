@@ -15,7 +15,7 @@
 
 import type { MetadataCommand, MetadataView } from '../machine/metadata-types.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
-import { isOther, PolicyFinder, queueSubject, stepMax } from '../policies.ts';
+import { isOther, PolicyFinder, queueSubject, stepMax } from '../policies/policies.ts';
 import type { Clock } from '../ports.ts';
 
 export interface PolicySweepContext {

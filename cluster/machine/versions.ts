@@ -130,7 +130,7 @@ export const since = {
   refusedRows: 5,
   /** The exchange type `x-modulus-hash`. */
   modulusHash: 5,
-  /** A node stops routing as soon as no other node hears it (`lease/contact.ts`), and the others rely on that. */
+  /** A node stops routing as soon as no other node hears it (`metadata-lease/contact.ts`), and the others rely on that. */
   contact: 5,
   /** Virtual hosts, users, permissions, policies and parameters: `TenantCommand`, and the policies named by declarations. */
   tenants: 6,

@@ -7,10 +7,6 @@
 // Invariants: all pipes belong to the same incarnation. Sessions end before the pipes restart, so no session continues under an incarnation that it
 // did not begin with. Callers waiting for `open` are kept when an incarnation ends.
 
-import type { Feed } from '../feed/feed.ts';
-import type { Feeds } from '../feed/feeds.ts';
-import type { Group } from '../group/group.ts';
-import type { MetadataLease } from '../lease/metadata-lease.ts';
 import { TimeHistogram } from '../log/time-histogram.ts';
 import { ResultCode } from '../machine/commands.ts';
 import { isVolatileGroup, metadataGroup, nodeOfVolatileGroup, volatileGroupOf } from '../machine/groups.ts';
@@ -20,10 +16,14 @@ import type { MetadataMachine } from '../machine/metadata.ts';
 import type { MetadataCommand } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
 import { latestVersion, machineVersions } from '../machine/versions.ts';
+import type { MetadataLease } from '../metadata-lease/metadata-lease.ts';
 import type { ClusterOptions, HostEvents } from '../options.ts';
 import { addressInSettings } from '../peers/neighbours.ts';
 import type { BatchReply } from '../peers/wire.ts';
 import type { Clock } from '../ports.ts';
+import type { Feed } from '../remote-reads/feed.ts';
+import type { Feeds } from '../remote-reads/feeds.ts';
+import type { Group } from '../replica/replica.ts';
 import { nodeOrigin, Pipe } from './pipe.ts';
 import type { CommandReply, PipeHost } from './pipe-types.ts';
 

@@ -8,10 +8,10 @@
 // made them, except for commit indices that a later one replaces.
 
 import type { OutgoingMessage } from '#raft-ts';
-import type { Group } from '../group/group.ts';
 import { isDamage } from '../log/index.ts';
 import type { Log, LogEntry } from '../log/types.ts';
-import type { Lane } from '../transport-types.ts';
+import type { Group } from '../replica/replica.ts';
+import type { Lane } from '../transport/types.ts';
 import type { Pace } from './pace.ts';
 import * as wire from './wire.ts';
 

@@ -10,19 +10,19 @@
 
 import { crc32 } from 'node:zlib';
 import type { IncomingMessage, OutgoingMessage } from '#raft-ts';
-import type { Group } from '../group/group.ts';
+import type { EntryData, Log, LogEntry } from '../log/types.ts';
+import { checkBatch, readBatchHeader } from '../machine/batch.ts';
 import {
   decodeLeaseGrant,
   decodeLeaseRequest,
   decodeVisible,
   type LeaseGrant,
   type LeaseRequest,
-} from '../lease/lease-wire.ts';
-import type { EntryData, Log, LogEntry } from '../log/types.ts';
-import { checkBatch, readBatchHeader } from '../machine/batch.ts';
+} from '../metadata-lease/lease-wire.ts';
 import type { ClusterLimits, ReportEvent } from '../options.ts';
 import type { Address } from '../ports.ts';
-import type { Lane, PeerAddress, Transport, TransportEvents } from '../transport-types.ts';
+import type { Group } from '../replica/replica.ts';
+import type { Lane, PeerAddress, Transport, TransportEvents } from '../transport/types.ts';
 import { EntryMail } from './entry-mail.ts';
 import type { Leaders } from './leaders.ts';
 import { Pace } from './pace.ts';

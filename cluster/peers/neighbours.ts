@@ -7,11 +7,11 @@
 // Invariant: the connection to a node that has left the cluster is closed, but its row stays as long as it may hold a lease: until then no version
 // counts as visible everywhere.
 
-import { clockRateMargin } from '../lease/lease-holder.ts';
 import type { MemberRecord, MetadataView } from '../machine/metadata-types.ts';
+import { clockRateMargin } from '../metadata-lease/holder.ts';
 import type { ClusterOptions } from '../options.ts';
 import type { Address, Clock } from '../ports.ts';
-import type { PeerAddress } from '../transport-types.ts';
+import type { PeerAddress } from '../transport/types.ts';
 import type { Peers } from './peers.ts';
 
 /** Maximum of unknown callers: no cluster has more members. */

@@ -59,7 +59,7 @@ export const FrameKind = {
   streamAnswer: 22,
   /** A status that has not changed (`statuses.ts`). Sent only to processes whose status has `takesPulses`. */
   pulse: 23,
-  /** An entry for a node without a replica, ahead of leases of its messages (`feed/whole-entries.ts`). Sent once machine version 11 is in force. */
+  /** An entry for a node without a replica, ahead of leases of its messages (`remote-reads/whole-entries.ts`). Sent once machine version 11 is in force. */
   feedEntry: 24,
 } as const;
 
@@ -438,7 +438,7 @@ export interface NodeStatus {
    * Nodes whose machine refuses connections, each with the incarnation that has therefore died. Undefined if the sender's release has no such field.
    */
   readonly refusals?: ReadonlyMap<number, number>;
-  /** Nodes that the sender listens to, each with the sequence of the last status received from it (`lease/contact.ts`). */
+  /** Nodes that the sender listens to, each with the sequence of the last status received from it (`metadata-lease/contact.ts`). */
   readonly listens?: ReadonlyMap<number, number>;
   /** The sender understands frames of the kind `question`. Undefined if its release has none. */
   readonly answersQuestions?: boolean;

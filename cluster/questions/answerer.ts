@@ -6,7 +6,7 @@
 
 import type { QuestionOptions, ReportEvent, ReportFailure } from '../options.ts';
 import type { Clock } from '../ports.ts';
-import type { Lane } from '../transport-types.ts';
+import type { Lane } from '../transport/types.ts';
 import { type Ask, encodePiece, type Next, type Outcome, type QuestionId } from './question-wire.ts';
 
 /** Returns a value that JSON can carry, or a promise of one. `body` may come from a node of another version. */

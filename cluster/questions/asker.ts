@@ -11,7 +11,7 @@
 import type { QuestionOptions } from '../options.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { Clock } from '../ports.ts';
-import type { Lane } from '../transport-types.ts';
+import type { Lane } from '../transport/types.ts';
 import { encodeAsk, encodeNext, endOffset, type Piece } from './question-wire.ts';
 
 /**

@@ -10,7 +10,7 @@ import type { QuestionOptions, ReportEvent, ReportFailure } from '../options.ts'
 import type { Peers } from '../peers/peers.ts';
 import { FrameKind } from '../peers/wire.ts';
 import type { Clock } from '../ports.ts';
-import type { Lane } from '../transport-types.ts';
+import type { Lane } from '../transport/types.ts';
 import { Answerer, type AnswerQuestion } from './answerer.ts';
 import { Asker, type MissingReason, type Reply } from './asker.ts';
 import { decodeQuestion } from './question-wire.ts';

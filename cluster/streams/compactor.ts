@@ -8,7 +8,6 @@
 // State owned: the running pass, one at a time, pauses after failures, and since when offered ranges wait for their copies. A pass that ends early has only removed what later
 // records replace; another one begins anew.
 
-import type { Group } from '../group/group.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import type { CompactionCommand } from '../machine/streams/compaction.ts';
 import { endOf, type FoundPart } from '../machine/streams/ranges.ts';
@@ -16,6 +15,7 @@ import { offsetsOf } from '../machine/streams/record-batch.ts';
 import type { Stream } from '../machine/streams/stream.ts';
 import type { CompactionLimits, ReportEvent, ReportFailure } from '../options.ts';
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
+import type { Group } from '../replica/replica.ts';
 import type { StreamRecord } from './api.ts';
 import type { StreamReplica } from './keeper.ts';
 import { LatestKeys } from './latest-keys.ts';

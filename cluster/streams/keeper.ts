@@ -8,13 +8,13 @@
 //
 // Invariant: the log forgets a range only after `copied`, which follows the segment's sync.
 
-import type { Group } from '../group/group.ts';
 import { isDamage, LogError } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
 import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { ReportEvent, ReportFailure } from '../options.ts';
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
+import type { Group } from '../replica/replica.ts';
 import { readEntries, writeRange } from './copier.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
 import { PartSum } from './part-sum.ts';

@@ -3,9 +3,9 @@
 //
 // State owned: the rate of each group led here, and the last answers. Answers of former leaders count until a new one answers: they are estimates.
 
-import type { Group } from '../group/group.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { StreamLimits } from '../options.ts';
+import type { Group } from '../replica/replica.ts';
 
 export interface LoadsContext {
   readonly limits: Pick<StreamLimits, 'groupBytesMax' | 'groupBytesPerSecondMax'>;

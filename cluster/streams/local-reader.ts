@@ -2,7 +2,6 @@
 //
 // State owned: none. `unknown` means that this node cannot tell: its replica is behind or halted, or lacks the range. Then another node is asked.
 
-import type { MessageViews } from '../feed/messages.ts';
 import { LogError } from '../log/index.ts';
 import type { Log, LogEntry } from '../log/types.ts';
 import { PublishFlag } from '../machine/commands.ts';
@@ -13,6 +12,7 @@ import { ordinalsOf, type Row, rowAt } from '../machine/streams/rows.ts';
 import type { Stream } from '../machine/streams/stream.ts';
 import type { RecordPlace, StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { ReportEvent } from '../options.ts';
+import type { MessageViews } from '../remote-reads/messages.ts';
 import type { LostRecords, StreamAnswer, StreamRecord, StreamStart, StreamStatus } from './api.ts';
 import type { SegmentId } from './segment-format.ts';
 import type { Segments } from './segments.ts';

@@ -8,13 +8,13 @@
 //
 // State owned: whose turn it is. One replica salvages at a time, because a range is in memory while it is copied.
 
-import type { Group } from '../group/group.ts';
 import { isLogClosed } from '../log/index.ts';
 import type { Log, LogEntry } from '../log/types.ts';
 import { nextTurn } from '../log/whole-files.ts';
 import type { ClosedRecords } from '../machine/streams/open-range.ts';
 import type { StreamMachine, StreamsRestoring } from '../machine/streams/stream-machine.ts';
 import type { Clock } from '../ports.ts';
+import type { Group } from '../replica/replica.ts';
 import { readEntries, readSome, writeRange } from './copier.ts';
 import type { StreamReplica } from './keeper.ts';
 import type { Segments } from './segments.ts';

@@ -9,7 +9,6 @@
 //
 // State owned: places of named readers until they are sent.
 
-import type { Group } from '../group/group.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import { metadataGroup } from '../machine/groups.ts';
 import type { Machine, Restoring } from '../machine/machine.ts';
@@ -20,6 +19,7 @@ import type { ClusterLimits } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Clock } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
+import type { Group } from '../replica/replica.ts';
 import { Answerer, type AnswererContext } from './answerer.ts';
 import type { StreamAnswer, StreamStart, StreamStatus, Streams, TimeAnswer, TimeQuestion } from './api.ts';
 import { Asker, type AskerContext } from './asker.ts';

@@ -2,8 +2,8 @@
 //
 // State owned: the last answer of each replica. An answer counts for a few looks at its group: a replica may leave, and return with nothing.
 
-import type { Group } from '../group/group.ts';
 import { readU64, viewOf, writeU64 } from '../peers/wire.ts';
+import type { Group } from '../replica/replica.ts';
 
 export interface WholenessContext {
   readonly node: number;

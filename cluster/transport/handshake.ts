@@ -15,7 +15,7 @@
 // Invariants: claims are acted upon only after the proof; no more than `messageBytesMax` bytes are ever stored.
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import type { Lane } from '../transport-types.ts';
+import type { Lane } from './types.ts';
 
 export const handshakeVersions = { min: 1, max: 1 } as const;
 export const nonceBytes = 32;

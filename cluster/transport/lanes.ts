@@ -5,8 +5,8 @@
 // Invariants: `broke` is called at most once, and never after `close`; no frame is passed on after `close`.
 
 import type { Connection } from '../ports.ts';
-import type { Lane } from '../transport-types.ts';
 import { FrameReader, FrameWriter, frameHeaderBytes } from './frames.ts';
+import type { Lane } from './types.ts';
 
 /** A lane that has received nothing for more than this many ticks counts as broken. */
 export const silentTicksMax = 5;

@@ -3,9 +3,9 @@
 // Invariant: the outcome is reported once; after a failure the connection is closed.
 
 import type { Clock, Connection } from '../ports.ts';
-import type { Lane } from '../transport-types.ts';
 import type { Handshake, HandshakeStep, Identity } from './handshake.ts';
 import { refuse } from './handshake.ts';
+import type { Lane } from './types.ts';
 
 export type Outcome =
   | { readonly kind: 'open'; readonly peer: Identity; readonly lane: Lane }

@@ -10,10 +10,10 @@
 //     each other for ever.
 
 import type { Connection, Ports, Timer } from '../ports.ts';
-import type { Lane, PeerAddress, TransportEvents, TransportOptions } from '../transport-types.ts';
 import type { Handshake, Identity } from './handshake.ts';
 import { IncomingLane, OutgoingLane } from './lanes.ts';
 import { type Negotiation, negotiate } from './negotiate.ts';
+import type { Lane, PeerAddress, TransportEvents, TransportOptions } from './types.ts';
 
 /** What a peer needs from the transport. */
 export interface PeerContext {

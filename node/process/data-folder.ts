@@ -1,7 +1,7 @@
 // One node's data folder, and the rules for using it.
 //
-//   identity         whose folder this is: prepared, then committed, when the cluster is formed (cluster/formation.ts) or joined
-//                    (cluster/joining.ts); whole or not at all
+//   identity         whose folder this is: prepared, then committed, when the cluster is formed (cluster/membership/formation.ts) or joined
+//                    (cluster/membership/joining.ts); whole or not at all
 //   joining          the UUID with which this node asks to join a cluster; removed once it has joined
 //   incarnation-<n>  one start of the node. Created exclusively, so a number is never given twice; only the newest stays. Names its process.
 //   pid              the process id, for people and scripts; removed at a clean stop

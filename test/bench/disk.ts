@@ -16,7 +16,7 @@ import { BatchBuilder } from '../../cluster/machine/batch-builder.ts';
 import { PublishFlag, SettleOperation } from '../../cluster/machine/commands.ts';
 import type { PipeSink } from '../../cluster/machine/machine.ts';
 import { ShardMachine } from '../../cluster/machine/shard/shard.ts';
-import { createClock, createDisk } from '../../cluster/os.ts';
+import { createClock, createDisk } from '../../cluster/os/index.ts';
 import { newMessage } from '../support/new-message.ts';
 import { bytes, count, type ProgressLine, tableText } from './report.ts';
 

@@ -9,7 +9,7 @@ import { openLog } from '../../cluster/log/index.ts';
 import type { MetadataMachine } from '../../cluster/machine/metadata.ts';
 import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { secondLogMark } from '../../cluster/node-log.ts';
-import { createClock, createDisk } from '../../cluster/os.ts';
+import { createClock, createDisk } from '../../cluster/os/index.ts';
 import type { Disk } from '../../cluster/ports.ts';
 import { openDataFolder, storeFolder } from '../../node/process/data-folder.ts';
 import type { NodeConfig } from '../../node/settings/config.ts';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectSecurely } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createNet, type NetOptions } from '../../cluster/os-net.ts';
+import { createNet, type NetOptions } from '../../cluster/os/net.ts';
 import { matcherOf } from '../../node/hosts.ts';
 import { clientAddress, noteForwarded } from '../../node/http/client-address.ts';
 import { ProxyFront } from '../../node/process/proxy-front.ts';

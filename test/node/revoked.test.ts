@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createNet, createPeerNet } from '../../cluster/os.ts';
+import { createNet, createPeerNet } from '../../cluster/os/index.ts';
 import { readPeerTls } from '../../node/process/peer-tls.ts';
 import { readTls } from '../../node/process/tls.ts';
 import { defaultSettings } from '../../node/settings/config.ts';

@@ -43,7 +43,7 @@ describe('an edit', () => {
 
   test('applies to the compiled file', () => {
     expect(compiledPath('cluster/raft-ts/src/core.ts')).toBe('cluster/raft-ts/dist/core.js');
-    expect(compiledPath('cluster/group/group.ts')).toBe('dist/cluster/group/group.js');
+    expect(compiledPath('cluster/replica/replica.ts')).toBe('dist/cluster/replica/replica.js');
   });
 });
 

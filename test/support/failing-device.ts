@@ -3,7 +3,7 @@
 
 import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs';
 import { openLog } from '../../cluster/log/index.ts';
-import { createDisk } from '../../cluster/os.ts';
+import { createDisk } from '../../cluster/os/index.ts';
 import { append, clock, entries, options, origin, read, write } from '../cluster/log/support.ts';
 
 const entryBytes = 500_000;

@@ -3,7 +3,7 @@
 import { connect, type Socket } from 'node:net';
 import { groupKinds } from '../../cluster/machine/kinds.ts';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
-import { createClock, createNet, createRandom } from '../../cluster/os.ts';
+import { createClock, createNet, createRandom } from '../../cluster/os/index.ts';
 import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import type { Logins } from '../../node/broker/logins.ts';

@@ -1,6 +1,5 @@
 // Makes the parts that work when this node leads a group, and those that decide which node leads.
 
-import { Rebuilds } from '../../group/rebuild.ts';
 import { Duties } from '../../leading/duties.ts';
 import { Leadership } from '../../leading/leadership.ts';
 import { Members } from '../../leading/members.ts';
@@ -8,6 +7,7 @@ import { OutboxDriver } from '../../leading/outbox-driver.ts';
 import { PolicySweep } from '../../leading/policy-sweep.ts';
 import { metadataGroup } from '../../machine/groups.ts';
 import { planGroups } from '../../machine/metadata/group-plan.ts';
+import { Rebuilds } from '../../replica/rebuild.ts';
 import type { Wiring } from './tools.ts';
 
 const noHeaders = () => ({});

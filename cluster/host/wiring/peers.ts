@@ -1,12 +1,12 @@
 // Makes the parts that speak with other nodes: connections, frames, leaders, questions.
 
-import type { Group } from '../../group/group.ts';
 import { metadataGroup } from '../../machine/groups.ts';
 import { Leaders } from '../../peers/leaders.ts';
 import { Mail } from '../../peers/mail.ts';
 import { Neighbours } from '../../peers/neighbours.ts';
 import { FrameKind } from '../../peers/wire.ts';
 import { Questions } from '../../questions/questions.ts';
+import type { Group } from '../../replica/replica.ts';
 import { createOwnStatus } from '../own-status.ts';
 import type { Wiring } from './tools.ts';
 

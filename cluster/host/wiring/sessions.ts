@@ -1,13 +1,13 @@
 // Makes the parts that serve this node's sessions: the lease on the metadata, reading, and the pipes.
 
-import { Feeds } from '../../feed/feeds.ts';
-import { Messages } from '../../feed/messages.ts';
-import { LeaseReport } from '../../lease/lease-report.ts';
-import { MetadataLease } from '../../lease/metadata-lease.ts';
 import { metadataGroup } from '../../machine/groups.ts';
 import { isInForce } from '../../machine/versions.ts';
+import { MetadataLease } from '../../metadata-lease/metadata-lease.ts';
+import { LeaseReport } from '../../metadata-lease/report.ts';
 import { contactMillisecondsOf } from '../../options.ts';
 import { LocalOrigin } from '../../origin/origin.ts';
+import { Feeds } from '../../remote-reads/feeds.ts';
+import { Messages } from '../../remote-reads/messages.ts';
 import { SelfDescription } from '../self-description.ts';
 import type { Wiring } from './tools.ts';
 

@@ -9,7 +9,7 @@
 // version. The topology stores which policies apply to a queue, so that this is deleted with the queue.
 //
 // Invariant: a queue has the policies that it was matched with, with their definitions of that version or a later one. A later one may not be meant for that queue, so
-// no row is made from it: a node matches a stream again before it changes its limits (`cluster/policies.ts`).
+// no row is made from it: a node matches a stream again before it changes its limits (`cluster/policies/policies.ts`).
 //
 // PURE.
 

@@ -1,8 +1,8 @@
 // When a leader appends an entry for the work that the last entry left.
 
 import { expect, test } from 'vitest';
-import type { Group } from '../../../cluster/group/group.ts';
 import { LeaderBatches } from '../../../cluster/leading/leader-batches.ts';
+import type { Group } from '../../../cluster/replica/replica.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 
 const pauseMilliseconds = 5;

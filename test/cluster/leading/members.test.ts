@@ -3,9 +3,9 @@
 import type { Configuration } from 'raft-ts';
 import { initialConfiguration } from 'raft-ts';
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { Group } from '../../../cluster/group/group.ts';
 import { Members, type MembersContext } from '../../../cluster/leading/members.ts';
 import type { GroupRecord } from '../../../cluster/machine/metadata-types.ts';
+import type { Group } from '../../../cluster/replica/replica.ts';
 
 const shard = 1;
 const record = { group: shard, kind: 'queues', first: [1, 2, 3], leader: 1, state: 'open' } as const;

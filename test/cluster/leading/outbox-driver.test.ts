@@ -1,8 +1,6 @@
 // The driver of dead letters, with a simulated leader of its shard: what it must not send, and what it must not take for damage.
 
 import { describe, expect, test } from 'vitest';
-import type { MessageViews } from '../../../cluster/feed/messages.ts';
-import type { Group } from '../../../cluster/group/group.ts';
 import type { LeaderBatches } from '../../../cluster/leading/leader-batches.ts';
 import { OutboxDriver } from '../../../cluster/leading/outbox-driver.ts';
 import { OriginKind } from '../../../cluster/machine/batch.ts';
@@ -14,6 +12,8 @@ import type { MetadataView } from '../../../cluster/machine/metadata-types.ts';
 import { defaultLimits } from '../../../cluster/options.ts';
 import type { Pipe } from '../../../cluster/origin/pipe.ts';
 import type { CommandReply } from '../../../cluster/origin/pipe-types.ts';
+import type { MessageViews } from '../../../cluster/remote-reads/messages.ts';
+import type { Group } from '../../../cluster/replica/replica.ts';
 import { newMessage } from '../../support/new-message.ts';
 import { consume, create, nodeOrigin, Script, settle } from '../machine/shard-support.ts';
 

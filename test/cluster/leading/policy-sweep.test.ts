@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { PolicySweep } from '../../../cluster/leading/policy-sweep.ts';
 import type { ResultCode } from '../../../cluster/machine/commands.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
-import { stepMax } from '../../../cluster/policies.ts';
+import { stepMax } from '../../../cluster/policies/policies.ts';
 import { declareExchange, declareQueue } from '../machine/metadata-support.ts';
 import { setPolicy, tenantsBench } from '../machine/tenants-support.ts';
 

@@ -1,13 +1,13 @@
 // Effects of time and silence: ticks for due work, suspicion of silent nodes, and their fencing.
 
 import { describe, expect, test } from 'vitest';
-import type { Group } from '../../../cluster/group/group.ts';
 import { defaultLimits, type Pipe, SettleOperation } from '../../../cluster/index.ts';
 import { Duties } from '../../../cluster/leading/duties.ts';
 import { LeaderBatches } from '../../../cluster/leading/leader-batches.ts';
 import type { MetadataMachine } from '../../../cluster/machine/metadata.ts';
 import { NodeMap } from '../../../cluster/peers/node-map.ts';
 import type { Peers } from '../../../cluster/peers/peers.ts';
+import type { Group } from '../../../cluster/replica/replica.ts';
 import { followersOf, groupOf, machineOf } from '../../support/machines.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../../support/memory-cluster.ts';

@@ -18,7 +18,7 @@ import type {
   SnapshotStaging,
   StateSink,
 } from '../../../cluster/log/types.ts';
-import { createDisk } from '../../../cluster/os.ts';
+import { createDisk } from '../../../cluster/os/index.ts';
 import type { Clock, Disk } from '../../../cluster/ports.ts';
 import { createMemoryDisk } from '../../support/memory-disk.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';

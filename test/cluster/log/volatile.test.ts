@@ -2,11 +2,11 @@
 
 import { createRaft, initialConfiguration } from 'raft-ts';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Snapshots } from '../../../cluster/group/snapshots.ts';
 import type { EntryData, Log, LogOptions } from '../../../cluster/log/types.ts';
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { defaultLimits } from '../../../cluster/options.ts';
 import type { Disk } from '../../../cluster/ports.ts';
+import { Snapshots } from '../../../cluster/replica/snapshots.ts';
 import { createMemoryDisk } from '../../support/memory-disk.ts';
 import {
   append,

@@ -1,7 +1,6 @@
 // Which frames a node passes on, accepts from a relay, or redirects. The transport records its calls.
 
 import { describe, expect, test } from 'vitest';
-import type { Group } from '../../../cluster/group/group.ts';
 import type { Log } from '../../../cluster/log/types.ts';
 import { OriginKind } from '../../../cluster/machine/batch.ts';
 import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
@@ -9,7 +8,8 @@ import { Leaders } from '../../../cluster/peers/leaders.ts';
 import { Mail } from '../../../cluster/peers/mail.ts';
 import { Peers } from '../../../cluster/peers/peers.ts';
 import * as wire from '../../../cluster/peers/wire.ts';
-import type { Transport, TransportEvents } from '../../../cluster/transport-types.ts';
+import type { Group } from '../../../cluster/replica/replica.ts';
+import type { Transport, TransportEvents } from '../../../cluster/transport/types.ts';
 
 const { FrameKind } = wire;
 

@@ -1,7 +1,7 @@
 // When the voters of a group of streams may change: answers of replicas that do not know of the latest compaction do not count.
 
 import { expect, it } from 'vitest';
-import type { Group } from '../../../cluster/group/group.ts';
+import type { Group } from '../../../cluster/replica/replica.ts';
 import { Wholeness } from '../../../cluster/streams/wholeness.ts';
 
 const [leader, follower, leaving, learner] = [1, 2, 3, 4];

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { AccessView, UserRecord } from '../../../cluster/index.ts';
-import { createClock } from '../../../cluster/os-clock.ts';
+import { createClock } from '../../../cluster/os/clock.ts';
 import { Accounts, checkLimits } from '../../../node/access/accounts.ts';
 import {
   algorithmOf,

@@ -1,7 +1,7 @@
 // Nodes tell each other which passwords were right, so that nobody else can use it.
 
 import { describe, expect, it } from 'vitest';
-import { createClock } from '../../../cluster/os-clock.ts';
+import { createClock } from '../../../cluster/os/clock.ts';
 import { KnownPasswords } from '../../../node/access/known-passwords.ts';
 import { PasswordExchange } from '../../../node/access/password-exchange.ts';
 

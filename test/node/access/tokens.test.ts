@@ -2,7 +2,7 @@
 
 import { createHmac, createPublicKey } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createClock } from '../../../cluster/os-clock.ts';
+import { createClock } from '../../../cluster/os/clock.ts';
 import { algorithms, readToken, signatureProblem } from '../../../node/access/tokens/jwt.ts';
 import { Provider } from '../../../node/access/tokens/provider.ts';
 import { requestJson } from '../../../node/access/tokens/requests.ts';

@@ -5,7 +5,7 @@ import { AMQPClient } from '@cloudamqp/amqp-client';
 import amqplib from 'amqplib';
 import { Connection as RabbitClient } from 'rabbitmq-client';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
+import { createClock, createNet, createRandom } from '../../../cluster/os/index.ts';
 import { createAmqpServer } from '../../../node/amqp/server.ts';
 import type { Listener } from '../../../node/listener/listener.ts';
 import { strictBulkhead } from '../../support/bulkhead.ts';

@@ -2,7 +2,7 @@
 
 import { connect as dial, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
+import { createClock, createNet, createRandom } from '../../../cluster/os/index.ts';
 import { encodeFrame, FrameType, heartbeatFrame, protocolHeader } from '../../../node/amqp/frames.ts';
 import { createAmqpServer } from '../../../node/amqp/server.ts';
 import type { Listener } from '../../../node/listener/listener.ts';

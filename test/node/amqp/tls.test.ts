@@ -11,7 +11,7 @@ import { connect as dialTls, type TLSSocket } from 'node:tls';
 import amqplib from 'amqplib';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Connection, OsNet } from '../../../cluster/index.ts';
-import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
+import { createClock, createNet, createRandom } from '../../../cluster/os/index.ts';
 import type { AmqpOptions } from '../../../node/amqp/options.ts';
 import { createAmqpServer } from '../../../node/amqp/server.ts';
 import { BrokerError } from '../../../node/errors.ts';

@@ -2,11 +2,11 @@
 // are not delivered.
 
 import { describe, expect, test } from 'vitest';
-import type { MessageViews } from '../../../cluster/feed/messages.ts';
 import { OriginKind } from '../../../cluster/machine/batch.ts';
 import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
 import { CommandKind, PublishFlag } from '../../../cluster/machine/commands.ts';
 import type { MessageView } from '../../../cluster/machine/message-view.ts';
+import type { MessageViews } from '../../../cluster/remote-reads/messages.ts';
 import type { ChannelEvents } from '../../../node/broker/api.ts';
 import type { Broker } from '../../../node/broker/broker.ts';
 import type { Consumer } from '../../../node/broker/context.ts';

@@ -3,7 +3,7 @@
 import amqplib, { type ChannelModel } from 'amqplib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { AnswerQuestion, Answers, Cluster, MissingReason } from '../../../cluster/index.ts';
-import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
+import { createClock, createNet, createRandom } from '../../../cluster/os/index.ts';
 import { createAmqpServer } from '../../../node/amqp/server.ts';
 import type { Principal } from '../../../node/broker/api.ts';
 import { ByteRates } from '../../../node/http/management/byte-rates.ts';

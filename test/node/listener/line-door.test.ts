@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { createClock, createNet, createRandom } from '../../../cluster/os.ts';
+import { createClock, createNet, createRandom } from '../../../cluster/os/index.ts';
 import { defaultSettings } from '../../../node/settings/config.ts';
 import { createBroker } from '../../support/broker-client.ts';
 import { strictBulkhead } from '../../support/bulkhead.ts';

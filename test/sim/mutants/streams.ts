@@ -31,7 +31,7 @@ const rows: readonly Row[] = [
     name: 'snapshot-replaces-a-log-with-ranges',
     pitfall: 'streams',
     mistake: 'a replica drops its log for a snapshot, with ranges that it has acknowledged and not copied',
-    file: 'cluster/group/snapshots.ts',
+    file: 'cluster/replica/snapshots.ts',
     find: 'await this.#host.beforeInstall(restoring);',
     replace: '',
     besides: ['partition', 'crash'],
