@@ -25,7 +25,7 @@ import { isWithoutRoom, type Ports, type Timer } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
 import type { Feeds } from '../remote-reads/feeds.ts';
 import { livenessOf } from '../replica/liveness.ts';
-import type { Group, Turn } from '../replica/replica.ts';
+import type { Replica, Turn } from '../replica/replica.ts';
 import { restoreMachine } from '../replica/restore.ts';
 import type { StreamService } from '../streams/stream-service.ts';
 import type { HostContext, Parts } from './parts.ts';
@@ -38,7 +38,7 @@ const catchUpPollMilliseconds = 10;
 const collectMilliseconds = 1_000;
 
 interface GatheredWrite {
-  readonly group: Group;
+  readonly group: Replica;
   readonly write: GroupWrite;
   readonly sequence: number;
 }
@@ -48,7 +48,7 @@ export class Host {
   /** The shards that have a replica here. */
   readonly shards: ReadonlyMap<number, ShardMachine>;
   /** All groups that have a replica here. */
-  readonly groups: ReadonlyMap<number, Group>;
+  readonly groups: ReadonlyMap<number, Replica>;
   readonly origin: LocalOrigin;
   /** Groups that sessions read, from a replica here or on another node. */
   readonly feeds: Feeds;
@@ -65,7 +65,7 @@ export class Host {
   readonly #events: HostEvents;
   readonly #parts: Parts;
   readonly #damaged: readonly RecoveredGroup[];
-  readonly #dirtyGroups = new Set<Group>();
+  readonly #dirtyGroups = new Set<Replica>();
   /** The start time of each write in flight, oldest first. */
   readonly #writesInFlight: { readonly since: number }[] = [];
   #scheduled = false;
@@ -202,7 +202,7 @@ export class Host {
   }
 
   /** Halts the group if its state is missing, damaged or not understood. The other groups continue, and this one can be rebuilt. */
-  async #restore(group: Group): Promise<void> {
+  async #restore(group: Replica): Promise<void> {
     const problem = await restoreMachine(this.#log, group.id, group.machine, group.appliedIndex);
     if (problem !== null) group.halt(problem);
   }
@@ -253,7 +253,7 @@ export class Host {
 
   // ---- turns ----
 
-  #dirty(group: Group): void {
+  #dirty(group: Replica): void {
     this.#dirtyGroups.add(group);
     this.#schedule();
   }
@@ -298,8 +298,8 @@ export class Host {
   }
 
   /** One `Ready` of each group: all writes as one, then messages, then applying. */
-  #advance(groups: readonly Group[]): void {
-    const readies: { readonly group: Group; readonly ready: Ready<EntryData> }[] = [];
+  #advance(groups: readonly Replica[]): void {
+    const readies: { readonly group: Replica; readonly ready: Ready<EntryData> }[] = [];
     const durable: GatheredWrite[] = [];
     const volatile: GatheredWrite[] = [];
     const streams: GatheredWrite[] = [];

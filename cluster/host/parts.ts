@@ -22,7 +22,7 @@ import type { Ports } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
 import type { Feeds } from '../remote-reads/feeds.ts';
 import type { Rebuilds } from '../replica/rebuild.ts';
-import type { Group, Turn } from '../replica/replica.ts';
+import type { Replica, Turn } from '../replica/replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { FirstGroup } from '../streams/first-group.ts';
 import type { Segments } from '../streams/segments.ts';
@@ -51,9 +51,9 @@ export interface HostContext {
 export interface PartsHost {
   readonly turn: Turn;
   /** The group has work for the end of this turn. */
-  dirty(group: Group): void;
+  dirty(group: Replica): void;
   /** The group's replica has left this node. */
-  dropped(group: Group): void;
+  dropped(group: Replica): void;
   /** The parts have work for the end of this turn. */
   schedule(): void;
   /** Looks for log files to delete or rewrite: the messages that they were kept for may be gone. */

@@ -6,13 +6,13 @@ import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
 import { StreamMachine } from '../machine/streams/stream-machine.ts';
 import { isInForce } from '../machine/versions.ts';
 import { LogTime } from '../peers/time.ts';
-import type { Group, GroupHost } from '../replica/replica.ts';
+import type { Replica, ReplicaHost } from '../replica/replica.ts';
 import type { HostContext, Parts, PartsHost } from './parts.ts';
 
 export interface ReplicaEvents {
-  readonly groupHost: GroupHost;
+  readonly groupHost: ReplicaHost;
   /** A replica was added to this node, or has moved away. */
-  replicaAddedOrRemoved(group: Group): void;
+  replicaAddedOrRemoved(group: Replica): void;
   /** The volatile group of this incarnation replaces the group of the incarnation that ended. */
   incarnationBegins(incarnation: number, ended: number): void;
 }
@@ -28,7 +28,7 @@ export function createReplicaEvents(
   let membersVersion = -1;
 
   /** The replica's state was replaced, or it halted, or it became readable: sessions that follow it read the state again, here or on another node. */
-  const replicaChanged = (group: Group) => {
+  const replicaChanged = (group: Replica) => {
     parts.feeds.groupChanged(group.id);
     parts.origin.replicaChanged(group);
     parts.streams.groupChanged(group.id);
@@ -63,7 +63,7 @@ export function createReplicaEvents(
     applyMembers();
   };
 
-  const groupHost: GroupHost = {
+  const groupHost: ReplicaHost = {
     node,
     turn: host.turn,
     traffic: parts.traffic,
@@ -124,7 +124,7 @@ export function createReplicaEvents(
   };
 
   /** Sends batches of this node that no leader has appended yet to the present leader. */
-  function sendAgain(group: Group): void {
+  function sendAgain(group: Replica): void {
     parts.origin.pipe(group.id).leaderChanged();
   }
 

@@ -25,7 +25,7 @@ import type { ShardMachine } from '../machine/shard/shard.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { LeaderBatches } from './leader-batches.ts';
 import { type RaiserContext, VersionRaiser } from './version-raiser.ts';
 
@@ -52,7 +52,7 @@ interface Led {
 
 export class Duties {
   readonly #context: DutiesContext;
-  readonly #groups: ReadonlyMap<number, Group>;
+  readonly #groups: ReadonlyMap<number, Replica>;
   readonly #led = new Map<number, Led>();
   /** For each shard: the version that was reported to the metadata as applied. */
   readonly #reported = new Map<number, number>();
@@ -62,14 +62,14 @@ export class Duties {
   readonly #fencing = new Set<number>();
   readonly #raiser: VersionRaiser;
 
-  constructor(groups: ReadonlyMap<number, Group>, context: DutiesContext) {
+  constructor(groups: ReadonlyMap<number, Replica>, context: DutiesContext) {
     this.#groups = groups;
     this.#context = context;
     this.#raiser = new VersionRaiser(context);
   }
 
   /** If the batch names a metadata version, all metadata rows up to that version must precede it in the shard's log. */
-  prepare(group: Group, header: BatchHeader): 'ready' | 'wait' {
+  prepare(group: Replica, header: BatchHeader): 'ready' | 'wait' {
     if (group.id === metadataGroup) return 'ready';
     if (header.metadataVersion > this.#context.metadata.appliedIndex || this.#isClosed(group)) return 'wait';
     return this.appendRows(group) ? 'ready' : 'wait';
@@ -79,7 +79,7 @@ export class Duties {
    * True if the group takes no batches any more, because it is being dropped. Metadata that is older than what an earlier leader acted by may not know
    * that yet. The first shards stay for ever.
    */
-  #isClosed({ id, machine }: Group): boolean {
+  #isClosed({ id, machine }: Replica): boolean {
     const { metadata } = this.#context;
     if (id <= metadata.firstShards || isVolatileGroup(id)) return false;
     return metadata.appliedIndex < machine.metadataVersion || metadata.placement(id)?.state === 'leaving';
@@ -99,23 +99,23 @@ export class Duties {
    * True if the shard has rows to get other than new queues. New queues are appended before the first batch that may need them, or with the next
    * tick: an entry for each would delay the next declaration by a write.
    */
-  #isAwaited(group: Group): boolean {
+  #isAwaited(group: Replica): boolean {
     const { metadata } = this.#context;
     const changes = metadata.changes(group.id, this.#ledAs(group).version, metadata.appliedIndex);
     return changes.some(({ kind }) => kind !== 'create');
   }
 
   /** Appends the metadata's rows for a shard that this node leads. False if the shard could not take them now. */
-  appendRows(group: Group): boolean {
+  appendRows(group: Replica): boolean {
     return this.#appendRows(group, false);
   }
 
   /** Appends the metadata's rows to a shard. Records the metadata's version there even if there are no rows. */
-  recordVersion(group: Group): void {
+  recordVersion(group: Replica): void {
     this.#appendRows(group, true);
   }
 
-  #appendRows(group: Group, isRecorded: boolean): boolean {
+  #appendRows(group: Replica, isRecorded: boolean): boolean {
     if (group.id === metadataGroup) return true;
     const { metadata } = this.#context;
     const led = this.#ledAs(group);
@@ -133,7 +133,7 @@ export class Duties {
   }
 
   /** Deletes queues that the shard has sealed, at once: clients may be waiting to reuse the name. */
-  applied(group: Group): void {
+  applied(group: Replica): void {
     const shard = this.#context.shards.get(group.id);
     if (shard?.hasPendingRemovals === true && group.leads && !this.#context.pipe.isStalled) this.#driveRemovals(shard);
   }
@@ -165,11 +165,11 @@ export class Duties {
     if (metadata.leads && !this.#context.pipe.isStalled) this.#endDeadNodes(this.#ledAs(metadata));
   }
 
-  *#ledShards(): Generator<Group> {
+  *#ledShards(): Generator<Replica> {
     for (const group of this.#groups.values()) if (group.id !== metadataGroup && group.leads) yield group;
   }
 
-  #ledAs(group: Group): Led {
+  #ledAs(group: Replica): Led {
     const { term } = group.raft;
     const known = this.#led.get(group.id);
     if (known !== undefined && known.term === term) return known;
@@ -181,7 +181,7 @@ export class Duties {
   }
 
   /** Tells a shard which nodes get no messages for now, and which get them again: once per change. */
-  #tellSuspicion(group: Group): void {
+  #tellSuspicion(group: Replica): void {
     const { metadata, limits, peers, commands } = this.#context;
     const shard = this.#context.shards.get(group.id);
     // Only queues give messages to nodes.
@@ -218,7 +218,7 @@ export class Duties {
   }
 
   /** Lets the metadata drop the rows that a group has applied. */
-  #reportApplied({ id, machine }: Group): void {
+  #reportApplied({ id, machine }: Replica): void {
     const { metadata } = this.#context;
     const { metadataVersion: version } = machine;
     const known = this.#reported.get(id) ?? 0;

@@ -13,7 +13,7 @@ import { crc32 } from 'node:zlib';
 import { OriginKind } from '../machine/batch.ts';
 import { BatchBuilder } from '../machine/batch-builder.ts';
 import type { Clock } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 const bytesUsual = 4096;
 /** An entry that did less work than this was cheap: the next tick follows without a pause. */
@@ -23,9 +23,9 @@ export class LeaderBatches {
   readonly #clock: Clock;
   readonly #pauseMilliseconds: number;
   readonly #tickMilliseconds: number;
-  readonly #pausing = new Set<Group>();
+  readonly #pausing = new Set<Replica>();
   /** Groups with a timer for work that is due soon. */
-  readonly #expecting = new Set<Group>();
+  readonly #expecting = new Set<Replica>();
   readonly #next = new Map<number, { readonly term: number; sequence: number }>();
   /** The builder of the next batch; empty between calls. */
   readonly #builder = new BatchBuilder(bytesUsual);
@@ -38,7 +38,7 @@ export class LeaderBatches {
   }
 
   /** Appends one batch with what `add` puts into it. False if not possible now. `metadataVersion`: the version that the batch was made by. */
-  append(group: Group, add: (builder: BatchBuilder) => void, metadataVersion = 0): boolean {
+  append(group: Replica, add: (builder: BatchBuilder) => void, metadataVersion = 0): boolean {
     if (!group.leads) return false;
     const { term } = group.raft;
     let next = this.#next.get(group.id);
@@ -56,7 +56,7 @@ export class LeaderBatches {
   }
 
   /** An entry was applied. Continues leftover work, at once or after a pause; work that is due at a later time is left to the timer. */
-  applied(group: Group): void {
+  applied(group: Replica): void {
     if (group.machine.due > 0 || this.#pausing.has(group)) return;
     if (group.machine.work < pauseFromWork) return this.#tickIfDue(group);
     this.#pausing.add(group);
@@ -70,7 +70,7 @@ export class LeaderBatches {
    * Called regularly: appends a tick if work is due in the group. If more is due before the next call, a timer appends one in time: delayed messages
    * that are due together are then ready together.
    */
-  tick(group: Group): void {
+  tick(group: Replica): void {
     this.#tickIfDue(group);
     const wait = group.machine.due - group.stamp();
     if (!group.leads || wait <= 0 || wait >= this.#tickMilliseconds || this.#expecting.has(group)) return;
@@ -83,7 +83,7 @@ export class LeaderBatches {
   }
 
   /** Appends a tick if work is due in the group and no other entry in progress would carry the time. */
-  #tickIfDue(group: Group): void {
+  #tickIfDue(group: Replica): void {
     if (!group.leads || group.raft.lastIndex > group.appliedIndex) return;
     if (group.machine.due <= group.stamp()) this.append(group, nothing);
   }

@@ -14,14 +14,14 @@ import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
 import type { ClusterLimits, ReportEvent } from '../options.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { Clock } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 export interface LeadershipContext {
   readonly node: number;
   readonly limits: ClusterLimits;
   readonly clock: Clock;
   readonly peers: Peers;
-  readonly groups: ReadonlyMap<number, Group>;
+  readonly groups: ReadonlyMap<number, Replica>;
   readonly report: ReportEvent;
   /** The nodes that hold a group's replicas, the one that should lead it first. */
   replicas(group: number): readonly number[];
@@ -30,7 +30,7 @@ export interface LeadershipContext {
   isUp(node: number): boolean;
   metadataVersion(): number;
   /** The core of this group has work. */
-  dirty(group: Group): void;
+  dirty(group: Replica): void;
 }
 
 /** A node is handed a group only if it lacks at most this many entries of its log, and of the metadata. */
@@ -69,7 +69,7 @@ export class Leadership {
   }
 
   /** Counts elections, except those of volatile groups: their only replica elects itself. */
-  roleChanged({ id, raft }: Group): void {
+  roleChanged({ id, raft }: Replica): void {
     if (isVolatileGroup(id)) return;
     if (raft.role === 'candidate') this.elections.begun++;
     else if (raft.role === 'leader') this.elections.won++;
@@ -83,7 +83,7 @@ export class Leadership {
     this.#campaignWhere(({ raft }) => raft.leader === 0 && raft.role === 'follower');
   }
 
-  #campaignWhere(isDue: (group: Group) => boolean): void {
+  #campaignWhere(isDue: (group: Replica) => boolean): void {
     const { node, peers, replicas } = this.#context;
     if (!this.#mayLead || this.isDrained) return;
     for (const group of this.#groups()) {
@@ -173,7 +173,7 @@ export class Leadership {
   }
 
   /** The groups with more than one replica whose replica here works. */
-  *#groups(): Generator<Group> {
+  *#groups(): Generator<Replica> {
     for (const group of this.#context.groups.values())
       if (group.halted === null && !isVolatileGroup(group.id)) yield group;
   }
@@ -241,7 +241,7 @@ export class Leadership {
    * The node to hand a group to, out of the connected nodes that stay: one that has served for a while and lacks little of the log, else the one that
    * has most of it; 0 if none. `isUrgent` false: only the former will do.
    */
-  #successor(group: Group, isUrgent = true): number {
+  #successor(group: Replica, isUrgent = true): number {
     const { lastIndex, progress } = group.raft.status();
     const fit = progress.filter(
       ({ id, learner, active }) => !learner && active && this.#context.isUp(id) && this.#isFit(id),

@@ -28,7 +28,7 @@ import { isInForce } from '../machine/versions.ts';
 import type { ClusterLimits, ReportEvent } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Peers } from '../peers/peers.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 /** What to ask of the metadata now: which groups to make, move and end, and who should lead them. */
 export type Plan = (view: MetadataView, alive: ReadonlySet<number>) => readonly MetadataCommand[];
@@ -37,22 +37,22 @@ export interface MembersContext {
   readonly node: number;
   readonly limits: Pick<ClusterLimits, 'nodeDeadMilliseconds' | 'metadataVotersMax'>;
   readonly metadata: MetadataView;
-  readonly groups: ReadonlyMap<number, Group>;
+  readonly groups: ReadonlyMap<number, Replica>;
   readonly peers: Peers;
   /** This node's pipe to the metadata. */
   readonly pipe: Pipe;
   readonly plan: Plan;
   readonly report: ReportEvent;
   /** True if the machine of a group here holds nothing and owes nothing to others. */
-  isSpent(group: Group): boolean;
+  isSpent(group: Replica): boolean;
   /** True if the group may have these voters: all that the log alone does not bring them stays in as many copies. */
-  mayChange(group: Group, voters: readonly number[]): boolean;
+  mayChange(group: Replica, voters: readonly number[]): boolean;
   /** Writes the present version of the metadata into the log of a shard led here, after all metadata rows up to there. */
-  recordVersion(group: Group): void;
+  recordVersion(group: Replica): void;
   /** These nodes are learners of a group that this node leads. */
   teach(group: number, learners: readonly number[]): void;
   /** The core of this group has work. */
-  dirty(group: Group): void;
+  dirty(group: Replica): void;
 }
 
 export class Members {
@@ -83,7 +83,7 @@ export class Members {
 
   // ---- the metadata
 
-  #driveMetadata(group: Group, status: RaftStatus): void {
+  #driveMetadata(group: Replica, status: RaftStatus): void {
     const { configuration } = status;
     const settled = settledConfiguration(group, configuration);
     const present: number[] = [];
@@ -171,7 +171,7 @@ export class Members {
 
   // ---- other groups
 
-  #driveGroup(group: Group, status: RaftStatus): void {
+  #driveGroup(group: Replica, status: RaftStatus): void {
     const { metadata } = this.#context;
     const { configuration } = status;
     const record = metadata.placement(group.id);
@@ -202,7 +202,7 @@ export class Members {
   }
 
   /** This leader takes no more batches, so what its machine holds and owes can only get less. */
-  #drop(group: Group, { version }: GroupRecord): void {
+  #drop(group: Replica, { version }: GroupRecord): void {
     if (group.appliedIndex < group.raft.lastIndex || !this.#context.isSpent(group)) return;
     this.#ask({ kind: 'dropGroup', group: group.id, version });
   }
@@ -217,7 +217,7 @@ export class Members {
   // ----
 
   /** Asks the core for a configuration. False if it is in force already, if most of its voters do not answer, or if the core refuses it now. */
-  #change(group: Group, status: RaftStatus, voters: readonly number[], learners: readonly number[]): boolean {
+  #change(group: Replica, status: RaftStatus, voters: readonly number[], learners: readonly number[]): boolean {
     const { configuration, progress } = status;
     const isSameVoters = isSame(configuration.voters, voters);
     if (isSameVoters && isSame(configuration.learners, learners)) return false;
@@ -236,7 +236,7 @@ export class Members {
     return true;
   }
 
-  #teach({ id }: Group, all: readonly number[]): void {
+  #teach({ id }: Replica, all: readonly number[]): void {
     // Most members only learn the metadata. Once they have caught up, they are sent it as fast as the voters are.
     const isNew = (node: number) => this.#context.metadata.member(node)?.state === 'joining';
     const learners = id === metadataGroup ? all.filter(isNew) : all;
@@ -273,7 +273,7 @@ const shownAsText = (details: object): Record<string, unknown> =>
   );
 
 /** The configuration in force, if it is committed and no change has begun. */
-function settledConfiguration(group: Group, configuration: Configuration): Configuration | null {
+function settledConfiguration(group: Replica, configuration: Configuration): Configuration | null {
   const committed = group.raft.configurationAt(group.raft.commit);
   const isCommitted = committed.outgoing.length === 0 && isSame(committed.voters, configuration.voters);
   return isCommitted && isSame(committed.learners, configuration.learners) ? configuration : null;

@@ -23,7 +23,7 @@ import { isInForce } from '../machine/versions.ts';
 import type { OutboxOptions } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { MessageViews } from '../remote-reads/messages.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import { isStream } from '../streams/stream-service.ts';
 import { type DeadLetter, type DeadMessage, deadLetterOf, type PropertyFormat } from './dead-letter.ts';
 import { type JoinedRows, joinRows, refusedRows } from './joined-rows.ts';
@@ -92,7 +92,7 @@ export class OutboxDriver {
   readonly deadLetters: DeadLetterCounts = { rejected: 0, expired: 0, maxlen: 0, delivery_limit: 0, confirmed: 0 };
   readonly #context: OutboxContext;
   readonly #driven = new Map<number, Driven>();
-  readonly #dirty = new Set<Group>();
+  readonly #dirty = new Set<Replica>();
 
   constructor(context: OutboxContext) {
     this.#context = context;
@@ -104,7 +104,7 @@ export class OutboxDriver {
   }
 
   /** Entries of the group were applied, or the fate of a transfer became known. */
-  applied(group: Group): void {
+  applied(group: Replica): void {
     const shard = this.#context.shards.get(group.id);
     if (shard === undefined || !group.leads || !owesSomething(shard)) return;
     this.#dirty.add(group);
@@ -112,7 +112,7 @@ export class OutboxDriver {
   }
 
   /** Every tick: retries what failed. */
-  tick(group: Group): void {
+  tick(group: Replica): void {
     const driven = this.#driven.get(group.id);
     if (driven !== undefined) for (const flow of driven.flows.values()) flow.hasFailed = false;
     this.applied(group);
@@ -124,7 +124,7 @@ export class OutboxDriver {
     for (const group of groups) if (group.leads) this.#drive(group, this.#context.shards.get(group.id)!);
   }
 
-  #drive(group: Group, shard: ShardMachine): void {
+  #drive(group: Replica, shard: ShardMachine): void {
     const driven = this.#drivenAs(group);
     this.#route(group, shard, driven);
     for (const target of shard.outbox.targets()) {
@@ -135,7 +135,7 @@ export class OutboxDriver {
     }
   }
 
-  #drivenAs(group: Group): Driven {
+  #drivenAs(group: Replica): Driven {
     const { term } = group.raft;
     const known = this.#driven.get(group.id);
     if (known !== undefined && known.term === term) return known;
@@ -145,7 +145,7 @@ export class OutboxDriver {
   }
 
   /** True while this node leads the group in that term. */
-  #isCurrent(group: Group, driven: Driven): boolean {
+  #isCurrent(group: Replica, driven: Driven): boolean {
     return group.leads && group.raft.term === driven.term && this.#driven.get(group.id) === driven;
   }
 
@@ -153,7 +153,7 @@ export class OutboxDriver {
    * Returns a function that reads one of these messages and calls `done`, if this node still leads the group in this term. `done` gets null if the
    * message is no longer owed. The messages of an entry are read together, since each read can take the whole entry from the disk.
    */
-  #readerOf(group: Group, driven: Driven, places: readonly Pick<Letter, 'index' | 'ordinal'>[]) {
+  #readerOf(group: Replica, driven: Driven, places: readonly Pick<Letter, 'index' | 'ordinal'>[]) {
     const isWanted = () => this.#isCurrent(group, driven);
     let last = { index: 0, views: new Map<number, MessageView | null>() };
     return (at: number, isOwed: () => boolean, done: (view: MessageView | null) => void): void => {
@@ -179,7 +179,7 @@ export class OutboxDriver {
 
   // ---- routes ----
 
-  #route(group: Group, shard: ShardMachine, driven: Driven): void {
+  #route(group: Replica, shard: ShardMachine, driven: Driven): void {
     if (driven.isRouting || group.appliedIndex < driven.routedWith) return;
     const letters = shard.letters(this.#context.limits.lettersPerRouteMax);
     if (letters.length === 0 || !this.#context.isFresh()) return;
@@ -270,7 +270,7 @@ export class OutboxDriver {
   }
 
   /** Records in the shard's log which rows the target has applied: one entry for all that became known meanwhile. */
-  #tellDone(group: Group, target: number, flow: Flow): void {
+  #tellDone(group: Replica, target: number, flow: Flow): void {
     const { appliedTo } = flow;
     if (appliedTo <= flow.reportedTo || group.appliedIndex < flow.reportedWith) return;
     const refused = flow.refused.filter((row) => row > flow.reportedTo && row <= appliedTo);
@@ -293,7 +293,7 @@ export class OutboxDriver {
     flow.hasFailed = true;
   }
 
-  #send(group: Group, shard: ShardMachine, driven: Driven, target: number, flow: Flow): void {
+  #send(group: Replica, shard: ShardMachine, driven: Driven, target: number, flow: Flow): void {
     const { rowsInFlightMax, bytesInFlightMax } = this.#context.limits;
     if (flow.isReading || flow.hasFailed || flow.rows >= rowsInFlightMax || flow.bytes >= bytesInFlightMax) return;
     // A batch names the version of the metadata here. If it were older than the version that the rows were routed by, the target might get rows
@@ -329,7 +329,7 @@ export class OutboxDriver {
     });
   }
 
-  #transfer(group: Group, shard: ShardMachine, target: number, flow: Flow, row: JoinedRows, view: MessageView): void {
+  #transfer(group: Replica, shard: ShardMachine, target: number, flow: Flow, row: JoinedRows, view: MessageView): void {
     const { mark, ordinal, after } = row;
     const count = row.row - after;
     const [policy, reason] = [shard.letterTerms(mark), shard.letterReason(mark)];

@@ -10,7 +10,7 @@ import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
 import { FrameKind } from '../peers/wire.ts';
 import type { Clock } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import { Contact } from './contact.ts';
 import { LeaseHolder, type LeaseOptions } from './holder.ts';
 import { LeaseKeeper } from './keeper.ts';
@@ -23,7 +23,7 @@ import {
 } from './lease-wire.ts';
 import { Visibility } from './visibility.ts';
 
-export type MetadataReplica = Pick<Group, 'raft' | 'appliedIndex' | 'halted'>;
+export type MetadataReplica = Pick<Replica, 'raft' | 'appliedIndex' | 'halted'>;
 
 export interface MetadataLeaseContext {
   readonly node: number;

@@ -23,7 +23,7 @@ import type { BatchReply } from '../peers/wire.ts';
 import type { Clock } from '../ports.ts';
 import type { Feed } from '../remote-reads/feed.ts';
 import type { Feeds } from '../remote-reads/feeds.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import { nodeOrigin, Pipe } from './pipe.ts';
 import type { CommandReply, PipeHost } from './pipe-types.ts';
 
@@ -36,7 +36,7 @@ export interface OriginContext {
   readonly lease: Pick<MetadataLease, 'visibility' | 'whenVisible' | 'ended'>;
   readonly events: HostEvents;
   /** All groups that have a replica here. */
-  readonly groups: ReadonlyMap<number, Group>;
+  readonly groups: ReadonlyMap<number, Replica>;
   readonly feeds: Pick<Feeds, 'remote' | 'questions'>;
   /** An incarnation has ended and this one begins: its volatile group replaces the earlier one's. */
   incarnationBegins(incarnation: number, ended: number): void;
@@ -339,7 +339,7 @@ export class LocalOrigin {
   // ---- events of the machines ----
 
   /** The replica's state was replaced, or it halted, or it became readable. */
-  replicaChanged(group: Group): void {
+  replicaChanged(group: Replica): void {
     const isHeard = group.isReadable && this.#heard.get(group.id) === group.machine;
     if (isHeard) this.#reconcile(group.id, group.machine);
     else this.#listen(group.id);

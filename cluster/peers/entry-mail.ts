@@ -10,7 +10,7 @@
 import type { OutgoingMessage } from '#raft-ts';
 import { isDamage } from '../log/index.ts';
 import type { Log, LogEntry } from '../log/types.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { Lane } from '../transport/types.ts';
 import type { Pace } from './pace.ts';
 import * as wire from './wire.ts';
@@ -21,7 +21,7 @@ type SnapshotChunk = Extract<OutgoingMessage, { kind: 'snapshotChunk' }>;
 export interface EntryMailContext {
   readonly log: Log;
   /** The groups that have a replica here. */
-  readonly groups: ReadonlyMap<number, Group>;
+  readonly groups: ReadonlyMap<number, Replica>;
   /** Limits how fast learners get the entries that they lack. */
   readonly pace: Pace;
   /** False if there is no way to the node now, or the lane is full. */

@@ -21,7 +21,7 @@ import {
 } from '../metadata-lease/lease-wire.ts';
 import type { ClusterLimits, ReportEvent } from '../options.ts';
 import type { Address } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { Lane, PeerAddress, Transport, TransportEvents } from '../transport/types.ts';
 import { EntryMail } from './entry-mail.ts';
 import type { Leaders } from './leaders.ts';
@@ -41,7 +41,7 @@ export interface MailContext {
   >;
   readonly peers: Peers;
   /** The groups that have a replica here. */
-  readonly groups: ReadonlyMap<number, Group>;
+  readonly groups: ReadonlyMap<number, Replica>;
   readonly leaders: Leaders;
 }
 
@@ -57,7 +57,7 @@ export interface MailEvents {
   /** A peer has sent its status. `listened`: the sequence of this node's last status there; 0 if the peer does not listen. */
   peerTold(node: number, status: wire.NodeStatus, listened: number): void;
   /** This group's core has received a message. */
-  stepped(group: Group): void;
+  stepped(group: Replica): void;
   /** A leader did not append a batch of this node. */
   replied(reply: wire.BatchReply): void;
   /** Both directions work: the peer reports that it hears this node. */
@@ -95,7 +95,7 @@ export interface MailEvents {
 export class Mail {
   readonly #node: number;
   readonly #peers: Peers;
-  readonly #groups: ReadonlyMap<number, Group>;
+  readonly #groups: ReadonlyMap<number, Replica>;
   readonly #leaders: Leaders;
   readonly #statusTicks: number;
   readonly #events: MailEvents;

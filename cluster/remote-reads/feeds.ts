@@ -13,7 +13,7 @@ import type { Pipe } from '../origin/pipe.ts';
 import type { Source } from '../origin/pipe-types.ts';
 import { FrameKind } from '../peers/wire.ts';
 import type { Clock } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { Lane } from '../transport/types.ts';
 import { Answers } from './answers.ts';
 import type { Feed } from './feed.ts';
@@ -33,7 +33,7 @@ export interface FeedsContext {
   readonly clock: Clock;
   /** Reads messages of groups with a replica here. */
   readonly messages: Messages;
-  readonly groups: ReadonlyMap<number, Group>;
+  readonly groups: ReadonlyMap<number, Replica>;
   /** The machines of groups with queues or streams. */
   readonly shards: ReadonlyMap<number, Pick<ShardMachine, 'queueStatus'>>;
   replicas(group: number): readonly number[];
@@ -233,7 +233,7 @@ export class Feeds {
     this.#answers.tick();
   }
 
-  #readable(group: number): Group | undefined {
+  #readable(group: number): Replica | undefined {
     const replica = this.#context.groups.get(group);
     return replica?.isReadable === true ? replica : undefined;
   }

@@ -14,13 +14,13 @@
 import { majority } from '#raft-ts';
 import type { ClusterLimits } from '../options.ts';
 import type { Clock } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 export type StandingReplica = Pick<
-  Group,
+  Replica,
   'id' | 'leads' | 'appliedIndex' | 'isReadable' | 'isDamaged' | 'isRepairing'
 > & {
-  readonly raft: Pick<Group['raft'], 'term' | 'commit' | 'lastIndex' | 'readIndex' | 'configurationAt' | 'status'>;
+  readonly raft: Pick<Replica['raft'], 'term' | 'commit' | 'lastIndex' | 'readIndex' | 'configurationAt' | 'status'>;
 };
 
 export interface StandingContext {

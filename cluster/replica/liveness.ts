@@ -5,10 +5,10 @@
 
 import type { Liveness } from '../log/types.ts';
 import { remainsOf } from '../machine/batch.ts';
-import type { Group } from './replica.ts';
+import type { Replica } from './replica.ts';
 
-export function livenessOf(groups: ReadonlyMap<number, Group>): Liveness {
-  const knows = (group: Group | undefined, index: number): group is Group =>
+export function livenessOf(groups: ReadonlyMap<number, Replica>): Liveness {
+  const knows = (group: Replica | undefined, index: number): group is Replica =>
     group !== undefined && group.halted === null && index <= group.appliedIndex;
   return {
     isLive: (id, first, last) => {

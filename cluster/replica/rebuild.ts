@@ -18,14 +18,14 @@ import type { Machine } from '../machine/machine.ts';
 import { drain } from '../machine/snapshot-pieces.ts';
 import type { ReportEvent } from '../options.ts';
 import type { NodeStatus } from '../peers/wire.ts';
-import { emptyReplica, forgetReplica, Group, type GroupHost } from './replica.ts';
+import { emptyReplica, forgetReplica, Replica, type ReplicaHost } from './replica.ts';
 
 export interface RebuildsContext {
   readonly node: number;
   readonly log: Log;
   /** Replicas by group. The rebuilt replica is entered here in place of the old one. */
-  readonly groups: Map<number, Group>;
-  readonly groupHost: GroupHost;
+  readonly groups: Map<number, Replica>;
+  readonly groupHost: ReplicaHost;
   readonly report: ReportEvent;
   readonly fatal: (error: Error) => void;
   /** The node that leads a group; 0 if unknown. */
@@ -98,7 +98,7 @@ export class Rebuilds {
   }
 
   /** The new replica has again all that the old one may have acknowledged: it votes from now on. */
-  repaired({ id }: Group): void {
+  repaired({ id }: Replica): void {
     const { log, report, fatal } = this.#context;
     log.repaired(id).then(
       () => report('info', 'a replica was built anew', { group: id }),
@@ -165,7 +165,7 @@ export class Rebuilds {
     return 1 + Math.max(known, ...others.map((other) => this.#termOf(other, id) ?? 0));
   }
 
-  async #replace(old: Group, others: readonly number[]): Promise<void> {
+  async #replace(old: Replica, others: readonly number[]): Promise<void> {
     const { id, machine } = old;
     const { log, groups, groupHost, report } = this.#context;
     report('warn', 'a replica is built anew', { group: id, applied: old.appliedIndex });
@@ -182,7 +182,7 @@ export class Rebuilds {
     // The leader of the unseen term itself was elected without this replica's vote, so it has all that this replica may have acknowledged before.
     const repairTerm = isUnknown ? term - 1 : term;
     const restored = { ...emptyReplica(snapshot), hardState: { term, vote, commit: 0 }, repairTo, repairTerm };
-    const rebuilt = new Group(id, machine, restored, groupHost, isUnknown ? unknownIndex : old.seenTo);
+    const rebuilt = new Replica(id, machine, restored, groupHost, isUnknown ? unknownIndex : old.seenTo);
     groups.set(id, rebuilt);
     groupHost.dirty(rebuilt);
   }

@@ -47,10 +47,10 @@ export interface Turn {
   /** Bytes of entries that the groups may still apply in this turn, counted with the costs above. */
   budget: number;
   /** The group that has used part of the budget and has more to apply; it comes last in the next turn. */
-  usedUpBy: Group | null;
+  usedUpBy: Replica | null;
 }
 
-export interface GroupHost {
+export interface ReplicaHost {
   readonly node: number;
   readonly turn: Turn;
   readonly traffic: Pick<Traffic, 'applied'>;
@@ -65,30 +65,30 @@ export interface GroupHost {
   /** The machine version in force, by the metadata. */
   machineVersion(): number;
   /** The group has work for the end of this turn. */
-  dirty(group: Group): void;
+  dirty(group: Replica): void;
   /** False if a node with a replica of this group has no disk room left for messages. */
-  hasRoom(group: Group): boolean;
+  hasRoom(group: Replica): boolean;
   /** Called before a batch is appended: `ready` once all that it depends on is in this group's log. */
-  prepare(group: Group, header: BatchHeader): 'ready' | 'wait';
+  prepare(group: Replica, header: BatchHeader): 'ready' | 'wait';
   answer(node: number, group: number, header: BatchHeader, answer: BatchAnswer, expected: number, leader: number): void;
-  applied(group: Group): void;
+  applied(group: Replica): void;
   /** The role, leader or term has changed. */
-  roleChanged(group: Group): void;
+  roleChanged(group: Replica): void;
   /** This replica leads and has applied all that was ever confirmed. Called once per term, before waiting batches are taken. */
-  leaderReady(group: Group): void;
+  leaderReady(group: Replica): void;
   /** Reads of this group have become safe, or have failed. */
-  reads(group: Group, reads: Ready<EntryData>['reads']): void;
+  reads(group: Replica, reads: Ready<EntryData>['reads']): void;
   /** This replica has halted. It stays so until it is rebuilt. */
-  halted(group: Group, error: Error): void;
+  halted(group: Replica, error: Error): void;
   /** Something failed that will be retried. */
-  failed(group: Group, error: Error): void;
-  snapshotSaved(group: Group): void;
+  failed(group: Replica, error: Error): void;
+  snapshotSaved(group: Replica): void;
   /** A snapshot with this state is about to replace a log that the machine keeps data in (`KeptLog`). Resolves once the log may go. */
-  beforeInstall(group: Group, coming: Restoring): Promise<void>;
+  beforeInstall(group: Replica, coming: Restoring): Promise<void>;
   /** The machine's state was replaced by a snapshot: sessions reconcile with it. */
-  installed(group: Group): void;
+  installed(group: Replica): void;
   /** A rebuilt replica has again all that the earlier one may have acknowledged. */
-  repaired(group: Group): void;
+  repaired(group: Replica): void;
 }
 
 /** A replica with an empty log that begins at this snapshot. */
@@ -120,11 +120,11 @@ interface Waiting {
   readonly from: number;
 }
 
-export class Group {
+export class Replica {
   readonly id: number;
   readonly raft: Raft<EntryData>;
   readonly machine: Machine;
-  readonly #host: GroupHost;
+  readonly #host: ReplicaHost;
   readonly #clock: (last: number) => number;
   readonly #snapshots: Snapshots;
   readonly #hashes = new StateHashes();
@@ -156,7 +156,7 @@ export class Group {
   #term = -1;
 
   /** `readableFrom`: sessions have seen the state up to this index, so they must not read an older one. */
-  constructor(id: number, machine: Machine, restored: Restored, host: GroupHost, readableFrom = 0) {
+  constructor(id: number, machine: Machine, restored: Restored, host: ReplicaHost, readableFrom = 0) {
     const { limits } = host;
     this.id = id;
     this.machine = machine;

@@ -27,7 +27,7 @@ import { type MachineVersions, machineVersions } from '../machine/versions.ts';
 import type { NodeLog } from '../node-log.ts';
 import type { ClusterOptions, ReportEvent } from '../options.ts';
 import { LostGroups, lostGroupsMark } from './lost-groups.ts';
-import { emptyReplica, forgetReplica, Group, type GroupHost } from './replica.ts';
+import { emptyReplica, forgetReplica, Replica, type ReplicaHost } from './replica.ts';
 import { restoreMachine } from './restore.ts';
 
 export interface ReplicasContext {
@@ -38,7 +38,7 @@ export interface ReplicasContext {
   /** True while this group is being rebuilt. */
   isRebuilding(group: number): boolean;
   /** A replica was added or removed: its sessions now read it here, or on another node. */
-  changed(group: Group): void;
+  changed(group: Replica): void;
 }
 
 /** The remains of a replica that was here. */
@@ -50,13 +50,13 @@ interface Former {
 
 export class Replicas {
   readonly metadata: MetadataMachine;
-  readonly groups = new Map<number, Group>();
+  readonly groups = new Map<number, Replica>();
   /** The machines of groups with queues. */
   readonly shards = new Map<number, ShardMachine>();
   /** The machines of groups with queues or streams. */
   readonly holders = new Map<number, ShardMachine | StreamMachine>();
   readonly #context: ReplicasContext;
-  readonly #groupHost: GroupHost;
+  readonly #groupHost: ReplicaHost;
   readonly #former = new Map<number, Former>();
   /** Later groups in the log whose kind the metadata here does not name yet. */
   readonly #found = new Map<number, RecoveredGroup>();
@@ -70,7 +70,7 @@ export class Replicas {
 
   constructor(
     context: ReplicasContext,
-    groupHost: GroupHost,
+    groupHost: ReplicaHost,
     recovered: readonly RecoveredGroup[],
     recoveredStreams: readonly RecoveredGroup[],
   ) {
@@ -100,7 +100,7 @@ export class Replicas {
   }
 
   /** True if a group's machine here holds nothing, and owes nothing to other groups. */
-  isSpent({ id, machine }: Group): boolean {
+  isSpent({ id, machine }: Replica): boolean {
     return this.#kindOf(id).isSpent(machine);
   }
 
@@ -135,19 +135,19 @@ export class Replicas {
   }
 
   /** The group of this incarnation's exclusive and non-durable queues. It begins empty, and this node is its only replica. */
-  createVolatileGroup(incarnation: number): Group {
+  createVolatileGroup(incarnation: number): Replica {
     const { node } = this.#context.options;
     const id = volatileGroupOf({ node, incarnation });
     this.#context.log.createVolatileGroup(id, node);
     const machine = this.createMachine(id);
-    const group = new Group(id, machine, emptyReplica(this.beginning(id)), this.#groupHost);
+    const group = new Replica(id, machine, emptyReplica(this.beginning(id)), this.#groupHost);
     this.#enter(group);
     this.#groupHost.dirty(group);
     return group;
   }
 
   /** Null if there is none. */
-  dropVolatileGroup(incarnation: number): Group | null {
+  dropVolatileGroup(incarnation: number): Replica | null {
     const id = volatileGroupOf({ node: this.#context.options.node, incarnation });
     const group = this.groups.get(id);
     if (group === undefined) return null;
@@ -213,10 +213,10 @@ export class Replicas {
     if (found === undefined) log.createGroup(id, options.node, snapshot);
     const known = found ?? emptyReplica(snapshot);
     const restored = options.isRescue === true ? votingAlone(known, options.node) : known;
-    this.#enter(new Group(id, machine, restored, this.#groupHost, readableFrom));
+    this.#enter(new Replica(id, machine, restored, this.#groupHost, readableFrom));
   }
 
-  #enter(group: Group): void {
+  #enter(group: Replica): void {
     this.groups.set(group.id, group);
     const { id, machine } = group;
     if (machine instanceof ShardMachine) this.shards.set(id, machine);
@@ -272,10 +272,10 @@ export class Replicas {
     }
   }
 
-  #begin(id: number, { term, vote, repairTo }: Former): Group {
+  #begin(id: number, { term, vote, repairTo }: Former): Replica {
     const { report, changed } = this.#context;
     const restored = { ...emptyReplica(this.beginning(id)), hardState: { term, vote, commit: 0 }, repairTo };
-    const group = new Group(id, this.createMachine(id), restored, this.#groupHost, Number.POSITIVE_INFINITY);
+    const group = new Replica(id, this.createMachine(id), restored, this.#groupHost, Number.POSITIVE_INFINITY);
     report('info', 'a replica begins here', { group: id });
     this.#enter(group);
     changed(group);
@@ -292,7 +292,7 @@ export class Replicas {
 
   // ---- removing replicas ----
 
-  #drop(group: Group): void {
+  #drop(group: Replica): void {
     const { id, raft } = group;
     const { isRebuilding, report, changed } = this.#context;
     const isDropped = this.metadata.isDropped(id);

@@ -15,7 +15,7 @@ import { offsetsOf } from '../machine/streams/record-batch.ts';
 import type { Stream } from '../machine/streams/stream.ts';
 import type { CompactionLimits, ReportEvent, ReportFailure } from '../options.ts';
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { StreamRecord } from './api.ts';
 import type { StreamReplica } from './keeper.ts';
 import { LatestKeys } from './latest-keys.ts';
@@ -31,7 +31,7 @@ export interface CompactorContext {
   readonly format: RecordFormat;
   readonly batches: Pick<LeaderBatches, 'append'>;
   /** True if all voters that answer have all records up to this entry, and a majority has. */
-  areCopied(group: Group, index: number): boolean;
+  areCopied(group: Replica, index: number): boolean;
   readonly report: ReportEvent;
   readonly failed: ReportFailure;
   fatal(error: Error): void;
@@ -115,7 +115,7 @@ export class Compactor {
     else if (clock.now() >= known.until) this.#say(group, { kind: 'withdraw', number: offer.number });
   }
 
-  #say(group: Group, command: CompactionCommand): boolean {
+  #say(group: Replica, command: CompactionCommand): boolean {
     return this.#context.batches.append(group, (batch) => void batch.addCompaction(JSON.stringify(command)));
   }
 

@@ -14,7 +14,7 @@ import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { ReportEvent, ReportFailure } from '../options.ts';
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import { readEntries, writeRange } from './copier.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
 import { PartSum } from './part-sum.ts';
@@ -23,7 +23,7 @@ import type { Segments } from './segments.ts';
 import { Setbacks } from './setbacks.ts';
 
 export interface StreamReplica {
-  readonly group: Group;
+  readonly group: Replica;
   readonly machine: StreamMachine;
 }
 

@@ -5,7 +5,7 @@
 
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { StreamLimits } from '../options.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 export interface LoadsContext {
   readonly limits: Pick<StreamLimits, 'groupBytesMax' | 'groupBytesPerSecondMax'>;
@@ -37,7 +37,7 @@ export class Loads {
   }
 
   /** `led`: groups of streams that this node leads. `asked`: all of them, if this node leads the metadata; else none. */
-  drive(led: readonly { readonly group: Group; readonly machine: StreamMachine }[], asked: readonly number[]): void {
+  drive(led: readonly { readonly group: Replica; readonly machine: StreamMachine }[], asked: readonly number[]): void {
     const now = this.#context.now();
     if (now < this.#next) return;
     this.#next = now + lookMilliseconds;

@@ -14,7 +14,7 @@ import { nextTurn } from '../log/whole-files.ts';
 import type { ClosedRecords } from '../machine/streams/open-range.ts';
 import type { StreamMachine, StreamsRestoring } from '../machine/streams/stream-machine.ts';
 import type { Clock } from '../ports.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import { readEntries, readSome, writeRange } from './copier.ts';
 import type { StreamReplica } from './keeper.ts';
 import type { Segments } from './segments.ts';
@@ -44,7 +44,7 @@ export class Salvage {
     await this.#turns.run(() => this.#replay(group, coming));
   }
 
-  async #replay(group: Group, coming: StreamsRestoring): Promise<void> {
+  async #replay(group: Replica, coming: StreamsRestoring): Promise<void> {
     const { log, clock, segments, createMachine } = this.#context;
     const { id, raft } = group;
     const failed = (error: Error) => haltFor(group, error);
@@ -90,7 +90,7 @@ function isNeeded({ number, range }: ClosedRecords, coming: StreamsRestoring): b
 }
 
 /** A log that cannot be read or applied halts its replica, as it would have without the snapshot. A closed log means that the process stops. */
-function haltFor(group: Group, error: Error): never {
+function haltFor(group: Replica, error: Error): never {
   if (!isLogClosed(error)) group.halt(error);
   throw error;
 }

@@ -19,7 +19,7 @@ import type { ClusterLimits } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Clock } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import { Answerer, type AnswererContext } from './answerer.ts';
 import type { StreamAnswer, StreamStart, StreamStatus, Streams, TimeAnswer, TimeQuestion } from './api.ts';
 import { Asker, type AskerContext } from './asker.ts';
@@ -43,7 +43,7 @@ export interface StreamServiceContext {
   readonly clock: Clock;
   readonly segments: Segments;
   readonly metadata: MetadataView & { readonly lastUid: number };
-  readonly groups: ReadonlyMap<number, Group>;
+  readonly groups: ReadonlyMap<number, Replica>;
   readonly batches: LeaderBatches;
   readonly reader: Pick<LocalReaderContext, 'log' | 'readMessages' | 'damaged'> & Pick<SalvageContext, 'log'>;
   readonly asker: Pick<AskerContext, 'sources' | 'send'>;
@@ -132,7 +132,7 @@ export class StreamService implements Streams {
       ask: (groups, told) => this.#askLeaders(groups, told),
     });
     const { format, batches } = context;
-    const areCopied = (group: Group, index: number) => this.#wholeness.areCopied(group, index);
+    const areCopied = (group: Replica, index: number) => this.#wholeness.areCopied(group, index);
     const { report, failed, fatal } = keeper;
     this.#compactor =
       format === null
@@ -285,14 +285,14 @@ export class StreamService implements Streams {
   // ---- what the host tells ----
 
   /** Entries of the group were applied here. */
-  applied(group: Group): void {
+  applied(group: Replica): void {
     if (!(group.machine instanceof StreamMachine)) return;
     this.#waiters.applied(group.id);
     if (group.machine.closed.length > 0) this.#keeper.drive();
   }
 
   /** A snapshot with this state is about to replace the replica's log. Resolves once no range is lost with that. */
-  async beforeInstall(group: Group, coming: Restoring): Promise<void> {
+  async beforeInstall(group: Replica, coming: Restoring): Promise<void> {
     const { machine } = group;
     if (machine instanceof StreamMachine) await this.#salvage.run({ group, machine }, coming as StreamsRestoring);
   }
@@ -373,12 +373,12 @@ export class StreamService implements Streams {
     this.#close(group, openSince.number);
   }
 
-  #close(group: Group, range: number): void {
+  #close(group: Replica, range: number): void {
     this.#context.batches.append(group, (batch) => void batch.addCloseRange(range));
   }
 
   /** The log has grown long, and records of this group are in its oldest files. A few are written again there; many go into a segment, which ends their use of the log. */
-  pressed(group: Group): void {
+  pressed(group: Replica): void {
     const { machine, leads } = group;
     if (!leads || !(machine instanceof StreamMachine)) return;
     const { openSince } = machine;
@@ -402,12 +402,12 @@ export class StreamService implements Streams {
   }
 
   /** True if the replica here has all records: in segments, or in its log. */
-  isWhole(group: Group): boolean {
+  isWhole(group: Replica): boolean {
     return !(group.machine instanceof StreamMachine) || this.#keeper.isWhole({ group, machine: group.machine });
   }
 
   /** True if a group led here may have these voters without leaving records with fewer copies. */
-  mayChange(group: Group, voters: readonly number[]): boolean {
+  mayChange(group: Replica, voters: readonly number[]): boolean {
     return !(group.machine instanceof StreamMachine) || this.#wholeness.mayChange(group, voters);
   }
 

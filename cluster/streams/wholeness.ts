@@ -3,7 +3,7 @@
 // State owned: the last answer of each replica. An answer counts for a few looks at its group: a replica may leave, and return with nothing.
 
 import { readU64, viewOf, writeU64 } from '../peers/wire.ts';
-import type { Group } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 export interface WholenessContext {
   readonly node: number;
@@ -11,9 +11,9 @@ export interface WholenessContext {
   readonly lookMilliseconds: number;
   now(): number;
   /** True if the replica here has all records. */
-  isWhole(group: Group): boolean;
+  isWhole(group: Replica): boolean;
   /** The entry that offered a range of the group last; 0: none. */
-  offeredAt(group: Group): number;
+  offeredAt(group: Replica): number;
   /** Asks a replica for `tellWhole`; null: it does not answer. */
   ask(node: number, group: number): Promise<Buffer | null>;
 }
@@ -39,7 +39,7 @@ export class Wholeness {
    * True if a group led here may have these voters: new ones have all records, no other one is copying some, and most are known to have all. Asks replicas of which
    * that is not known; then a later call tells.
    */
-  mayChange(group: Group, voters: readonly number[]): boolean {
+  mayChange(group: Replica, voters: readonly number[]): boolean {
     const { node: self, isWhole, offeredAt } = this.#context;
     const present = group.raft.status().configuration.voters;
     const offered = offeredAt(group);
@@ -60,7 +60,7 @@ export class Wholeness {
   }
 
   /** True if all voters that answer have all records up to this entry, and a majority has. Asks as `mayChange` does. */
-  areCopied(group: Group, index: number): boolean {
+  areCopied(group: Replica, index: number): boolean {
     const { node: self, isWhole } = this.#context;
     const { voters } = group.raft.status().configuration;
     let whole = 0;
@@ -100,7 +100,7 @@ export class Wholeness {
   }
 
   /** The answer of the replica here. Null: it cannot tell now. */
-  tellWhole(group: Group | undefined): Buffer | null {
+  tellWhole(group: Replica | undefined): Buffer | null {
     if (group === undefined || group.halted !== null) return null;
     if (!this.#context.isWhole(group)) return Buffer.alloc(0);
     const answer = Buffer.alloc(8);

@@ -6,7 +6,7 @@ import { Mail } from '../../peers/mail.ts';
 import { Neighbours } from '../../peers/neighbours.ts';
 import { FrameKind } from '../../peers/wire.ts';
 import { Questions } from '../../questions/questions.ts';
-import type { Group } from '../../replica/replica.ts';
+import type { Replica } from '../../replica/replica.ts';
 import { createOwnStatus } from '../own-status.ts';
 import type { Wiring } from './tools.ts';
 
@@ -36,7 +36,7 @@ export function createLeaders({ context, parts }: Wiring): Leaders {
 }
 
 /** The core of a working replica; null for a new one that no leader has contacted yet, because it knows nothing. */
-function liveCore(group: Group | undefined): Group['raft'] | null {
+function liveCore(group: Replica | undefined): Replica['raft'] | null {
   if (group === undefined || group.halted !== null) return null;
   return group.isLearning && group.raft.leader === 0 ? null : group.raft;
 }

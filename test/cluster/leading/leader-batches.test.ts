@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { LeaderBatches } from '../../../cluster/leading/leader-batches.ts';
-import type { Group } from '../../../cluster/replica/replica.ts';
+import type { Replica } from '../../../cluster/replica/replica.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 
 const pauseMilliseconds = 5;
@@ -27,7 +27,7 @@ function led(state: { work: number; due: number }) {
   };
   return { clock, ticks, group, batches: new LeaderBatches(clock, pauseMilliseconds, tickMilliseconds) };
 }
-const asGroup = (group: object) => group as Group;
+const asGroup = (group: object) => group as Replica;
 
 test('a lot of remaining work continues after a pause, once', () => {
   const { clock, ticks, group, batches } = led({ work: 8_192, due: 0 });

@@ -5,7 +5,7 @@ import { defaultLimits } from '../../../cluster/index.ts';
 import { Leadership } from '../../../cluster/leading/leadership.ts';
 import { metadataGroup, replicasOf, volatileGroupOf } from '../../../cluster/machine/groups.ts';
 import { Peers } from '../../../cluster/peers/peers.ts';
-import type { Group } from '../../../cluster/replica/replica.ts';
+import type { Replica } from '../../../cluster/replica/replica.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 
 const volatileGroup = volatileGroupOf({ node: 1, incarnation: 1 });
@@ -75,7 +75,7 @@ function setting(node: number, nodeCount: number, shards: number) {
     limits: defaultLimits,
     clock,
     peers,
-    groups: groups as unknown as ReadonlyMap<number, Group>,
+    groups: groups as unknown as ReadonlyMap<number, Replica>,
     report: () => {},
     replicas,
     stays: (other) => !leaving.has(other),

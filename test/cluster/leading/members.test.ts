@@ -5,7 +5,7 @@ import { initialConfiguration } from 'raft-ts';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { Members, type MembersContext } from '../../../cluster/leading/members.ts';
 import type { GroupRecord } from '../../../cluster/machine/metadata-types.ts';
-import type { Group } from '../../../cluster/replica/replica.ts';
+import type { Replica } from '../../../cluster/replica/replica.ts';
 
 const shard = 1;
 const record = { group: shard, kind: 'queues', first: [1, 2, 3], leader: 1, state: 'open' } as const;
@@ -48,7 +48,7 @@ class World {
         },
         placement: () => this.placement,
       },
-      groups: new Map([[shard, { id: shard, leads: true, raft, machine } as unknown as Group]]),
+      groups: new Map([[shard, { id: shard, leads: true, raft, machine } as unknown as Replica]]),
       peers: { get: () => ({ metadataApplied: 30 }) },
       pipe: { isStalled: false, metadata: (json: string) => this.done.push(json) },
       report: () => {},

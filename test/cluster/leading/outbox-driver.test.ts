@@ -13,7 +13,7 @@ import { defaultLimits } from '../../../cluster/options.ts';
 import type { Pipe } from '../../../cluster/origin/pipe.ts';
 import type { CommandReply } from '../../../cluster/origin/pipe-types.ts';
 import type { MessageViews } from '../../../cluster/remote-reads/messages.ts';
-import type { Group } from '../../../cluster/replica/replica.ts';
+import type { Replica } from '../../../cluster/replica/replica.ts';
 import { newMessage } from '../../support/new-message.ts';
 import { consume, create, nodeOrigin, Script, settle } from '../machine/shard-support.ts';
 
@@ -43,7 +43,7 @@ class World {
   held: ((views: MessageViews) => void)[] | null = null;
   reads = 0;
   halted: Error | null = null;
-  readonly group: Group;
+  readonly group: Replica;
   driver: OutboxDriver;
 
   constructor() {
@@ -65,7 +65,7 @@ class World {
       halt: (error: Error) => {
         this.halted = error;
       },
-    } as unknown as Group;
+    } as unknown as Replica;
     this.driver = this.lead();
   }
 
@@ -73,7 +73,7 @@ class World {
   lead(): OutboxDriver {
     const { script, metadata } = this;
     const sequences = { next: 1 };
-    const append = (_group: Group, add: (builder: BatchBuilder) => void) => {
+    const append = (_group: Replica, add: (builder: BatchBuilder) => void) => {
       const builder = new BatchBuilder();
       add(builder);
       script.applyPayload(builder.seal({ kind: OriginKind.group, id: 3, incarnation: 1 }, sequences.next++, 0, 0));

@@ -7,7 +7,7 @@ import { LeaderBatches } from '../../../cluster/leading/leader-batches.ts';
 import type { MetadataMachine } from '../../../cluster/machine/metadata.ts';
 import { NodeMap } from '../../../cluster/peers/node-map.ts';
 import type { Peers } from '../../../cluster/peers/peers.ts';
-import type { Group } from '../../../cluster/replica/replica.ts';
+import type { Replica } from '../../../cluster/replica/replica.ts';
 import { followersOf, groupOf, machineOf } from '../../support/machines.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../../support/memory-cluster.ts';
@@ -127,7 +127,7 @@ describe('a silent node', () => {
 
   test('is fenced only by a leader of the metadata that had enough time to hear it', () => {
     const raft = { term: 1, role: 'leader' };
-    const metadata = { id: 0, leads: true, raft, machine: { metadataVersion: 0 } } as unknown as Group;
+    const metadata = { id: 0, leads: true, raft, machine: { metadataVersion: 0 } } as unknown as Replica;
     const asked: string[] = [];
     const peers = {
       get: () => ({ incarnation: 5 }),

@@ -8,7 +8,7 @@ import { Leaders } from '../../../cluster/peers/leaders.ts';
 import { Mail } from '../../../cluster/peers/mail.ts';
 import { Peers } from '../../../cluster/peers/peers.ts';
 import * as wire from '../../../cluster/peers/wire.ts';
-import type { Group } from '../../../cluster/replica/replica.ts';
+import type { Replica } from '../../../cluster/replica/replica.ts';
 import type { Transport, TransportEvents } from '../../../cluster/transport/types.ts';
 
 const { FrameKind } = wire;
@@ -58,7 +58,7 @@ function setting(log: Partial<Log> = {}) {
       log: log as Log,
       limits: { electionTicks: 12, heartbeatTicks: 2, tickMilliseconds: 50, catchUpBytesPerSecond: 1_000 },
       peers,
-      groups: new Map([[7, group as unknown as Group]]),
+      groups: new Map([[7, group as unknown as Replica]]),
       leaders,
     },
     (events) => {

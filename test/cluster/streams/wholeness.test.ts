@@ -1,7 +1,7 @@
 // When the voters of a group of streams may change: answers of replicas that do not know of the latest compaction do not count.
 
 import { expect, it } from 'vitest';
-import type { Group } from '../../../cluster/replica/replica.ts';
+import type { Replica } from '../../../cluster/replica/replica.ts';
 import { Wholeness } from '../../../cluster/streams/wholeness.ts';
 
 const [leader, follower, leaving, learner] = [1, 2, 3, 4];
@@ -41,7 +41,7 @@ class World {
     const configuration = { voters: [leader, follower, leaving], learners: [learner] };
     const { appliedIndex } = this;
     const group = { id: 5, snapshotIndex: 50, appliedIndex, raft: { status: () => ({ configuration }) } };
-    const may = this.#wholeness.mayChange(group as unknown as Group, wanted);
+    const may = this.#wholeness.mayChange(group as unknown as Replica, wanted);
     this.now += 1_000;
     await new Promise((resolve) => setImmediate(resolve));
     return may;
