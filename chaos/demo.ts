@@ -8,7 +8,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { findStartedClusters } from '../node/launch/started-clusters.ts';
+import { findStartedClusters } from '../node/base/started-clusters.ts';
 import { leaveConnection, openConnection } from './client.ts';
 import { Consumer, Producer } from './demo/clients.ts';
 import { DemoScreen } from './demo/screen.ts';

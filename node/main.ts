@@ -3,8 +3,8 @@
 
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { CommandExit } from './exit-codes.ts';
-import { nearest } from './settings/nearest.ts';
+import { CommandExit } from './base/exit-codes.ts';
+import { nearest } from './base/nearest.ts';
 
 async function main(command: string | undefined, flags: readonly string[]): Promise<void> {
   const wantsHelp = flags.includes('--help') || flags.includes('-h');
@@ -26,12 +26,12 @@ async function main(command: string | undefined, flags: readonly string[]): Prom
       return chaos(flags);
     case 'version':
       // Programs read a single line.
-      if (flags.length === 0) console.log((await import('./version.ts')).readVersion());
+      if (flags.length === 0) console.log((await import('./base/version.ts')).readVersion());
       if (flags.length > 0 || process.stdout.isTTY) process.exitCode = await runOther(command, flags);
       return;
     case '--version':
     case '-v':
-      return console.log((await import('./version.ts')).readVersion());
+      return console.log((await import('./base/version.ts')).readVersion());
     case 'help':
       if (flags[0] !== undefined && flags[0] !== 'help') return main(flags[0], ['--help']);
       return console.log((await import('./cli/help.ts')).generalHelp());
@@ -84,7 +84,7 @@ async function start(flags: readonly string[]): Promise<void> {
     import('./launch/launch.ts'),
     import('./launch/launch-options.ts'),
     import('./launch/launch-keys.ts'),
-    import('./process/output.ts'),
+    import('./base/output.ts'),
   ]);
   const parsed = parseLaunchFlags(flags);
   if (!parsed.ok) {

@@ -13,7 +13,7 @@ import {
   type TenantCommand,
   type UserRecord,
 } from '../../cluster/index.ts';
-import type { Log } from '../process/log.ts';
+import type { Log } from '../base/logger.ts';
 
 const algorithm = 'aes-256-gcm';
 const nonceBytes = 12;

@@ -4,10 +4,10 @@
 // State owned: the latest changes made through this node.
 
 import type { TenantCommand } from '../../cluster/index.ts';
+import { BrokerError } from '../base/errors.ts';
+import type { Log } from '../base/logger.ts';
 import type { AuditEntry, Principal } from '../broker/api.ts';
 import { refusalOf } from '../broker/auditing.ts';
-import { BrokerError } from '../errors.ts';
-import type { Log } from '../process/log.ts';
 
 const keptMax = 1_000;
 

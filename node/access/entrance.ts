@@ -12,10 +12,10 @@
 // State owned: counts of refusals, which delay only the clients that are refused again and again.
 
 import type { Clock } from '../../cluster/index.ts';
+import { BrokerError, refusedLogin } from '../base/errors.ts';
+import type { Log } from '../base/logger.ts';
 import type { AuditEntry, Principal } from '../broker/api.ts';
-import { loopbackRefusal } from '../broker/logins.ts';
-import { BrokerError, refusedLogin } from '../errors.ts';
-import type { Log } from '../process/log.ts';
+import { loopbackRefusal } from './logins.ts';
 import { Refusals } from './refusals.ts';
 
 export interface EntranceOptions {

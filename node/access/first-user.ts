@@ -7,9 +7,9 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Clock, type Cluster, isInForce, ResultCode } from '../../cluster/index.ts';
+import { isLoopbackHost } from '../base/hosts.ts';
+import type { Log } from '../base/logger.ts';
 import { doorPorts } from '../doors.ts';
-import { isLoopbackHost } from '../hosts.ts';
-import type { Log } from '../process/log.ts';
 import type { NodeConfig } from '../settings/config.ts';
 import { hashPassword, isPassword } from './passwords.ts';
 

@@ -3,7 +3,7 @@
 // State owned: none. Every node does this when it starts, and finds nothing left to do if another was faster.
 
 import { type Cluster, type CommandReply, ResultCode } from '../../cluster/index.ts';
-import type { Log } from '../process/log.ts';
+import type { Log } from '../base/logger.ts';
 import { type KeySealer, keyCommand } from './access-keys.ts';
 
 /** `isChanging`: the cluster's secret has changed. */

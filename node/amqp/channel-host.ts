@@ -1,6 +1,6 @@
 // What a channel needs of its connection, and what its parts need of the channel. Types only.
 
-import type { BrokerError } from '../errors.ts';
+import type { BrokerError } from '../base/errors.ts';
 import type { Counters } from '../listener/counters.ts';
 import type { MethodId } from './methods.ts';
 import type { OverdueHost } from './overdue.ts';

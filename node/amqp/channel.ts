@@ -10,8 +10,8 @@
 // - A lease is settled exactly once: the client's settlement takes its delivery tag, and `backend.close` returns the rest.
 // - After its end the channel writes nothing and calls the broker no more; late replies are dropped.
 
+import { BrokerError } from '../base/errors.ts';
 import type { BrokerChannel, ChannelEvents, Outcome, Reply, StoredMessage } from '../broker/api.ts';
-import { BrokerError } from '../errors.ts';
 import type { ChannelFacts } from '../listener/protocol.ts';
 import { readU32, readU64 } from '../message/bytes.ts';
 import { tooDeep } from '../message/table.ts';

@@ -9,8 +9,8 @@
 // only its answer counts; the broker's connection is closed exactly once, when the connection stops running; nothing is written once closed.
 
 import type { Arguments, Timer } from '../../cluster/index.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { BrokerApi, BrokerSession, Outcome, Principal, SessionEvents } from '../broker/api.ts';
-import { BrokerError } from '../errors.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
 import type { Counters } from '../listener/counters.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';

@@ -2,8 +2,8 @@
 //
 // PURE. State owned: the consumers, and the channel-wide window of unsettled deliveries.
 
+import { BrokerError } from '../base/errors.ts';
 import type { BrokerChannel, Consuming, Got, StoredMessage } from '../broker/api.ts';
-import { BrokerError } from '../errors.ts';
 import type { ChannelFacts, ConsumerFacts } from '../listener/protocol.ts';
 import { directReplyTo, withDeliveryCounts } from '../message/properties.ts';
 import { encodeShortString } from '../message/table.ts';

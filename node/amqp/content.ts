@@ -5,7 +5,7 @@
 // never copied here. Buffers for kept bytes grow with the bytes received, never with the announced size, and their bytes never change. A large body
 // is passed on in such buffers only.
 
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { ByteReader, copyBytes, readU16, readU64, sameBytes } from '../message/bytes.ts';
 import { PropertyJudge } from '../message/traits.ts';
 import type { Publication, PublishRequest, Traits } from '../message/types.ts';

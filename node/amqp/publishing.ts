@@ -2,8 +2,8 @@
 //
 // PURE. State owned: the publishes that wait for a confirm.
 
+import { BrokerError } from '../base/errors.ts';
 import type { BrokerChannel, StoredMessage } from '../broker/api.ts';
-import { BrokerError } from '../errors.ts';
 import type { ChannelCore, ChannelHost } from './channel-host.ts';
 import { Confirms } from './confirms.ts';
 import type { Content } from './content.ts';

@@ -8,7 +8,7 @@
 // single requests, such as HTTP, use the promises of `client.ts`.
 
 import type { Arguments, ArgumentValue, ExchangeType, MessageView, StreamStart } from '../../cluster/index.ts';
-import type { BrokerError } from '../errors.ts';
+import type { BrokerError } from '../base/errors.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';

@@ -11,7 +11,7 @@ import {
   type MetadataView,
   notYetInForce,
 } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { isList } from '../message/table.ts';
 import type { QueueDeclaration } from './api.ts';
 import { textOf, typeOf } from './argument-values.ts';

@@ -1,7 +1,7 @@
 // Entries of the audit log about what a session does, and what it is refused. Clients of all doors work by the channels and topics of a session, which
 // call this, so that no door has to.
 
-import type { BrokerError } from '../errors.ts';
+import type { BrokerError } from '../base/errors.ts';
 import type { AuditEntry, Reply } from './api.ts';
 import type { SessionContext } from './context.ts';
 

@@ -12,7 +12,8 @@ import {
   type Random,
   SettleOperation,
 } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { type Logins, refusedLogin, SettingsUser } from '../access/logins.ts';
+import { BrokerError } from '../base/errors.ts';
 import type {
   AuditEntry,
   BrokerApi,
@@ -28,7 +29,6 @@ import type {
 } from './api.ts';
 import { ConnectionCounts } from './connection-counts.ts';
 import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } from './context.ts';
-import { type Logins, refusedLogin, SettingsUser } from './logins.ts';
 import { PublishRates } from './publish-rates.ts';
 import { Receivers } from './receivers.ts';
 import { Removals } from './removals.ts';

@@ -16,7 +16,7 @@ import {
   SettleOperation,
   settleFailed,
 } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { directReplyTo } from '../message/properties.ts';
 import type {
   Binding,

@@ -5,7 +5,7 @@
 //
 // Calls made in one turn of the event loop share a log entry: start them together, and then wait.
 
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { composeMessage, composeMove, type OutgoingMessage } from '../message/outgoing.ts';
 import { bodyBytesOf } from '../message/stored.ts';
 import type { StoredMessage } from '../message/types.ts';

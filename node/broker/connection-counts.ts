@@ -4,7 +4,7 @@
 // State owned: this node's counts, and the last answers of the other nodes.
 
 import type { Clock, Cluster } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 
 const question = 'connection-counts';
 const roundMilliseconds = 1_000;

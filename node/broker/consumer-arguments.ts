@@ -1,7 +1,7 @@
 // Arguments of a consumer: their allowed values, and their effect.
 
 import type { Arguments, ArgumentValue, QueueRecord } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { checkCount, checkInteger } from './argument-values.ts';
 import { misplacedArgument } from './arguments.ts';
 import type { BrokerContext } from './context.ts';

@@ -2,8 +2,9 @@
 // import its owner.
 
 import type { Clock, Cluster, ConnectionId, NewLease, Pipe, QueueRecord, Random } from '../../cluster/index.ts';
-import type { BrokerError } from '../errors.ts';
-import type { BatchLimits } from '../records/batch.ts';
+import type { SettingsUserOptions } from '../access/logins.ts';
+import type { BrokerError } from '../base/errors.ts';
+import type { BatchLimits } from '../message/kafka-batch/batch.ts';
 import type {
   AuditEntry,
   LeasedMessage,
@@ -17,7 +18,6 @@ import type {
 import type { ConnectionCounts } from './connection-counts.ts';
 import type { Deliveries } from './deliveries.ts';
 import type { Gate, Held } from './gate.ts';
-import type { SettingsUserOptions } from './logins.ts';
 import type { PublishRates } from './publish-rates.ts';
 import type { Removals } from './removals.ts';
 import type { Rights } from './rights.ts';

@@ -10,7 +10,7 @@ import {
   SettleOperation,
 } from '../../cluster/index.ts';
 import type { QueueOperation } from '../access/operations.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type {
   LeasedMessage,
   LeaseName,

@@ -1,7 +1,7 @@
 // Moves leased messages to other queues. One commit acknowledges each message and publishes it there, so that no death of a node leaves two or none.
 
 import { CommitFlag, isInForce, ResultCode, SettleOperation } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { ChannelEvents, Move, MoveOutcome, Reply } from './api.ts';
 import type { BrokerContext, CommitContext } from './context.ts';
 import type { RouteTally } from './tallies.ts';

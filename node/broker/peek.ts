@@ -5,7 +5,7 @@
 // Stateless.
 
 import type { Cluster, QueueRecord } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { bodyBytesOf } from '../message/stored.ts';
 import type { Peeked } from './api.ts';
 import { shownMessage } from './hidden-headers.ts';

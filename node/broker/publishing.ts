@@ -10,7 +10,7 @@ import {
   type Route,
   relayedTo,
 } from '../../cluster/index.ts';
-import type { BrokerError } from '../errors.ts';
+import type { BrokerError } from '../base/errors.ts';
 import { withServed } from '../message/extras.ts';
 import { readHeaders } from '../message/properties.ts';
 import type { Publication, PublishRequest, Traits } from './api.ts';

@@ -18,7 +18,7 @@ import {
   SettleOperation,
   type Timer,
 } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { bodyBytesOf } from '../message/stored.ts';
 import type { LeasedMessage, Reply } from './api.ts';
 import type { BrokerContext } from './context.ts';

@@ -3,7 +3,7 @@
 // The policy is stored in a queue's arguments or in a parameter, which other doors can write too. Its dead letters later move without a user's rights.
 
 import type { MetadataView } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { Principal } from './api.ts';
 import { Rights } from './rights.ts';
 

@@ -2,7 +2,7 @@
 // to stay.
 
 import { isInForce, notYetInForce, type QueueRecord, ResultCode } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { Reply } from './api.ts';
 import type { SessionContext } from './context.ts';
 import { streamRefusal } from './streams/refusals.ts';

@@ -5,7 +5,7 @@
 // messages, and a reply without a consumer is unroutable.
 
 import { ResultCode } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { directReplyTo, directReplyToPrefix } from '../message/properties.ts';
 import type { QueueState, Reply } from './api.ts';
 import type { SessionContext } from './context.ts';

@@ -7,7 +7,7 @@
 
 import { type AccessView, Memo, matches, type PermissionRecord } from '../../cluster/index.ts';
 import { type OperationName, operations, type Right, type Thing, type ThingOf } from '../access/operations.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { Grant, Principal } from './api.ts';
 
 export type Resource = 'queue' | 'exchange';

@@ -4,7 +4,7 @@
 // nothing except its end.
 
 import type { ConnectionId, Pipe, Timer } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type {
   BrokerChannel,
   BrokerSession,

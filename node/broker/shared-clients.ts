@@ -6,11 +6,11 @@
 // State owned: the clients, until they are idle, and publishes that wait. Invariant: each publish is answered once.
 
 import type { Clock, Cluster } from '../../cluster/index.ts';
-import type { BrokerError } from '../errors.ts';
+import { identityOf } from '../access/logins.ts';
+import type { BrokerError } from '../base/errors.ts';
 import type { OutgoingMessage } from '../message/outgoing.ts';
 import type { BrokerApi, Principal } from './api.ts';
 import { type Published, RequestClient } from './client.ts';
-import { identityOf } from './logins.ts';
 import { alarmed, notStored } from './unavailable.ts';
 
 export interface SharedClientOptions {

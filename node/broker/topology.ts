@@ -28,7 +28,7 @@ import {
   routingTypeOf,
 } from '../../cluster/index.ts';
 import type { QueueOperation } from '../access/operations.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration, QueueState, Reply } from './api.ts';
 import { textOf, typeOf } from './argument-values.ts';
 import {

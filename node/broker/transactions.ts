@@ -5,7 +5,7 @@
 // shards: then everything is on a majority's disks. If a part was refused (a full queue) or its result is unknown, the client gets an error.
 
 import { type Cluster, type ConfirmTarget, PublishFlag, ResultCode, relayedTo } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from './api.ts';
 import type { CommitContext } from './context.ts';
 import { shownMessage } from './hidden-headers.ts';

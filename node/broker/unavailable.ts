@@ -1,7 +1,7 @@
 // Errors for clients while the metadata, or a queue, has no majority.
 
 import type { QueueRecord } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 
 export const metadataUnavailable = () =>
   new BrokerError('unavailable', 'the cluster has no majority of its nodes at the moment');

@@ -8,6 +8,8 @@
 //
 // State owned: the sessions that the compartment has opened.
 
+import { type Bulkhead, Compartment, internalError } from '../base/bulkhead.ts';
+import type { BrokerError } from '../base/errors.ts';
 import type {
   BrokerApi,
   BrokerChannel,
@@ -22,8 +24,6 @@ import type {
   StoredMessage,
 } from '../broker/api.ts';
 import type { BrokerTopics } from '../broker/topics/api.ts';
-import type { BrokerError } from '../errors.ts';
-import { type Bulkhead, Compartment, internalError } from './bulkhead.ts';
 
 type Method = (...values: unknown[]) => unknown;
 

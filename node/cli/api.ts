@@ -13,7 +13,7 @@ import {
 } from 'node:http';
 import { request as requestSecurely, Agent as SecureAgent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CommandExit } from '../exit-codes.ts';
+import { CommandExit } from '../base/exit-codes.ts';
 import { ApiRefusal, CommandError, usageError } from './errors.ts';
 
 export interface Address {

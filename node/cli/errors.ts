@@ -1,6 +1,6 @@
 // The errors that end a command: a line for people, and an exit code for scripts.
 
-import { CommandExit } from '../exit-codes.ts';
+import { CommandExit } from '../base/exit-codes.ts';
 
 /** Ends a command with one line on stderr. */
 export class CommandError extends Error {

@@ -1,7 +1,7 @@
 // Finds a node to ask: the one that the user names, or one of a cluster that `warren start` runs on this machine, or the usual port. GET /cluster tells
 // whose it is, without a login.
 
-import { findStartedClusters, isHere } from '../launch/started-clusters.ts';
+import { findStartedClusters, isHere } from '../base/started-clusters.ts';
 
 const httpDefault = '127.0.0.1:15672';
 /** A paused node accepts connections but does not answer: the next one is asked then. The last one may be slow. */

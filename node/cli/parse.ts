@@ -1,8 +1,8 @@
 // Reads the words and flags of a command by its description. Pure.
 
 import { parseArgs } from 'node:util';
-import { type Reading, readAge } from '../quantities.ts';
-import { nearest } from '../settings/nearest.ts';
+import { nearest } from '../base/nearest.ts';
+import { type Reading, readAge } from '../base/quantities.ts';
 import type { Action, Command, Flag, Flags, Given } from './command.ts';
 import { usageError } from './errors.ts';
 

@@ -1,8 +1,8 @@
 // Runs one command that asks a node: reads its flags, finds the node, prints errors, returns the exit code.
 
 import process from 'node:process';
-import { CommandExit } from '../exit-codes.ts';
-import { printable, withoutLineEnd } from '../text.ts';
+import { CommandExit } from '../base/exit-codes.ts';
+import { printable, withoutLineEnd } from '../base/text.ts';
 import { Api, type Login, readAddress } from './api.ts';
 import type { Action, Command, Given, Input, Which } from './command.ts';
 import { CommandError, usageError } from './errors.ts';

@@ -1,7 +1,7 @@
 // Passwords: from a file, or typed without being shown.
 
 import { readFileSync } from 'node:fs';
-import { decodeText } from '../text.ts';
+import { decodeText } from '../base/text.ts';
 import { CommandError, usageError } from './errors.ts';
 
 /** Returns the first line of a file. */

@@ -1,6 +1,6 @@
 // Tables for people: aligned columns, cut to the width of the terminal. Pure.
 
-import { printable } from '../text.ts';
+import { printable } from '../base/text.ts';
 import { fitted, widthOf } from './format.ts';
 
 export interface Column<T> {

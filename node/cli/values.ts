@@ -1,6 +1,6 @@
 // Values in flags: NAME=VALUE, where a value may be JSON; ages and sizes for the limits of streams.
 
-import { agesAllowed, maxAgeOf, readAge, readSize, sizesAllowed } from '../quantities.ts';
+import { agesAllowed, maxAgeOf, readAge, readSize, sizesAllowed } from '../base/quantities.ts';
 import { CommandError, usageError } from './errors.ts';
 import type { Printer } from './printer.ts';
 

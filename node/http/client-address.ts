@@ -5,7 +5,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
-import { isLoopbackHost, toldBy } from '../hosts.ts';
+import { isLoopbackHost, toldBy } from '../base/hosts.ts';
 
 const forwarded = new WeakMap<IncomingMessage, string>();
 const unknown = 'unknown';

@@ -2,12 +2,12 @@
 // event loop, because there may be 100,000 queues.
 
 import { compilePattern, type QueueStatus } from '../../cluster/index.ts';
+import { Turns } from '../base/turns.ts';
 import type { StreamLag } from '../broker/streams/reader-sums.ts';
 import { queueCounts } from '../broker/tallies.ts';
 import type { Depth } from '../statistics/counts.ts';
 import type { Measures } from '../statistics/measures.ts';
 import { Exposition, escaped } from './exposition.ts';
-import { Turns } from './management/turns.ts';
 import { writeIdentity } from './rabbitmq-metrics.ts';
 
 interface QueueRow {

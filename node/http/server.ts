@@ -12,9 +12,9 @@ import {
 } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { ListenAddress, OsNet } from '../../cluster/index.ts';
-import { internalError } from '../bulkhead/bulkhead.ts';
+import { internalError } from '../base/bulkhead.ts';
+import { matcherOf } from '../base/hosts.ts';
 import type { DoorPort, OpenDoor } from '../door.ts';
-import { matcherOf } from '../hosts.ts';
 import { healthOf } from '../process/status.ts';
 import { healthOfNode } from '../processes/node-health.ts';
 import type { LoginCounts } from '../statistics/counts.ts';

@@ -3,7 +3,7 @@
 import type { Timer } from '../../cluster/index.ts';
 import type { BrokerChannel, Reply } from '../broker/api.ts';
 import type { BrokerTopics } from '../broker/topics/api.ts';
-import type { BatchLimits } from '../records/batch.ts';
+import type { BatchLimits } from '../message/kafka-batch/batch.ts';
 import type { GroupLimits } from './groups/api.ts';
 import type { Coordinator } from './groups/coordinator.ts';
 import type { Api } from './messages/api.ts';

@@ -7,10 +7,10 @@
 // State owned: the login, the broker's session, and requests without an answer.
 
 import type { Clock, Timer } from '../../cluster/index.ts';
+import { internalError } from '../base/bulkhead.ts';
+import { BrokerError } from '../base/errors.ts';
+import { isLoopbackHost, placeOf } from '../base/hosts.ts';
 import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Reply } from '../broker/api.ts';
-import { internalError } from '../bulkhead/bulkhead.ts';
-import { BrokerError } from '../errors.ts';
-import { isLoopbackHost, placeOf } from '../hosts.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { earlierLastVersions, operationsByKey, type Served } from './apis.ts';

@@ -1,6 +1,6 @@
 // Errors of Kafka's protocol: their numbers, and which one stands for an error of the broker. PURE.
 
-import type { BrokerError } from '../errors.ts';
+import type { BrokerError } from '../base/errors.ts';
 
 export const ErrorCode = {
   unknownServerError: -1,

@@ -7,8 +7,8 @@
 //   user ALICE            virtual host '/'
 //   user SHOP:ALICE       virtual host SHOP, unless a user has that whole name
 
+import { BrokerError } from '../base/errors.ts';
 import type { BrokerApi, Principal, Reply, ScramDigest } from '../broker/api.ts';
-import { BrokerError } from '../errors.ts';
 
 const usualVhost = '/';
 /** The user of clients that do not log in. */

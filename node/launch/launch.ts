@@ -12,17 +12,17 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
-import { ExitCode } from '../exit-codes.ts';
+import { ExitCode } from '../base/exit-codes.ts';
+import { createPrettifier } from '../base/logger.ts';
+import { announceCluster } from '../base/started-clusters.ts';
+import { decodeText, printable, withoutHidden } from '../base/text.ts';
 import { checkDataFolder, makeFolder, replaceFile } from '../process/data-folder.ts';
 import { untilLastRunEnded } from '../process/last-run.ts';
 import { findBusyAddress } from '../process/listen-check.ts';
-import { createPrettifier } from '../process/log.ts';
-import { decodeText, printable, withoutHidden } from '../text.ts';
 import { askNode, reachableHost } from './ask.ts';
 import { type KeyInput, type KeyTarget, keysHelp, LaunchKeys } from './launch-keys.ts';
 import { type LaunchOptions, type PlannedNode, planNodes, withoutKafka } from './launch-options.ts';
 import type { Order } from './orders.ts';
-import { announceCluster } from './started-clusters.ts';
 
 /**
  * Garbage collection: a broker has a small heap and many buffers, and by default every 64 MiB of buffers may start a collection. Collect on one

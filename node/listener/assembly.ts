@@ -10,7 +10,7 @@
 // other one.
 
 import type { Timer } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 
 /** A connection with unfinished messages. */
 export interface Sender {

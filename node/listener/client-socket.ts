@@ -7,10 +7,10 @@
 // is not read does not count as silent. The protocol's code runs within the connection's compartment (`bulkhead/`).
 
 import type { CertifiedName, Clock, Connection as Socket, Timer } from '../../cluster/index.ts';
+import { type Bulkhead, Compartment, internalError } from '../base/bulkhead.ts';
+import { type BrokerError, refusedLogin } from '../base/errors.ts';
 import type { BrokerApi } from '../broker/api.ts';
-import { type Bulkhead, Compartment, internalError } from '../bulkhead/bulkhead.ts';
 import { GuardedBroker } from '../bulkhead/guarded-broker.ts';
-import { type BrokerError, refusedLogin } from '../errors.ts';
 import type { Counters } from './counters.ts';
 import type {
   ClientLife,

@@ -3,9 +3,9 @@
 // State owned: listening sockets and clients. Invariant: every accepted socket is in `#clients` until its `onClose`.
 
 import type { Clock, ListenAddress, Net, Connection as Socket } from '../../cluster/index.ts';
+import type { Bulkhead } from '../base/bulkhead.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { BrokerApi } from '../broker/api.ts';
-import type { Bulkhead } from '../bulkhead/bulkhead.ts';
-import { BrokerError } from '../errors.ts';
 import { ClientSocket, type ClientSocketHost } from './client-socket.ts';
 import type { Counters } from './counters.ts';
 import type { ListenerLog, ListenerOptions, OpenProtocol } from './protocol.ts';

@@ -3,8 +3,8 @@
 //   socket ──► ClientSocket (limits, deadlines, heartbeats, backpressure) ──► ProtocolConnection (bytes into calls of the broker, and back)
 
 import type { Arguments, CertifiedName, Timer } from '../../cluster/index.ts';
+import type { BrokerError } from '../base/errors.ts';
 import type { BrokerApi } from '../broker/api.ts';
-import type { BrokerError } from '../errors.ts';
 
 /** The stage of a client's connection. `closing`: one side has closed it, and an answer is missing. */
 export type ClientLife = 'opening' | 'running' | 'closing' | 'closed';

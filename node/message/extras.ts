@@ -7,7 +7,7 @@
 //   x-deduplication-id: a    → stays, and x-deduplicated: 1 comes with it: the message that is published with both has an id of its own
 
 import type { ArgumentValue } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { encodedHeader, longField, withHeaders, withMoreHeaders } from './properties.ts';
 import type { MessageWishes } from './types.ts';
 

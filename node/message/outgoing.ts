@@ -1,7 +1,7 @@
 // Converts a message that a door gives as fields into the broker's form. PURE.
 
 import type { Note } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { withNotes, withoutRetention } from './deaths.ts';
 import { encodeProperties, type MessageProperties } from './fields.ts';
 import { readStored } from './stored.ts';

@@ -9,7 +9,7 @@
 // integers keep their precision ({ int64 } beyond 2^53). Decoded tables have no prototype, so that no name in them has a special meaning.
 
 import type { Arguments, ArgumentValue } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { type ByteReader, sameBytes } from './bytes.ts';
 
 /** Largest depth of nested tables and arrays. */

@@ -4,7 +4,7 @@
 // other work here.
 
 import type { ArgumentValue } from '../../cluster/index.ts';
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import { ByteReader } from './bytes.ts';
 import { wishesIn, wishHeaders } from './extras.ts';
 import {

@@ -1,6 +1,6 @@
 // A message on its way in, and as it is stored. Types only, shared by doors, the broker and the code for properties.
 
-import type { BrokerError } from '../errors.ts';
+import type { BrokerError } from '../base/errors.ts';
 
 /** The parts of a stored message, contiguous in `payload`: exchange and routing key as two short strings, then property flags and
  * properties as in a content header frame, then the body. The bytes never change. */

@@ -35,9 +35,9 @@ import {
   parseMembership,
   sparePath,
 } from '../../cluster/index.ts';
+import { accessProblem } from '../base/folder-access.ts';
 import { processesFolder } from '../processes/process-config.ts';
 import type { NodeConfig } from '../settings/config.ts';
-import { accessProblem } from './folder-access.ts';
 import { livenessOf, type ProcessName, processName } from './liveness.ts';
 
 export interface Identity {

@@ -1,7 +1,7 @@
 // Where clients find the ports of a node, as nodes tell each other and their clients. PURE.
 
+import { isLoopbackHost, isWildcardHost, placeOf } from '../base/hosts.ts';
 import type { DoorPort } from '../door.ts';
-import { isLoopbackHost, isWildcardHost, placeOf } from '../hosts.ts';
 
 /** HOST:PORT. `nodeHost`: the address that other nodes use, which stands for "all addresses". */
 export function addressOf({ address = '', hosts, port }: DoorPort, nodeHost: string): string {

@@ -2,7 +2,7 @@
 
 import { createServer, isIPv4, isIPv6, type Server } from 'node:net';
 import type { ListenAddress } from '../../cluster/index.ts';
-import { isMissingAddress } from '../errors.ts';
+import { isMissingAddress } from '../base/errors.ts';
 import type { Key, Settings } from '../settings/index.ts';
 
 /** A port on which the node listens, as its settings say. */

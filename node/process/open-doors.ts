@@ -5,8 +5,8 @@
 
 import type { Server } from 'node:net';
 import { createNet, type ListenAddress, type OsNet, type StartListening, startListening } from '../../cluster/index.ts';
+import { isMissingAddress } from '../base/errors.ts';
 import type { ConnectionDoor, Door, DoorPort, OpenDoor, RequestDoor, ServingNode } from '../door.ts';
-import { isMissingAddress } from '../errors.ts';
 import type { HttpSources } from '../http/sources.ts';
 import type { ClientSocket } from '../listener/client-socket.ts';
 import { sumCounters } from '../listener/counters.ts';

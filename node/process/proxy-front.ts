@@ -10,7 +10,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import type { ServerFront } from '../../cluster/index.ts';
-import { matcherOf, toldBy } from '../hosts.ts';
+import { matcherOf, toldBy } from '../base/hosts.ts';
 import type { ListenerLog } from '../listener/protocol.ts';
 import { readProxyHeader } from './proxy-header.ts';
 

@@ -5,7 +5,7 @@
 //   2:  12 bytes of signature | version and command | family | length of the rest (2) | source address | other address | ports (2 each) | extensions
 
 import { isIP, SocketAddress } from 'node:net';
-import type { Place } from '../hosts.ts';
+import type { Place } from '../base/hosts.ts';
 
 const signature = Buffer.from('0d0a0d0a000d0a515549540a', 'hex');
 const headBytes = 16;

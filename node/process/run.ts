@@ -7,22 +7,22 @@
 
 import { EncryptionError, FormationError, LeftClusterError } from '../../cluster/index.ts';
 import { tokenFilesProblem } from '../access/tokens/create.ts';
-import { isMissingAddress } from '../errors.ts';
-import { ExitCode, RefusedStart } from '../exit-codes.ts';
+import { isMissingAddress } from '../base/errors.ts';
+import { ExitCode, RefusedStart } from '../base/exit-codes.ts';
+import { rootWarning } from '../base/folder-access.ts';
+import { createLog, type Log } from '../base/logger.ts';
+import { printable } from '../base/text.ts';
 import { readOrder } from '../launch/orders.ts';
 import { processesWithData, startProcesses } from '../processes/parent.ts';
 import type { ParentLink } from '../processes/parent-link.ts';
 import { configOfProcess, folderOfProcess } from '../processes/process-config.ts';
 import type { NodeConfig } from '../settings/config.ts';
 import { type Note, readConfig } from '../settings/config-sources.ts';
-import { printable } from '../text.ts';
 import { checkDataFolder, openDataFolder, strangersBeside } from './data-folder.ts';
 import { encryptionProblem } from './encryption-check.ts';
-import { rootWarning } from './folder-access.ts';
 import { untilLastRunEnded } from './last-run.ts';
 import { findBusyAddress } from './listen-check.ts';
 import { processName } from './liveness.ts';
-import { createLog, type Log } from './log.ts';
 import { readPeerTls } from './peer-tls.ts';
 import { type CreateParts, createNodeServer } from './server.ts';
 import { readTls } from './tls.ts';

@@ -2,7 +2,7 @@
 
 import { realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { quoted } from './folder-access.ts';
+import { quoted } from '../base/folder-access.ts';
 
 const othersRead = 0o004;
 const othersEnter = 0o001;

@@ -8,7 +8,8 @@
 // the start; only the first call has an effect.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Bulkhead } from '../bulkhead/bulkhead.ts';
+import { Bulkhead } from '../base/bulkhead.ts';
+import type { Log } from '../base/logger.ts';
 import type { DoorPort } from '../door.ts';
 import { doors } from '../doors.ts';
 import type { ProcessMetricsText } from '../http/joined-metrics.ts';
@@ -20,7 +21,6 @@ import type { NodeConfig } from '../settings/config.ts';
 import type { Finding } from '../statistics/counts.ts';
 import type { Measures } from '../statistics/measures.ts';
 import type { DataFolder } from './data-folder.ts';
-import type { Log } from './log.ts';
 import { OpenDoors } from './open-doors.ts';
 import { healthOf, type Phase, readinessOf, type StatusView } from './status.ts';
 

@@ -5,10 +5,10 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import type { TlsIdentity } from '../../cluster/index.ts';
+import { toUtf8 } from '../base/text.ts';
 import { doorPorts } from '../doors.ts';
 import type { ListenerLog } from '../listener/protocol.ts';
 import type { Settings } from '../settings/index.ts';
-import { toUtf8 } from '../text.ts';
 import { chainOf, type Read, readCertificates, readKey, readRevocations, toPem } from './certificates.ts';
 
 /** `identity` is null if no port has TLS. `error`: a line for each problem, with key and file. */

@@ -4,9 +4,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
+import { nearest } from '../base/nearest.ts';
+import { decodeText, withoutLineEnd } from '../base/text.ts';
 import { countProcessors } from '../process/processors.ts';
 import { secretFilesWarning } from '../process/secret-files.ts';
-import { decodeText, withoutLineEnd } from '../text.ts';
 import { type NodeConfig, resolveConfig, withDerivedDefaults } from './config.ts';
 import { bareKey } from './encryption.ts';
 import {
@@ -25,7 +26,6 @@ import {
 } from './index.ts';
 import { counterparts, isKafkaKey, listKafkaVariables } from './kafka-names.ts';
 import { isEntry, type Line, readLines } from './lines.ts';
-import { nearest } from './nearest.ts';
 import { isRabbitKey, type RabbitEntry, rabbitKeys, readRabbit } from './rabbitmq/index.ts';
 import { inHome } from './spec.ts';
 import { environmentName, keyOfVariable, rabbitVariables } from './variables.ts';

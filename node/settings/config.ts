@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import { type Address, type ClusterLimits, createPattern } from '../../cluster/index.ts';
+import { isWildcardHost } from '../base/hosts.ts';
 import { doorPorts, doors } from '../doors.ts';
-import { isWildcardHost } from '../hosts.ts';
 import { findSharedAddresses, type ListenPort, portsOfFurther } from '../process/listen-check.ts';
 import { countProcessors } from '../process/processors.ts';
 import { availabilityLimits } from './availability.ts';

@@ -1,8 +1,8 @@
 // Settings: logins by tokens of an OAuth 2 provider, and who else may log in. The names follow RabbitMQ's `auth_backends` and `auth_oauth2`.
 
 import { algorithms } from '../access/tokens/jwt.ts';
-import { defaultKeyTimes } from '../access/tokens/key-times.ts';
-import { providerUrl } from '../access/tokens/provider-url.ts';
+import { defaultKeyTimes } from './oauth-key-times.ts';
+import { providerUrl } from './oauth-provider-url.ts';
 import { bytes, choice, common, integer, KiB, list, MiB, path, secret, type Table, text, type Values } from './spec.ts';
 
 const urlPattern = new RegExp(`^$|${providerUrl.source}`);

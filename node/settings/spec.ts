@@ -1,7 +1,7 @@
 // The definition of a setting: its kind, default, bounds and meaning; how its text is read and written. Stateless.
 
 import { homedir } from 'node:os';
-import { readSize } from '../quantities.ts';
+import { readSize } from '../base/quantities.ts';
 
 interface Documented {
   readonly doc: string;

@@ -2,7 +2,7 @@
 //
 // A secret stays exactly as written if that may be intended, because nobody would notice that a changed one is in force. The log warns about unusual characters.
 
-import { withoutLineEnd } from '../text.ts';
+import { withoutLineEnd } from '../base/text.ts';
 import { type Key, type KeySpec, keys, parseValue } from './index.ts';
 
 export interface Written {

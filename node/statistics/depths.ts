@@ -4,7 +4,7 @@
 // without a row is empty and has no consumers.
 
 import type { OwnQueues, QueueStatus } from '../../cluster/index.ts';
-import type { Turns } from '../http/management/turns.ts';
+import type { Turns } from '../base/turns.ts';
 import { type Depth, type GroupCounts, messagesIn } from './counts.ts';
 
 /** An empty row is kept for this many samples, so that other nodes learn that the queue is empty. */

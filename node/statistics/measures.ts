@@ -10,9 +10,9 @@ import {
   performance,
 } from 'node:perf_hooks';
 import type { ClusterMeasures, ClusterStatus } from '../../cluster/index.ts';
+import { readVersion } from '../base/version.ts';
 import type { Tallies } from '../broker/tallies.ts';
 import type { ListenerMeasures } from '../listener/listener.ts';
-import { readVersion } from '../version.ts';
 import { EventLoopDelay, type LongestDelay } from './event-loop.ts';
 import type { NodeStatistics } from './node-statistics.ts';
 

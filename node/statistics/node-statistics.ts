@@ -15,11 +15,11 @@ import {
   type QueueRecord,
   type QueueStatus,
 } from '../../cluster/index.ts';
+import type { Bulkhead } from '../base/bulkhead.ts';
+import { Turns } from '../base/turns.ts';
 import type { StreamLag } from '../broker/streams/reader-sums.ts';
 import type { Sums, Tallies } from '../broker/tallies.ts';
 import type { GroupLag } from '../broker/topics/group-lags.ts';
-import type { Bulkhead } from '../bulkhead/bulkhead.ts';
-import { Turns } from '../http/management/turns.ts';
 import type { ClientSocket } from '../listener/client-socket.ts';
 import type { Endpoint, ListenerMeasures } from '../listener/listener.ts';
 import { Conditions, certificateConditions, conditionsOf } from './conditions.ts';

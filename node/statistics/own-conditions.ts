@@ -1,6 +1,6 @@
 // What a process has failed to do, and has survived: internal errors, and changed files that it cannot use. PURE.
 
-import type { InternalErrors } from '../bulkhead/bulkhead.ts';
+import type { InternalErrors } from '../base/bulkhead.ts';
 import type { Condition } from './conditions.ts';
 import { count } from './findings.ts';
 

@@ -1,6 +1,7 @@
 // Makes the statistics of a node out of its other parts and its settings.
 
 import type { Clock, Cluster } from '../../cluster/index.ts';
+import { readVersion } from '../base/version.ts';
 import type { Broker } from '../broker/broker.ts';
 import { ownLags } from '../broker/streams/reader-sums.ts';
 import { ownGroups } from '../broker/topics/group-lags.ts';
@@ -8,7 +9,6 @@ import type { OpenDoors } from '../process/open-doors.ts';
 import { peerCertificate } from '../process/peer-tls.ts';
 import { clientCertificate, watchExpiry } from '../process/tls.ts';
 import type { Settings } from '../settings/index.ts';
-import { readVersion } from '../version.ts';
 import { ClusterStatistics } from './cluster-statistics.ts';
 import { NodeStatistics, type StatisticsSources } from './node-statistics.ts';
 

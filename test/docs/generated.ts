@@ -14,13 +14,13 @@ import {
   operations,
   type Thing,
 } from '../../node/access/operations.ts';
+import { CommandExit, ExitCode } from '../../node/base/exit-codes.ts';
 import { type PolicyRule, queueArgumentRows } from '../../node/broker/queue-arguments.ts';
 import type { SharedClients } from '../../node/broker/shared-clients.ts';
 import { commands } from '../../node/cli/commands.ts';
 import { commandHelp } from '../../node/cli/help.ts';
 import { nodeFlags } from '../../node/cli/parse.ts';
 import { doors as allDoors } from '../../node/doors.ts';
-import { CommandExit, ExitCode } from '../../node/exit-codes.ts';
 import { accessKeyRoutes } from '../../node/http/management/access-key-routes.ts';
 import { auditRoutes } from '../../node/http/management/audit-routes.ts';
 import type { Context } from '../../node/http/management/context.ts';

@@ -14,7 +14,7 @@ import { findCoordinator } from '../../node/kafka/messages/connecting.ts';
 import { joinGroup, offsetCommit, syncGroup } from '../../node/kafka/messages/groups.ts';
 import { produce } from '../../node/kafka/messages/records.ts';
 import { createTopics } from '../../node/kafka/messages/topics.ts';
-import { writeBatch } from '../../node/records/batch.ts';
+import { writeBatch } from '../../node/message/kafka-batch/batch.ts';
 import { buildReleased, streamsCommit } from '../processes/released.ts';
 import { rawBatch, rawRecord, unusualBatches, wrongBatches } from '../support/batches.ts';
 import { KafkaSpeaker, requestOf } from '../support/kafka-world.ts';

@@ -5,7 +5,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { homedir, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { isLoopbackHost } from '../../node/hosts.ts';
+import { isLoopbackHost } from '../../node/base/hosts.ts';
 import { readConfig } from '../../node/settings/config-sources.ts';
 
 interface Sources {

@@ -1,9 +1,9 @@
 // A redrive, or a move of chosen messages, as the HTTP API asks for it: over a session of its own, which ends with the answer. A redrive goes on if the
 // node dies.
 
+import { BrokerError } from '../../node/base/errors.ts';
 import type { BrokerApi, Principal } from '../../node/broker/api.ts';
 import { RequestClient } from '../../node/broker/client.ts';
-import { BrokerError } from '../../node/errors.ts';
 
 export interface Redrive {
   /** Null: each message goes to the queue that it died in. */

@@ -2,9 +2,9 @@
 
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import type { Method } from '../../node/amqp/methods.ts';
+import type { Bulkhead } from '../../node/base/bulkhead.ts';
 import type { Arguments } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
-import type { Bulkhead } from '../../node/bulkhead/bulkhead.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import { encodeTable } from '../../node/message/table.ts';

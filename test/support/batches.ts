@@ -2,10 +2,15 @@
 
 import { gzipSync } from 'node:zlib';
 import { batchHeadBytes } from '../../cluster/index.ts';
-import { type BatchLimits, findBatchFault, type KafkaRecord, StoredRecords } from '../../node/records/batch.ts';
-import { crc32c } from '../../node/records/crc32c.ts';
-import { readHeaders } from '../../node/records/record-scan.ts';
-import { type Codec, codecs } from '../../node/records/unpack.ts';
+import {
+  type BatchLimits,
+  findBatchFault,
+  type KafkaRecord,
+  StoredRecords,
+} from '../../node/message/kafka-batch/batch.ts';
+import { crc32c } from '../../node/message/kafka-batch/crc32c.ts';
+import { readHeaders } from '../../node/message/kafka-batch/record-scan.ts';
+import { type Codec, codecs } from '../../node/message/kafka-batch/unpack.ts';
 
 export const testLimits = { unpackedBytesMax: 1024 * 1024, batchRecordsMax: 50_000, recordHeadersMax: 100 };
 

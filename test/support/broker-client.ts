@@ -1,6 +1,7 @@
 // A client of one node's broker, without sockets and frames: makes the calls of the AMQP front-end, and gets its events.
 
 import type { Arguments } from '../../cluster/index.ts';
+import type { Logins } from '../../node/access/logins.ts';
 import type {
   BrokerChannel,
   ChannelEvents,
@@ -11,7 +12,6 @@ import type {
   StoredMessage,
 } from '../../node/broker/api.ts';
 import { Broker, type BrokerOptions } from '../../node/broker/broker.ts';
-import type { Logins } from '../../node/broker/logins.ts';
 import type { ClientSession } from '../../node/broker/session.ts';
 import { testLimits } from './batches.ts';
 import type { MemoryCluster, MemoryNode } from './memory-cluster.ts';

@@ -1,6 +1,6 @@
 // The bulkhead in tests hides nothing: an exception that it catches fails the run, unless the test expects it.
 
-import { Bulkhead } from '../../node/bulkhead/bulkhead.ts';
+import { Bulkhead } from '../../node/base/bulkhead.ts';
 
 /** Fails the run from outside of the code that has reported the error, which may catch what is thrown. */
 export function unexpected(error: unknown): void {

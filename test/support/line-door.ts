@@ -6,10 +6,10 @@
 //
 // `addLineDoor` puts it into the list of doors of this process, as a released protocol would stand there.
 
+import type { BrokerError } from '../../node/base/errors.ts';
 import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Outcome } from '../../node/broker/api.ts';
 import type { ConnectionDoor, Door } from '../../node/door.ts';
 import { doors } from '../../node/doors.ts';
-import type { BrokerError } from '../../node/errors.ts';
 import { Counters } from '../../node/listener/counters.ts';
 import { Listener } from '../../node/listener/listener.ts';
 import type {

@@ -3,11 +3,11 @@
 import { createPublicKey } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Clock } from '../../../cluster/index.ts';
-import { ProviderLogin } from '../../http/ui/provider-login.ts';
-import type { Log } from '../../process/log.ts';
+import type { Log } from '../../base/logger.ts';
 import type { Settings } from '../../settings/index.ts';
 import type { TokenKey } from './jwt.ts';
 import { Provider } from './provider.ts';
+import { ProviderLogin } from './provider-login.ts';
 import { requestJson } from './requests.ts';
 import { Tokens } from './tokens.ts';
 

@@ -9,10 +9,10 @@
 // before `intervalMilliseconds` have passed.
 
 import type { Clock, Timer } from '../../../cluster/index.ts';
-import type { Log } from '../../process/log.ts';
+import type { Log } from '../../base/logger.ts';
+import { defaultKeyTimes } from '../../settings/oauth-key-times.ts';
+import { isProviderUrl } from '../../settings/oauth-provider-url.ts';
 import { readKeySet, type TokenKey } from './jwt.ts';
-import { defaultKeyTimes } from './key-times.ts';
-import { isProviderUrl } from './provider-url.ts';
 
 export interface ProviderOptions extends Readonly<Partial<typeof defaultKeyTimes>> {
   /** '': none. */

@@ -7,7 +7,7 @@
 
 import type { Clock } from '../../../cluster/index.ts';
 import type { Outcome, Principal } from '../../broker/api.ts';
-import { refusedLogin } from '../../broker/logins.ts';
+import { refusedLogin } from '../logins.ts';
 import { type Claims, readToken, type SignedToken, signatureProblem } from './jwt.ts';
 import type { Provider } from './provider.ts';
 import { createGrant, type ScopeRules, scopesOf, tagsOf } from './scopes.ts';

@@ -8,7 +8,7 @@ import {
   type QueueRecord,
   type WaitingPage,
 } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../api.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { askReplicas, pageQuestion, peekedMax, readWaiting } from '../peek.ts';

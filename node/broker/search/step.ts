@@ -2,10 +2,10 @@
 //
 // State owned: the step's position, its matches, and what it has used of its bounds.
 
+import type { KafkaRecord } from '../../message/kafka-batch/batch.ts';
+import { recordOf } from '../../message/kafka-batch/mapping.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
-import type { KafkaRecord } from '../../records/batch.ts';
-import { recordOf } from '../../records/mapping.ts';
 import type { SessionContext } from '../context.ts';
 import type { Match, Position, SearchRequest } from './api.ts';
 

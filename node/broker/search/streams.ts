@@ -9,10 +9,10 @@ import {
   type StreamStatus,
   type TimeAnswer,
 } from '../../../cluster/index.ts';
+import { StoredRecords } from '../../message/kafka-batch/batch.ts';
+import { messageOf } from '../../message/kafka-batch/mapping.ts';
+import { readHeaders } from '../../message/kafka-batch/record-scan.ts';
 import { bodyOf } from '../../message/stored.ts';
-import { StoredRecords } from '../../records/batch.ts';
-import { messageOf } from '../../records/mapping.ts';
-import { readHeaders } from '../../records/record-scan.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { unpackShared } from '../streams/unpacked-batches.ts';
 import { noQueue, unavailable } from '../topology.ts';

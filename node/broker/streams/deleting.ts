@@ -1,7 +1,7 @@
 // Whether a stream may be deleted: RabbitMQ ignores the conditions "if unused" and "if empty" of a deletion, and deletes the records all the same.
 
 import type { QueueRecord } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import type { BrokerContext } from '../context.ts';
 import { readerSums } from './reader-sums.ts';

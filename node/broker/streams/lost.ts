@@ -1,7 +1,7 @@
 // What readers hear when records are lost on all nodes. They end there, so that no program passes over a gap without knowing.
 
 import type { LostRecords, QueueRecord } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 
 /** The way out comes before names: AMQP cuts long texts. */
 export function recordsLost({ vhost, name }: QueueRecord, { lostFrom, next }: LostRecords): BrokerError {

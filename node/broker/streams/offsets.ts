@@ -1,7 +1,7 @@
 // Where a reader begins: the argument `x-stream-offset`. PURE.
 
 import { type ArgumentValue, parseMaxAge, type StreamStart } from '../../../cluster/index.ts';
-import { millisecondsOf } from '../../records/mapping.ts';
+import { millisecondsOf } from '../../message/kafka-batch/mapping.ts';
 
 export const offsetArgument = 'x-stream-offset';
 /** What the argument allows, for errors. */

@@ -16,7 +16,7 @@ import type {
   StreamRecord,
   StreamStart,
 } from '../../../cluster/index.ts';
-import type { BrokerError } from '../../errors.ts';
+import type { BrokerError } from '../../base/errors.ts';
 import { withStreamOffset } from '../../message/stream-offset.ts';
 import type { ChannelEvents } from '../api.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';

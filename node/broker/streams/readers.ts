@@ -3,7 +3,7 @@
 // State owned: the channel's readers, and the pause after work that others wait for.
 
 import type { Arguments, QueueRecord, StreamStart, Timer } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, HeldSettlement, Reply } from '../api.ts';
 import { misplacedArgument } from '../arguments.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';

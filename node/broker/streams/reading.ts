@@ -1,7 +1,7 @@
 // Reads records of a stream for a single request, and waits for the next one if there is none yet. Stateless.
 
 import { isStream, type QueueRecord, type StreamAnswer, type StreamStart, type Timer } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { ReadRecord, ReadRecords, ReadRequest, Reply } from '../api.ts';
 import { note } from '../auditing.ts';

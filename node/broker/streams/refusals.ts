@@ -1,7 +1,7 @@
 // What streams refuse. Their records stay where they are, so nothing can take, return or delete single ones.
 
 import { isStream, type MetadataView, type QueueRecord } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 
 /** Returns the error for an operation that works with queues only, or null. RabbitMQ's text, which clients parse. */
 export function streamRefusal(metadata: MetadataView, queue: QueueRecord, operation: string): BrokerError | null {

@@ -8,12 +8,12 @@ import {
   type StreamStart,
 } from '../../../cluster/index.ts';
 import { encodeProperties } from '../../message/fields.ts';
+import { type BatchLimits, StoredRecords } from '../../message/kafka-batch/batch.ts';
+import { messageOf, problemHeader } from '../../message/kafka-batch/mapping.ts';
+import { type RecordScan, readHeaders } from '../../message/kafka-batch/record-scan.ts';
+import type { Int64 } from '../../message/kafka-batch/varints.ts';
 import { bodyOf } from '../../message/stored.ts';
 import { encodeShortString } from '../../message/table.ts';
-import { type BatchLimits, StoredRecords } from '../../records/batch.ts';
-import { messageOf, problemHeader } from '../../records/mapping.ts';
-import { type RecordScan, readHeaders } from '../../records/record-scan.ts';
-import type { Int64 } from '../../records/varints.ts';
 import { unpackShared } from './unpacked-batches.ts';
 
 /** A slice has this many bytes at most, unless it is one record. It also ends at this many records and headers. */

@@ -2,7 +2,7 @@
 //
 // State owned: weak references to recent batches. The garbage collector may drop any of them, and then the next reader unpacks it again.
 
-import { unpack } from '../../records/unpack.ts';
+import { unpack } from '../../message/kafka-batch/unpack.ts';
 
 /** Smaller batches are unpacked again for each slice. */
 const sharedBytesMin = 1024 * 1024;

@@ -7,7 +7,7 @@
 // leader, whom `TopicPartition.leader` names.
 
 import type { Arguments, LostRecords, TimeAnswer, TimeTarget, TopicSettings } from '../../../cluster/index.ts';
-import type { BrokerError } from '../../errors.ts';
+import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
 export interface TopicPartition {

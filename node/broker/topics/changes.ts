@@ -25,7 +25,7 @@ import {
   withChanges,
   withRetention,
 } from '../../../cluster/index.ts';
-import { BrokerError, type ErrorCode } from '../../errors.ts';
+import { BrokerError, type ErrorCode } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { plain } from '../arguments.ts';
 import { noted } from '../auditing.ts';

@@ -15,7 +15,7 @@ import {
   topicBounds,
 } from '../../../cluster/index.ts';
 import type { OperationName } from '../../access/operations.ts';
-import type { BrokerError } from '../../errors.ts';
+import type { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { note, noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';

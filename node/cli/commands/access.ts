@@ -1,6 +1,6 @@
 // `warren users` and `warren permissions`.
 
-import { nearest } from '../../settings/nearest.ts';
+import { nearest } from '../../base/nearest.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';

@@ -1,8 +1,8 @@
 // `warren doctor`: gathers facts about the cluster, from the nodes and from here, and prints a verdict and a hint for each check.
 
 import { connect } from 'node:net';
-import { isLoopbackHost, isWildcardHost } from '../../hosts.ts';
-import { printable } from '../../text.ts';
+import { isLoopbackHost, isWildcardHost } from '../../base/hosts.ts';
+import { printable } from '../../base/text.ts';
 import type { Api } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';

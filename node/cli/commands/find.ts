@@ -1,6 +1,6 @@
 // `warren find` and `warren replay`.
 
-import { printable } from '../../text.ts';
+import { printable } from '../../base/text.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { ApiRefusal } from '../errors.ts';

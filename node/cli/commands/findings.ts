@@ -1,6 +1,6 @@
 // Formats the list of a cluster's problems, for several commands. Pure.
 
-import { printable } from '../../text.ts';
+import { printable } from '../../base/text.ts';
 import { durationText } from '../format.ts';
 
 /** A row of GET /api/findings. */

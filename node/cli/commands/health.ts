@@ -1,6 +1,6 @@
 // `warren health`: whether one node serves clients, by GET /health.
 
-import { printable } from '../../text.ts';
+import { printable } from '../../base/text.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
 import { type Finding, findingLines } from './findings.ts';

@@ -1,6 +1,6 @@
 // `warren limits`.
 
-import { readSize, sizesAllowed } from '../../quantities.ts';
+import { readSize, sizesAllowed } from '../../base/quantities.ts';
 import { pathOf } from '../api.ts';
 import type { Given, Programs } from '../command.ts';
 import { usageError } from '../errors.ts';

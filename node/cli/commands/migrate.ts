@@ -6,7 +6,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CommandExit } from '../../exit-codes.ts';
+import { CommandExit } from '../../base/exit-codes.ts';
 import { Absences } from '../../migration/absences.ts';
 import type { SourceAddress } from '../../migration/amqp-source.ts';
 import {

@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs';
 import type { Readable } from 'node:stream';
-import { CommandExit } from '../../exit-codes.ts';
+import { CommandExit } from '../../base/exit-codes.ts';
 import type { Call, Input, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { countOf } from '../format.ts';

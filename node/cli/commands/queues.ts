@@ -1,6 +1,6 @@
 // `warren queues` and `warren purge`.
 
-import { printable } from '../../text.ts';
+import { printable } from '../../base/text.ts';
 import { type Answer, pathOf, type Question } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { ApiRefusal } from '../errors.ts';

@@ -1,7 +1,7 @@
 // `warren get` and `warren consume`: print messages. A message is acknowledged only after it was printed. If the reader of the output ends, all others return.
 
 import { isUtf8 } from 'node:buffer';
-import { printable } from '../../text.ts';
+import { printable } from '../../base/text.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { countOf } from '../format.ts';

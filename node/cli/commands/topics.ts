@@ -1,7 +1,7 @@
 // `warren topics`: streams, alone or in partitions, with Kafka's settings.
 
-import { agesAllowed, readAge } from '../../quantities.ts';
-import { printable } from '../../text.ts';
+import { agesAllowed, readAge } from '../../base/quantities.ts';
+import { printable } from '../../base/text.ts';
 import { pathOf } from '../api.ts';
 import type { Call, Given, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';

@@ -1,7 +1,7 @@
 // Routes for the access keys of users, for clients of Amazon SQS. The answer that creates a key is the only one with its secret.
 
 import { type KeySealer, keyCommand } from '../../access/access-keys.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Context } from './context.ts';
 import { done, ok, type Route, route } from './routes.ts';
 

@@ -16,12 +16,12 @@ import {
   hashProblem,
   importHash,
 } from '../../access/passwords.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { collect } from '../../base/turns.ts';
 import type { Context } from './context.ts';
 import { limitNamed, listed, readLimit } from './limits.ts';
 import { list } from './lists.ts';
 import { created, done, ok, type Route, route } from './routes.ts';
-import { collect } from './turns.ts';
 import { badRequest, type Description, type PatternLimits, patternText, shortText, textList } from './values.ts';
 
 /** Includes the hash of the password, so only administrators may see it. */

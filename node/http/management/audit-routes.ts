@@ -2,8 +2,8 @@
 
 import type { Cluster } from '../../../cluster/index.ts';
 import type { Audit, AuditFilter, AuditLine } from '../../access/audit.ts';
-import { BrokerError } from '../../errors.ts';
-import { readTime, timesAllowed } from '../../quantities.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { readTime, timesAllowed } from '../../base/quantities.ts';
 import type { Context } from './context.ts';
 import { ok, type Route, route } from './routes.ts';
 import { badRequest } from './values.ts';

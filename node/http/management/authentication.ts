@@ -7,15 +7,15 @@
 // State: only the sessions passed in.
 
 import type { IncomingMessage } from 'node:http';
+import { isLoopback } from '../../access/logins.ts';
 import type { Access } from '../../access/operations.ts';
+import type { ProviderLogin } from '../../access/tokens/provider-login.ts';
+import { BrokerError, refusedLogin } from '../../base/errors.ts';
+import type { Log } from '../../base/logger.ts';
 import type { AuditEntry, BrokerApi, Principal, Reply } from '../../broker/api.ts';
 import { refusalOf } from '../../broker/auditing.ts';
-import { isLoopback } from '../../broker/logins.ts';
-import { BrokerError, refusedLogin } from '../../errors.ts';
-import type { Log } from '../../process/log.ts';
 import { clientAddress } from '../client-address.ts';
 import { isLocalName, senderOf } from '../ui/origin.ts';
-import type { ProviderLogin } from '../ui/provider-login.ts';
 import { cookieLengthMax, type Session, type Sessions } from '../ui/sessions.ts';
 
 /**

@@ -1,8 +1,9 @@
 // Routes for bindings. Each queue has an implicit binding: the default exchange routes to it by its name.
 
 import type { BindingRecord, QueueRecord } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { collect } from '../../base/turns.ts';
 import { keepsGroups } from '../../broker/topics/group-store.ts';
-import { BrokerError } from '../../errors.ts';
 import type { Context } from './context.ts';
 import { readBinding } from './definitions.ts';
 import { list } from './lists.ts';
@@ -10,7 +11,6 @@ import { bindingKey, bindingKind, describeBinding } from './objects.ts';
 import type { ApiRequest } from './requests.ts';
 import { only, visibleVhosts } from './roles.ts';
 import { type Answer, done, ok, type Route, route } from './routes.ts';
-import { collect } from './turns.ts';
 
 const implied = ({ vhost, name }: QueueRecord): BindingRecord => ({
   vhost,

@@ -2,11 +2,11 @@
 // clients of the node.
 
 import type { IncomingMessage } from 'node:http';
-import { BrokerError } from '../../errors.ts';
-import { toUtf8 } from '../../text.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { toUtf8 } from '../../base/text.ts';
+import type { Turns } from '../../base/turns.ts';
 import { type JsonBounds, measureJson } from './json-bounds.ts';
 import { JsonParts, type Part } from './json-parts.ts';
-import type { Turns } from './turns.ts';
 import { badRequest, isNothing, isObject } from './values.ts';
 
 export interface BodyLimits extends JsonBounds {

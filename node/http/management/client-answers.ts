@@ -7,12 +7,12 @@
 // however much data they sent about themselves.
 
 import type { Cluster, QueueRecord, QueueStatus } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { Turns } from '../../base/turns.ts';
 import type { ClientFacts, ClientSocket } from '../../listener/client-socket.ts';
 import { ByteRates } from './byte-rates.ts';
 import { type ClientList, clientLists, connectionName, type RowContext, rowsOf } from './client-rows.ts';
 import { statusOf } from './objects.ts';
-import type { Turns } from './turns.ts';
 import { type Description, isObject } from './values.ts';
 
 export const listQuestion = 'clients';

@@ -3,7 +3,7 @@
 // The header `x-missing-nodes` names the nodes that did not answer, so that clients can recognise a partial list.
 
 import type { Tag } from '../../access/operations.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import {
   closeQuestion,
   listQuestion,

@@ -1,6 +1,6 @@
 // Routes for the cluster as a whole: name, upgrade, nodes, definitions.
 
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import { figuresByNode } from '../../statistics/nodes.ts';
 import { upgradeOf } from '../../statistics/upgrade.ts';
 import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';

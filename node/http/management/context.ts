@@ -16,11 +16,12 @@ import {
 } from '../../../cluster/index.ts';
 import type { Changes } from '../../access/changes.ts';
 import type { PasswordRules } from '../../access/password-rules.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { collect, Turns } from '../../base/turns.ts';
 import type { BrokerApi } from '../../broker/api.ts';
 import { RequestClient } from '../../broker/client.ts';
 import { withoutLineBreaks } from '../../broker/names.ts';
 import { keepsGroups } from '../../broker/topics/group-store.ts';
-import { BrokerError } from '../../errors.ts';
 import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
 import type { FindingLimits } from '../../statistics/findings.ts';
 import type { BodyLimits } from './body.ts';
@@ -28,7 +29,6 @@ import type { ListLimits } from './lists.ts';
 import type { ApiRequest } from './requests.ts';
 import { hasTag } from './roles.ts';
 import { Shelf } from './shelf.ts';
-import { collect, Turns } from './turns.ts';
 import { badRequest, type PatternLimits } from './values.ts';
 
 export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits, FindingLimits {

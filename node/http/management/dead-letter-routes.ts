@@ -5,8 +5,8 @@
 // Stateless. Counting takes no message from its queue.
 
 import { type Arguments, lastDeathOf, type QueueRecord, redrivePerSecondMax } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Peeked } from '../../broker/api.ts';
-import { BrokerError } from '../../errors.ts';
 import { readStored } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import type { Context } from './context.ts';

@@ -12,6 +12,7 @@ import {
   type TopicState,
   type VhostRecord,
 } from '../../../cluster/index.ts';
+import { collect, flatMapInTurns, type Turns } from '../../base/turns.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../broker/api.ts';
 import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../broker/names.ts';
 import { keepsGroups } from '../../broker/topics/group-store.ts';
@@ -29,7 +30,6 @@ import {
   withSettings,
   withTrueMark,
 } from './topic-definitions.ts';
-import { collect, flatMapInTurns, type Turns } from './turns.ts';
 import { badRequest, type Description, readArguments, shortText, Unsupported } from './values.ts';
 
 export type Given = { readonly [name: string]: unknown };

@@ -5,8 +5,8 @@
 //   question `without`     to every node: which shards that it leads would have no majority of up-to-date replicas without the drained node
 
 import type { AskOptions, Cluster, ClusterStatus } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
-import type { Log } from '../../process/log.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { Log } from '../../base/logger.ts';
 import { statusByNode } from '../../statistics/nodes.ts';
 import type { Context } from './context.ts';
 import type { ApiRequest } from './requests.ts';

@@ -1,6 +1,6 @@
 // Answers for the errors of handlers. Pure.
 
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Answer } from './routes.ts';
 
 /** Statuses of requests that may succeed later. */

@@ -1,8 +1,9 @@
 // Routes for exchanges, and for publishing to them.
 
 import type { ExchangeRecord } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { settleInTurns } from '../../base/turns.ts';
 import { alarmed } from '../../broker/unavailable.ts';
-import { BrokerError } from '../../errors.ts';
 import type { OutgoingMessage } from '../../message/outgoing.ts';
 import type { Context } from './context.ts';
 import { readExchange } from './definitions.ts';
@@ -11,7 +12,6 @@ import { exchangeKind } from './objects.ts';
 import type { ApiRequest } from './requests.ts';
 import { only, visibleVhosts } from './roles.ts';
 import { type Answer, created, done, ok, type Route, route } from './routes.ts';
-import { settleInTurns } from './turns.ts';
 import {
   badRequest,
   checkHeaders,

@@ -2,9 +2,9 @@
 //
 // Stateless: a request does one step of a search, and its answer has the cursor for the next one.
 
+import { readTime, timesAllowed } from '../../base/quantities.ts';
 import type { StoredMessage } from '../../broker/api.ts';
 import type { Criteria, Match, MessageId, Position, SearchResult } from '../../broker/search/api.ts';
-import { readTime, timesAllowed } from '../../quantities.ts';
 import type { Context } from './context.ts';
 import { originOf } from './dead-letter-routes.ts';
 import { describeMessage, readExtent } from './message-rows.ts';

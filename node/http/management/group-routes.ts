@@ -1,11 +1,11 @@
 // Routes for the readers of streams that have a name: consumer groups of Kafka's clients, and readers of AMQP that continue where they were.
 
 import type { TimeAnswer } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { BrokerTopics, Topic, TopicPartition } from '../../broker/topics/api.ts';
 import { behind, type GroupLag, lagMaxOf, lagOf } from '../../broker/topics/group-lags.ts';
 import { GroupQuestions, type ListedGroup } from '../../broker/topics/group-questions.ts';
 import type { GroupOutcome } from '../../broker/topics/groups-api.ts';
-import { BrokerError } from '../../errors.ts';
 import type { Context } from './context.ts';
 import { type Kind, list } from './lists.ts';
 import { checkOffset, readPlace } from './places.ts';

@@ -1,13 +1,13 @@
 // Answers RabbitMQ's health checks with what this node knows. Asks no other node.
 
 import type { Cluster } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { collect } from '../../base/turns.ts';
 import { healthOf } from '../../process/status.ts';
 import type { NodeStatistics } from '../../statistics/node-statistics.ts';
 import type { Context } from './context.ts';
 import { named } from './lists.ts';
 import { describeListener } from './nodes.ts';
-import { collect } from './turns.ts';
 import { badRequest } from './values.ts';
 
 const dayMilliseconds = 86_400_000;

@@ -12,10 +12,10 @@ import {
   type TopicState,
   withChanges,
 } from '../../../cluster/index.ts';
+import { flatMapInTurns, type Turns } from '../../base/turns.ts';
 import { keyOf } from './definitions.ts';
 import { changingRetention, type Planned } from './import-order.ts';
 import type { LeftOutSetting } from './import-topics.ts';
-import { flatMapInTurns, type Turns } from './turns.ts';
 
 /** Returns one problem for each such topic. */
 export async function fallbackProblems(

@@ -1,7 +1,7 @@
 // Finds misspelt fields in definitions: `routingKey` instead of `routing_key` would silently give an empty routing key. Unknown fields that resemble no known
 // one are ignored, because exports of tools have many; but not in `topics`, which only Warren writes.
 
-import { nearest } from '../../settings/nearest.ts';
+import { nearest } from '../../base/nearest.ts';
 
 const fields: Readonly<Record<string, readonly string[]>> = {
   vhosts: ['name', 'description', 'tags', 'metadata', 'limits', 'tracing', 'default_queue_type', 'defaultqueuetype'],

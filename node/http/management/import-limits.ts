@@ -2,8 +2,8 @@
 // its limit, if they are older than the limit. An import of both sets such a limit after it has declared the queues.
 
 import { type MetadataView, type TenantCommand, tenantLimits } from '../../../cluster/index.ts';
+import { collect, type Turns } from '../../base/turns.ts';
 import type { TenantChange } from './import-tenants.ts';
-import { collect, type Turns } from './turns.ts';
 
 interface Order {
   readonly beforeQueues: readonly TenantChange[];

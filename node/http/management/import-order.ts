@@ -3,12 +3,12 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { kafkaDefaults, type MetadataView, type PolicyRecord, type TopicTerms } from '../../../cluster/index.ts';
+import { flatMapInTurns, type Turns } from '../../base/turns.ts';
 import type { Binding } from '../../broker/api.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
 import { type Item, keyOf } from './definitions.ts';
 import type { PartitionBinding, PartitionPlan } from './import-partitions.ts';
 import type { TenantChange } from './import-tenants.ts';
-import { flatMapInTurns, type Turns } from './turns.ts';
 
 export interface Planned {
   readonly changes: readonly TenantChange[];

@@ -20,12 +20,12 @@ import {
   withChanges,
   withRetention,
 } from '../../../cluster/index.ts';
+import { flatMapInTurns, type Turns } from '../../base/turns.ts';
 import type { ExchangeDeclaration } from '../../broker/api.ts';
 import { type Item, keyOf } from './definitions.ts';
 import { finderOf } from './import-fallbacks.ts';
 import { changingRetention, founderOf, type Planned } from './import-order.ts';
 import type { PartitionBinding } from './import-partitions.ts';
-import { flatMapInTurns, type Turns } from './turns.ts';
 
 interface PlannedStreams extends Planned {
   readonly exchanges: readonly Item<ExchangeDeclaration>[];

@@ -4,9 +4,9 @@
 // or a stream counts. Other bindings only route, and lose their number, so that no order of steps can make them count.
 
 import { type MetadataView, orderArgument } from '../../../cluster/index.ts';
+import { flatMapInTurns, sortInTurns, type Turns } from '../../base/turns.ts';
 import type { Binding } from '../../broker/api.ts';
 import { type Item, keyOf } from './definitions.ts';
-import { flatMapInTurns, sortInTurns, type Turns } from './turns.ts';
 
 /** A binding that asks to make a stream a partition. */
 export interface PartitionBinding {

@@ -17,6 +17,8 @@ import {
   settingsComponent,
   topicExchange,
 } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { nearest } from '../../base/nearest.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../broker/api.ts';
 import { withoutLineBreaks } from '../../broker/names.ts';
 import type { TopicChange } from '../../broker/topics/api.ts';
@@ -27,8 +29,6 @@ import {
   invalidExchange,
   invalidQueue,
 } from '../../broker/topology.ts';
-import { BrokerError } from '../../errors.ts';
-import { nearest } from '../../settings/nearest.ts';
 import type { Document, Section } from './body.ts';
 import type { Context } from './context.ts';
 import { flagOf, type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';

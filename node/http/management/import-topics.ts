@@ -11,6 +11,7 @@ import {
   type TopicSettings,
   topicBounds,
 } from '../../../cluster/index.ts';
+import type { Turns } from '../../base/turns.ts';
 import type { NewTopic, TopicChange } from '../../broker/topics/api.ts';
 import {
   declaredOf,
@@ -25,7 +26,6 @@ import { mayLimit, validSettings } from '../../broker/topics/settings.ts';
 import type { ManagementOptions } from './context.ts';
 import { type Given, type Item, keyOf } from './definitions.ts';
 import { readPartitions, readSettings } from './topic-definitions.ts';
-import type { Turns } from './turns.ts';
 import {
   badRequest,
   isObject,

@@ -10,9 +10,9 @@
 // completes the import.
 
 import { type TenantCommand, topicBounds } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { RequestClient } from '../../broker/client.ts';
 import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
-import { BrokerError } from '../../errors.ts';
 import type { Document } from './body.ts';
 import type { Context } from './context.ts';
 import type { Item } from './definitions.ts';

@@ -2,9 +2,9 @@
 //
 // Checks only the text between parts; each part is checked when it is parsed.
 
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { Turns } from '../../base/turns.ts';
 import { findJsonProblem, type JsonProblem, searchJson } from './json-problem.ts';
-import type { Turns } from './turns.ts';
 import { badRequest } from './values.ts';
 
 const code = {

@@ -4,9 +4,9 @@
 // Sorts and cuts the list first, and describes only the records of the page. All work happens in turns, however many records there are.
 
 import { createContext, Script } from 'node:vm';
+import { collect, sortInTurns, type Turns } from '../../base/turns.ts';
 import { type Column, type Columns, columnOf, fieldAt, pick, readColumns } from './columns.ts';
 import type { Shelf } from './shelf.ts';
-import { collect, sortInTurns, type Turns } from './turns.ts';
 import { badRequest, type Description } from './values.ts';
 
 /** The records of a list, and how to describe each of them. */

@@ -1,6 +1,6 @@
 // Reads the place in a stream that a request names: an offset, a time or an age. Pure.
 
-import { epochOf, readTime, timesAllowed } from '../../quantities.ts';
+import { epochOf, readTime, timesAllowed } from '../../base/quantities.ts';
 import { badRequest } from './values.ts';
 
 export type Place = number | { readonly time: number };

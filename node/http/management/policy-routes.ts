@@ -8,8 +8,8 @@ import {
   type PolicyTarget,
   settingsComponent,
 } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../broker/redrive-policy.ts';
-import { BrokerError } from '../../errors.ts';
 import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
 import type { Context } from './context.ts';
 import { list } from './lists.ts';

@@ -1,8 +1,8 @@
 // Routes for queues and their messages.
 
 import { isStream, type QueueRecord } from '../../../cluster/index.ts';
+import { identityOf } from '../../access/logins.ts';
 import type { Peeked, Settlement } from '../../broker/api.ts';
-import { identityOf } from '../../broker/logins.ts';
 import { GroupQuestions } from '../../broker/topics/group-questions.ts';
 import { consumersOf } from './client-routes.ts';
 import type { Context } from './context.ts';

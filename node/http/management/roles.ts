@@ -2,8 +2,8 @@
 
 import type { AccessView } from '../../../cluster/index.ts';
 import type { Access, Tag } from '../../access/operations.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Principal } from '../../broker/api.ts';
-import { BrokerError } from '../../errors.ts';
 
 /** The other tags that include a tag. */
 const included: Readonly<Record<Tag, readonly string[]>> = {

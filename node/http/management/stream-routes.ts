@@ -1,11 +1,11 @@
 // Routes for streams: their records, and streams in partitions. Everything else is as for queues (`queue-routes.ts`).
 
 import { orderArgument, type QueueRecord, type StreamStart, topicBounds } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Arguments, ReadRecord } from '../../broker/api.ts';
 import type { BrokerTopics } from '../../broker/topics/api.ts';
 import { noTopic } from '../../broker/topics/changes.ts';
 import { partitionsBeforeGap } from '../../broker/topics/table.ts';
-import { BrokerError } from '../../errors.ts';
 import type { Context } from './context.ts';
 import { Rows } from './lists.ts';
 import { describeMessage } from './message-rows.ts';

@@ -1,7 +1,7 @@
 // Routes that exist only because tools for RabbitMQ call them: feature flags, extensions, counts of logins.
 
 import { isInForce, type Novelty, notYetInForce } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import { figuresByNode } from '../../statistics/nodes.ts';
 import type { Context } from './context.ts';
 import { done, ok, type Route, route } from './routes.ts';

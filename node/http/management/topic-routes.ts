@@ -1,11 +1,11 @@
 // Routes for topics: streams, alone or in partitions, with Kafka's settings.
 
 import { type MetadataView, type ParameterRecord, settingsComponent, type TopicState } from '../../../cluster/index.ts';
+import { topicNameProblem } from '../../base/topic-names.ts';
 import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
 import { noTopic } from '../../broker/topics/changes.ts';
 import { GroupQuestions } from '../../broker/topics/group-questions.ts';
 import { partitionsBeforeGap } from '../../broker/topics/table.ts';
-import { topicNameProblem } from '../../topic-names.ts';
 import type { Context, Requester } from './context.ts';
 import { list } from './lists.ts';
 import type { ApiRequest } from './requests.ts';

@@ -1,7 +1,7 @@
 // Converts between JSON and the broker's values: tables of arguments, and the properties of a message. Pure.
 
 import { type Arguments, type ArgumentValue, compilePattern, createPattern } from '../../../cluster/index.ts';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import { type MessageProperties, type PropertyKind, propertyKinds } from '../../message/fields.ts';
 import { isList, tableDepthMax } from '../../message/table.ts';
 import { patternSize, patternSizeProblem } from '../pattern-size.ts';

@@ -1,10 +1,10 @@
 // Writes answers: short ones at once, lists (`Rows`) and long texts in their rows (`LongText`) piece by piece, in turns, as fast as the client reads.
 
 import type { ServerResponse } from 'node:http';
+import type { Turns } from '../../base/turns.ts';
 import { Rows } from './lists.ts';
 import { LongText } from './long-text.ts';
 import type { Answer } from './routes.ts';
-import type { Turns } from './turns.ts';
 import { isObject } from './values.ts';
 
 /** Characters gathered before they are written. */

@@ -1,8 +1,8 @@
 // Answers requests for several operations, with an outcome for each, in order. Pure.
 
+import { settleInTurns, type Turns } from '../../base/turns.ts';
 import { answerOf } from '../management/error-answers.ts';
 import { type Answer, ok } from '../management/routes.ts';
-import { settleInTurns, type Turns } from '../management/turns.ts';
 import type { Description } from '../management/values.ts';
 
 /**

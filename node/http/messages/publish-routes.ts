@@ -3,8 +3,8 @@
 // State owned: the number of bytes that bodies of running requests take.
 
 import { isInForce, type MetadataView, notYetInForce } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
-import { BrokerError } from '../../errors.ts';
 import { wishesIn } from '../../message/extras.ts';
 import type { MessageProperties } from '../../message/fields.ts';
 import { BodyMemory, parseItems } from '../management/body.ts';

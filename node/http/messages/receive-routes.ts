@@ -2,11 +2,11 @@
 //
 // Stateless: the leases are state of their queues.
 
+import { BrokerError } from '../../base/errors.ts';
 import type { LeasedMessage, LeaseName, LeaseOutcome, LeaseSettlement } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
 import { leaseMillisecondsMax, receivedMax } from '../../broker/leases.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
-import { BrokerError } from '../../errors.ts';
 import { bodyBytesOf, readStored } from '../../message/stored.ts';
 import type { Context } from '../management/context.ts';
 import { Rows } from '../management/lists.ts';

@@ -1,11 +1,11 @@
 // The context that operations of SQS get. Types only.
 
 import type { Cluster } from '../../../cluster/index.ts';
+import type { Turns } from '../../base/turns.ts';
 import type { Principal } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
 import type { QueueName } from '../../broker/redrive-policy.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
-import type { Turns } from '../management/turns.ts';
 import type { Attempts } from './attempts.ts';
 import type { FirstReceives } from './first-receives.ts';
 import type { Input, Output } from './protocol.ts';

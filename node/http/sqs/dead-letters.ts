@@ -6,9 +6,9 @@
 // queue does not take it, it stays hidden for its time and is tried again.
 
 import type { Arguments } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { LeasedMessage } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
-import { BrokerError } from '../../errors.ts';
 import { sourceHeader } from '../../message/deaths.ts';
 import { delayHeader, repeatHeader, servedHeader } from '../../message/extras.ts';
 import { readStored } from '../../message/stored.ts';

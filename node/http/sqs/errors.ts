@@ -1,7 +1,7 @@
 // The errors of Amazon SQS: each has a shape for the JSON protocol, a code for the older Query protocol, and a status. SDKs make their exceptions from
 // them. PURE.
 
-import type { BrokerError } from '../../errors.ts';
+import type { BrokerError } from '../../base/errors.ts';
 
 const prefixed = (name: string) => `AWS.SimpleQueueService.${name}`;
 

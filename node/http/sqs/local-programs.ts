@@ -4,7 +4,7 @@
 // it at 127.0.0.1, and a proxy forwards what it gets.
 
 import type { IncomingMessage } from 'node:http';
-import { isLoopback } from '../../broker/logins.ts';
+import { isLoopback } from '../../access/logins.ts';
 import { isLocalName, senderOf } from '../ui/origin.ts';
 
 export type Visit = Pick<IncomingMessage, 'headers' | 'httpVersion'> & {

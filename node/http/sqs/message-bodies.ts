@@ -3,8 +3,8 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { StringDecoder } from 'node:string_decoder';
+import type { Turns } from '../../base/turns.ts';
 import { LongText } from '../management/long-text.ts';
-import type { Turns } from '../management/turns.ts';
 import { md5 } from './message-attributes.ts';
 
 /** Longer bodies are read in turns of the event loop. */

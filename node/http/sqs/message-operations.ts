@@ -1,8 +1,8 @@
 // The operations of SQS on messages: send, receive, delete, change their visibility, one or in batches. Stateless.
 
+import { BrokerError } from '../../base/errors.ts';
 import type { LeaseOutcome } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
-import { BrokerError } from '../../errors.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
 import { invalid, missing, SqsError, toSqsError } from './errors.ts';
 import type { Input, Output } from './protocol.ts';

@@ -4,12 +4,12 @@
 // State owned: the rights of users in virtual hosts, cached.
 
 import { type Cluster, Memo } from '../../../cluster/index.ts';
+import { identityOf } from '../../access/logins.ts';
 import { accessOf } from '../../access/operations.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Principal } from '../../broker/api.ts';
-import { identityOf } from '../../broker/logins.ts';
 import type { QueueName } from '../../broker/redrive-policy.ts';
 import { Rights } from '../../broker/rights.ts';
-import { BrokerError } from '../../errors.ts';
 import type { QueueField } from './queues.ts';
 
 /**

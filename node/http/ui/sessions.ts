@@ -11,8 +11,8 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { AccessView } from '../../../cluster/index.ts';
 import { createGrant, tagsOf } from '../../access/tokens/scopes.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Principal } from '../../broker/api.ts';
-import { BrokerError } from '../../errors.ts';
 
 export interface SessionsContext {
   readonly clusterId: string;

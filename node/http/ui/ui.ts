@@ -10,8 +10,9 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { accessOf } from '../../access/operations.ts';
+import { callbackPath } from '../../access/tokens/provider-login.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Principal } from '../../broker/api.ts';
-import { BrokerError } from '../../errors.ts';
 import type { Health } from '../../process/status.ts';
 import { receive } from '../management/body.ts';
 import type { Management } from '../management/management.ts';
@@ -19,7 +20,6 @@ import { mayDo, tagRefusal } from '../management/roles.ts';
 import { type Asset, assets } from './assets.ts';
 import { Live, type LiveOptions, pathsMax } from './live.ts';
 import { senderOf } from './origin.ts';
-import { callbackPath } from './provider-login.ts';
 import type { Session } from './sessions.ts';
 
 export interface UiOptions extends LiveOptions {

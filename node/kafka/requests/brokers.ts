@@ -1,7 +1,7 @@
 // The nodes as clients are told of them: each with the address for this client.
 
+import { isLoopbackHost, placeOf } from '../../base/hosts.ts';
 import type { TopicPartition } from '../../broker/topics/api.ts';
-import { isLoopbackHost, placeOf } from '../../hosts.ts';
 import type { KafkaClient } from '../client.ts';
 
 export interface Broker {

@@ -1,7 +1,7 @@
 // Shows and changes Kafka's settings of topics, and tells tools what there is to tell about nodes.
 
+import { BrokerError } from '../../base/errors.ts';
 import type { ListEdit } from '../../broker/topics/api.ts';
-import { BrokerError } from '../../errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';

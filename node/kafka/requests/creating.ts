@@ -1,8 +1,8 @@
 // Makes, enlarges and deletes topics.
 
+import { BrokerError } from '../../base/errors.ts';
+import { topicNameProblem } from '../../base/topic-names.ts';
 import type { NewTopic, TopicChange, TopicChanged, TopicSettings } from '../../broker/topics/api.ts';
-import { BrokerError } from '../../errors.ts';
-import { topicNameProblem } from '../../topic-names.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';

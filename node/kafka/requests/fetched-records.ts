@@ -1,9 +1,9 @@
 // Turns the records of one partition into the batches of an answer to Fetch, as far as they fit. PURE.
 
 import type { TopicRecord } from '../../broker/topics/api.ts';
-import { type KafkaRecord, writeBatch, writePlace } from '../../records/batch.ts';
-import { recordOf } from '../../records/mapping.ts';
-import { addedBytesMax } from '../../records/sizes.ts';
+import { type KafkaRecord, writeBatch, writePlace } from '../../message/kafka-batch/batch.ts';
+import { recordOf } from '../../message/kafka-batch/mapping.ts';
+import { addedBytesMax } from '../../message/kafka-batch/sizes.ts';
 
 export interface PackedRecords {
   readonly pieces: readonly Buffer[];

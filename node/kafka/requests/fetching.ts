@@ -7,6 +7,7 @@
 //
 // State owned: that of one request.
 
+import { BrokerError } from '../../base/errors.ts';
 import {
   isLost,
   type PartitionState,
@@ -15,7 +16,6 @@ import {
   type TopicPartition,
   type TopicRecord,
 } from '../../broker/topics/api.ts';
-import { BrokerError } from '../../errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';

@@ -1,7 +1,7 @@
 // Works through the lists of a request, which may have thousands of entries.
 
+import type { BrokerError } from '../../base/errors.ts';
 import type { BrokerTopics, Topic, TopicUse } from '../../broker/topics/api.ts';
-import type { BrokerError } from '../../errors.ts';
 import type { KafkaClient } from '../client.ts';
 import { resolveTopicId } from '../topic-ids.ts';
 

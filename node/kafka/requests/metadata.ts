@@ -1,8 +1,8 @@
 // Tells clients which nodes and topics there are, and makes missing topics if they may.
 
+import { BrokerError } from '../../base/errors.ts';
+import { topicNameProblem } from '../../base/topic-names.ts';
 import type { Topic } from '../../broker/topics/api.ts';
-import { BrokerError } from '../../errors.ts';
-import { topicNameProblem } from '../../topic-names.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause, operationsUnknown } from '../messages/api.ts';

@@ -1,9 +1,9 @@
 // Finds offsets: the first and the next one, the first record of a time, and the one with the highest time.
 
 import type { TimeAnswer } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { PartitionState, TopicPartition } from '../../broker/topics/api.ts';
-import { BrokerError } from '../../errors.ts';
-import type { Int64 } from '../../records/varints.ts';
+import type { Int64 } from '../../message/kafka-batch/varints.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';

@@ -1,8 +1,8 @@
 // Stores what producers send: one batch for each partition, confirmed when it is on the disks of a majority.
 
+import { BrokerError } from '../../base/errors.ts';
 import type { Appended, Topic, TopicPartition } from '../../broker/topics/api.ts';
-import { BrokerError } from '../../errors.ts';
-import { type BatchProblem, findBatchFault, recordsIn, writeAppendTime } from '../../records/batch.ts';
+import { type BatchProblem, findBatchFault, recordsIn, writeAppendTime } from '../../message/kafka-batch/batch.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
 import { noPause } from '../messages/api.ts';

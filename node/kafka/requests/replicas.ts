@@ -1,6 +1,6 @@
 // Answers requests that would move replicas or leaders. The cluster places both itself, so nothing changes.
 
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../messages/api.ts';

@@ -1,7 +1,7 @@
 // Reads a request. Numbers are in network order; a flexible version has lengths as varints, one higher than the number, 0 for null, and tagged fields at the end
 // of each structure. PURE.
 
-import { VarintReader } from '../../records/varints.ts';
+import { VarintReader } from '../../message/kafka-batch/varints.ts';
 
 /** The client's bytes are not the request that they claim to be. */
 export class Malformed extends Error {}

@@ -4,8 +4,8 @@
 //
 // A field that a version lacks is read as its substitute, and not written.
 
+import { type Int64, int64Of } from '../../message/kafka-batch/varints.ts';
 import { cutText } from '../../message/table.ts';
-import { type Int64, int64Of } from '../../records/varints.ts';
 import type { MessageReader } from './reader.ts';
 import { Malformed } from './reader.ts';
 import type { MessageWriter } from './writer.ts';

@@ -1,6 +1,6 @@
 // Writes an answer, with its length before it. Records are passed on as they are, not copied. `reader.ts` tells what a flexible version is. PURE.
 
-import { unsignedBytes, writeUnsigned } from '../../records/varints.ts';
+import { unsignedBytes, writeUnsigned } from '../../message/kafka-batch/varints.ts';
 
 const startBytes = 512;
 

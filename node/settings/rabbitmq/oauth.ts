@@ -1,6 +1,6 @@
 // Keys of rabbitmq.conf: who may log in, and tokens of an OAuth 2 provider.
 
-import { readSize } from '../../quantities.ts';
+import { readSize } from '../../base/quantities.ts';
 import type { Key } from '../index.ts';
 import { oauthSettings } from '../oauth.ts';
 import { type Rule, type Rules, same, to, unused, usually } from './rule.ts';

@@ -1,6 +1,6 @@
 // Rules that translate a key of rabbitmq.conf to settings of Warren. The tables in this folder consist of them. Stateless.
 
-import { readSize } from '../../quantities.ts';
+import { readSize } from '../../base/quantities.ts';
 import type { Key } from '../index.ts';
 
 /**

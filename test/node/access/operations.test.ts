@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isInForce, type TenantCommand } from '../../../cluster/index.ts';
 import { KeySealer } from '../../../node/access/access-keys.ts';
 import { Changes } from '../../../node/access/changes.ts';
+import type { Logins } from '../../../node/access/logins.ts';
 import {
   type Access,
   accessOf,
@@ -17,11 +18,10 @@ import {
 } from '../../../node/access/operations.ts';
 import { amqpDoor } from '../../../node/amqp/door.ts';
 import { methodNames } from '../../../node/amqp/methods.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import type { AuditEntry } from '../../../node/broker/api.ts';
-import type { Logins } from '../../../node/broker/logins.ts';
 import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { commands } from '../../../node/cli/commands.ts';
-import { BrokerError } from '../../../node/errors.ts';
 import { accessKeyRoutes } from '../../../node/http/management/access-key-routes.ts';
 import { auditRoutes } from '../../../node/http/management/audit-routes.ts';
 import { Authentication } from '../../../node/http/management/authentication.ts';

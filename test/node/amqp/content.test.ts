@@ -8,8 +8,8 @@ import { Content } from '../../../node/amqp/content.ts';
 import { encodeFrame, FrameReader, type FrameSink, FrameType, protocolHeader } from '../../../node/amqp/frames.ts';
 import { methodId } from '../../../node/amqp/methods.ts';
 import { FrameWriter } from '../../../node/amqp/writer.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import type { Arguments } from '../../../node/broker/api.ts';
-import { BrokerError } from '../../../node/errors.ts';
 import {
   PropertyScan,
   readHeaders,

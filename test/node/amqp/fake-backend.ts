@@ -2,6 +2,7 @@
 //
 // The broker records its calls, can delay answers (`later`), and can hold confirms back (`holdConfirms`).
 
+import { BrokerError, type ErrorCode } from '../../../node/base/errors.ts';
 import type {
   BrokerApi,
   BrokerChannel,
@@ -23,7 +24,6 @@ import type {
   Settlement,
   StoredMessage,
 } from '../../../node/broker/api.ts';
-import { BrokerError, type ErrorCode } from '../../../node/errors.ts';
 
 interface Stored {
   readonly message: StoredMessage;

@@ -11,7 +11,7 @@ import {
   protocolHeader,
 } from '../../../node/amqp/frames.ts';
 import { encodeMethod, type Method, readMethod } from '../../../node/amqp/methods.ts';
-import { BrokerError } from '../../../node/errors.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import { ByteReader } from '../../../node/message/bytes.ts';
 import { encodeTable, readTable, skipTable } from '../../../node/message/table.ts';
 import { fc } from '../../support/fast-check.ts';

@@ -1,7 +1,7 @@
 // Consumers whose user may not read their queue any more: the client is told, and can settle what it has.
 
 import { expect, it } from 'vitest';
-import { BrokerError } from '../../../node/errors.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import { consume, declare, fullCapabilities, harness } from './harness.ts';
 
 const text = "read access to queue 'q' in vhost '/' refused for user 'guest'";

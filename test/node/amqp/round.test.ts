@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { protocolHeader } from '../../../node/amqp/frames.ts';
 import type { Method } from '../../../node/amqp/methods.ts';
-import { BrokerError } from '../../../node/errors.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import { type Client, consume, declare, type Harness, harness, methodFrame, publishFrames } from './harness.ts';
 
 let broker: Harness;

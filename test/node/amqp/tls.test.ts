@@ -14,7 +14,7 @@ import type { Connection, OsNet } from '../../../cluster/index.ts';
 import { createClock, createNet, createRandom } from '../../../cluster/os/index.ts';
 import type { AmqpOptions } from '../../../node/amqp/options.ts';
 import { createAmqpServer } from '../../../node/amqp/server.ts';
-import { BrokerError } from '../../../node/errors.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import type { Listener } from '../../../node/listener/listener.ts';
 import { readTls } from '../../../node/process/tls.ts';
 import { readConfig } from '../../../node/settings/config-sources.ts';

@@ -3,6 +3,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { defaultLimits } from '../../../cluster/index.ts';
+import type { BrokerError } from '../../../node/base/errors.ts';
 import type {
   BrokerChannel,
   BrokerSession,
@@ -13,7 +14,6 @@ import type {
 } from '../../../node/broker/api.ts';
 import { Broker } from '../../../node/broker/broker.ts';
 import { Gate } from '../../../node/broker/gate.ts';
-import type { BrokerError } from '../../../node/errors.ts';
 import { testLimits } from '../../support/batches.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 

@@ -1,7 +1,7 @@
 // Limits of messages and bytes a second: of users and virtual hosts, over all nodes together.
 
 import { expect, test } from 'vitest';
-import { BrokerError } from '../../../node/errors.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 

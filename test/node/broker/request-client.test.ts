@@ -1,6 +1,7 @@
 // The broker's client for doors that handle single requests: publishes of one moment, and where their messages are stored.
 
 import { expect, test } from 'vitest';
+import { BrokerError } from '../../../node/base/errors.ts';
 import type {
   BrokerApi,
   ChannelEvents,
@@ -10,7 +11,6 @@ import type {
   SessionInfo,
 } from '../../../node/broker/api.ts';
 import { RequestClient } from '../../../node/broker/client.ts';
-import { BrokerError } from '../../../node/errors.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { RefusedStart } from '../../../node/exit-codes.ts';
+import { RefusedStart } from '../../../node/base/exit-codes.ts';
 import type { DefinitionsFile } from '../../../node/http/management/definitions-file.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 

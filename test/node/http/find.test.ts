@@ -3,9 +3,9 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { RequestClient } from '../../../node/broker/client.ts';
 import type { Topic } from '../../../node/broker/topics/api.ts';
+import { packed, writeBatch } from '../../../node/message/kafka-batch/batch.ts';
 import type { OutgoingMessage } from '../../../node/message/outgoing.ts';
 import { bodyOf } from '../../../node/message/stored.ts';
-import { packed, writeBatch } from '../../../node/records/batch.ts';
 import { rawBatch } from '../../support/batches.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { createPattern, type MetadataView, type UserRecord } from '../../../cluster/index.ts';
 import { Changes } from '../../../node/access/changes.ts';
 import { hashPassword } from '../../../node/access/passwords.ts';
-import { BrokerError } from '../../../node/errors.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import { describeUser } from '../../../node/http/management/access-routes.ts';
 import { TenantPlan } from '../../../node/http/management/import-tenants.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';

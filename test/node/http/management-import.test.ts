@@ -3,9 +3,9 @@
 import type { IncomingMessage } from 'node:http';
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
+import { Turns } from '../../../node/base/turns.ts';
 import { type Document, readDocument, readObject } from '../../../node/http/management/body.ts';
 import { findJsonProblem } from '../../../node/http/management/json-problem.ts';
-import { Turns } from '../../../node/http/management/turns.ts';
 import { fc } from '../../support/fast-check.ts';
 
 const turns = new Turns(1);

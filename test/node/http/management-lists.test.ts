@@ -2,9 +2,9 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { sortInTurns, Turns } from '../../../node/base/turns.ts';
 import { pick, readColumns } from '../../../node/http/management/columns.ts';
 import { type Kind, list, Rows } from '../../../node/http/management/lists.ts';
-import { sortInTurns, Turns } from '../../../node/http/management/turns.ts';
 
 type Row = { readonly [name: string]: unknown };
 

@@ -4,7 +4,7 @@ import { createHash, createHmac } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import { KeySealer } from '../../../node/access/access-keys.ts';
-import { BrokerError } from '../../../node/errors.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import { SqsError, toSqsError } from '../../../node/http/sqs/errors.ts';
 import {
   attributesMd5,

@@ -21,8 +21,8 @@ import {
   describeConfigs,
   incrementalAlterConfigs,
 } from '../../../node/kafka/messages/topics.ts';
-import { type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
-import { crc32c } from '../../../node/records/crc32c.ts';
+import { type KafkaRecord, writeBatch } from '../../../node/message/kafka-batch/batch.ts';
+import { crc32c } from '../../../node/message/kafka-batch/crc32c.ts';
 import { readBatch, splitBatches } from '../../support/batches.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../support/kafka-world.ts';

@@ -5,8 +5,8 @@ import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { fetchRecords, produce } from '../../../node/kafka/messages/records.ts';
 import { createTopics } from '../../../node/kafka/messages/topics.ts';
 import { packRecords } from '../../../node/kafka/requests/fetched-records.ts';
-import { type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
-import { messageOf } from '../../../node/records/mapping.ts';
+import { type KafkaRecord, writeBatch } from '../../../node/message/kafka-batch/batch.ts';
+import { messageOf } from '../../../node/message/kafka-batch/mapping.ts';
 import { readBatch } from '../../support/batches.ts';
 import { KafkaWorld } from '../../support/kafka-world.ts';
 

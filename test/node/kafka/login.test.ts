@@ -1,8 +1,8 @@
 // Which user and virtual host a name means, for each mechanism of SASL that sends one; who gets in without a login.
 
 import { expect, onTestFinished, test } from 'vitest';
+import { type Logins, refusedLogin, SettingsUser } from '../../../node/access/logins.ts';
 import type { BrokerApi } from '../../../node/broker/api.ts';
-import { type Logins, refusedLogin, SettingsUser } from '../../../node/broker/logins.ts';
 import { beginExchange, logInGuest } from '../../../node/kafka/login.ts';
 import { apiVersions, metadata, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
 import { KafkaWorld } from '../../support/kafka-world.ts';

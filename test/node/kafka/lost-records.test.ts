@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { fetchRecords, listOffsets, produce } from '../../../node/kafka/messages/records.ts';
 import { createTopics } from '../../../node/kafka/messages/topics.ts';
-import { writeBatch } from '../../../node/records/batch.ts';
+import { writeBatch } from '../../../node/message/kafka-batch/batch.ts';
 import { KafkaWorld } from '../../support/kafka-world.ts';
 
 let world: KafkaWorld;

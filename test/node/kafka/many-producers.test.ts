@@ -6,8 +6,8 @@ import { machineVersions } from '../../../cluster/machine/versions.ts';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { metadata } from '../../../node/kafka/messages/connecting.ts';
 import { produce } from '../../../node/kafka/messages/records.ts';
-import { writeBatch } from '../../../node/records/batch.ts';
-import { crc32c } from '../../../node/records/crc32c.ts';
+import { writeBatch } from '../../../node/message/kafka-batch/batch.ts';
+import { crc32c } from '../../../node/message/kafka-batch/crc32c.ts';
 import { findingOfProducers } from '../../../node/statistics/stream-findings.ts';
 import { KafkaWorld } from '../../support/kafka-world.ts';
 

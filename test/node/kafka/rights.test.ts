@@ -3,8 +3,8 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { TenantCommand } from '../../../cluster/index.ts';
 import { isInForce } from '../../../cluster/index.ts';
-import type { Logins } from '../../../node/broker/logins.ts';
-import { BrokerError } from '../../../node/errors.ts';
+import type { Logins } from '../../../node/access/logins.ts';
+import { BrokerError } from '../../../node/base/errors.ts';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { metadata, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
 import {
@@ -25,7 +25,7 @@ import {
   describeConfigs,
   incrementalAlterConfigs,
 } from '../../../node/kafka/messages/topics.ts';
-import { writeBatch } from '../../../node/records/batch.ts';
+import { writeBatch } from '../../../node/message/kafka-batch/batch.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../support/kafka-world.ts';
 

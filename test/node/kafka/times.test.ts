@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { ErrorCode } from '../../../node/kafka/errors.ts';
 import { metadata } from '../../../node/kafka/messages/connecting.ts';
 import { listOffsets, produce } from '../../../node/kafka/messages/records.ts';
-import { createTimeReader } from '../../../node/records/times.ts';
+import { createTimeReader } from '../../../node/message/kafka-batch/times.ts';
 import { rawBatch, rawRecord } from '../../support/batches.ts';
 import { type KafkaSpeaker, KafkaWorld } from '../../support/kafka-world.ts';
 

@@ -8,7 +8,7 @@ import { apiVersions, metadata } from '../../../node/kafka/messages/connecting.t
 import { fetchRecords, listOffsets, produce } from '../../../node/kafka/messages/records.ts';
 import { createTopics, deleteTopics, describeConfigs } from '../../../node/kafka/messages/topics.ts';
 import { encodeTopicId } from '../../../node/kafka/topic-ids.ts';
-import { recordOf } from '../../../node/records/mapping.ts';
+import { recordOf } from '../../../node/message/kafka-batch/mapping.ts';
 import { batchProblem, rawBatch, rawRecord, testLimits } from '../../support/batches.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { type KafkaSpeaker, KafkaWorld } from '../../support/kafka-world.ts';

@@ -1,10 +1,10 @@
 // How the command names a batch, and what it says about one that it had to send again.
 
 import { expect, it } from 'vitest';
+import { CommandExit } from '../../../node/base/exit-codes.ts';
 import type { Api } from '../../../node/cli/api.ts';
 import { CommandError } from '../../../node/cli/errors.ts';
 import { MigrateTarget } from '../../../node/cli/migrate-target.ts';
-import { CommandExit } from '../../../node/exit-codes.ts';
 
 it.each([
   [['no answer'], 'batch', ['sent again']],

@@ -6,8 +6,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { ExitCode } from '../../../node/exit-codes.ts';
-import type { Log } from '../../../node/process/log.ts';
+import { ExitCode } from '../../../node/base/exit-codes.ts';
+import type { Log } from '../../../node/base/logger.ts';
 import type { ToParent, ToProcess } from '../../../node/processes/messages.ts';
 import type { ProcessState } from '../../../node/processes/node-health.ts';
 import { startProcesses } from '../../../node/processes/parent.ts';

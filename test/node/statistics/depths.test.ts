@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { OwnQueues, QueueStatus } from '../../../cluster/index.ts';
-import { Turns } from '../../../node/http/management/turns.ts';
+import { Turns } from '../../../node/base/turns.ts';
 import { Depths } from '../../../node/statistics/depths.ts';
 
 const seconds = 5;

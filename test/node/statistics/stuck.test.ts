@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import type { OwnQueues, QueueRecord } from '../../../cluster/index.ts';
-import { Turns } from '../../../node/http/management/turns.ts';
+import { Turns } from '../../../node/base/turns.ts';
 import { Depths } from '../../../node/statistics/depths.ts';
 import { findingOfStuck, isStuck } from '../../../node/statistics/findings.ts';
 

@@ -4,8 +4,8 @@
 // finds a record finds all later ones of its key.
 
 import { noExtras, type StreamPiece } from '../../../cluster/index.ts';
-import { type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
-import { createRecordFormat } from '../../../node/records/keyed.ts';
+import { type KafkaRecord, writeBatch } from '../../../node/message/kafka-batch/batch.ts';
+import { createRecordFormat } from '../../../node/message/kafka-batch/keyed.ts';
 import { testLimits } from '../../support/batches.ts';
 import { newMessage } from '../../support/new-message.ts';
 import type { Until } from '../drain.ts';

@@ -3,8 +3,8 @@
 // A search finds the first record of its time or a later one, among the offsets that it was asked about.
 
 import type { StreamPiece, TimeAnswer, TimeTarget } from '../../../cluster/index.ts';
-import { writeBatch } from '../../../node/records/batch.ts';
-import { createRecordFormat } from '../../../node/records/keyed.ts';
+import { writeBatch } from '../../../node/message/kafka-batch/batch.ts';
+import { createRecordFormat } from '../../../node/message/kafka-batch/keyed.ts';
 import { testLimits } from '../../support/batches.ts';
 import { newMessage } from '../../support/new-message.ts';
 import type { Until } from '../drain.ts';

@@ -9,7 +9,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { BrokerError } from '../../errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 
 export interface ProviderLoginOptions {
   readonly clientId: string;

@@ -5,8 +5,8 @@
 
 import { pino } from 'pino';
 import type { Settings } from '../settings/index.ts';
-import { printable, withoutHidden } from '../text.ts';
 import { openOutput } from './output.ts';
+import { printable, withoutHidden } from './text.ts';
 
 export type Log = pino.Logger;
 

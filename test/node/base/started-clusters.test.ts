@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { announceCluster, findStartedClusters } from '../../node/launch/started-clusters.ts';
+import { announceCluster, findStartedClusters } from '../../../node/base/started-clusters.ts';
 
 let folder: string;
 beforeEach(() => {

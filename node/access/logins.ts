@@ -1,7 +1,7 @@
 // The user of the settings, who may log in while the cluster has no users of its own.
 
-import { BrokerError } from '../errors.ts';
-import type { Principal, Reply, ScramChallenge, ScramDigest, ScramProof } from './api.ts';
+import { BrokerError } from '../base/errors.ts';
+import type { Principal, Reply, ScramChallenge, ScramDigest, ScramProof } from '../broker/api.ts';
 
 /** Checks logins. The metadata must be fresh. An error's detail is for the log, not for the client. */
 export interface Logins {

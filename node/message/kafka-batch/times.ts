@@ -1,7 +1,7 @@
 // The records' own times, as Kafka's consumers see them: those of a batch, and that of a message of another client. PURE.
 
-import { isRecordBatch, offsetsOf, type RecordFormat } from '../../cluster/index.ts';
-import { bodyOf } from '../message/stored.ts';
+import { isRecordBatch, offsetsOf, type RecordFormat } from '../../../cluster/index.ts';
+import { bodyOf } from '../stored.ts';
 import { highestTimeOf, StoredRecords } from './batch.ts';
 import { recordOf } from './mapping.ts';
 

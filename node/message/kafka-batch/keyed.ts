@@ -1,7 +1,7 @@
 // Records with their keys, as compaction needs them: those of Kafka's batches, and messages of other clients with the header `x-kafka-key`.
 
-import { batchHeadBytes, isRecordBatch, type KeyedRecord, type RecordFormat } from '../../cluster/index.ts';
-import { bodyBytesOf, bodyOf } from '../message/stored.ts';
+import { batchHeadBytes, isRecordBatch, type KeyedRecord, type RecordFormat } from '../../../cluster/index.ts';
+import { bodyBytesOf, bodyOf } from '../stored.ts';
 import {
   type BatchLimits,
   batchHeadersMax,

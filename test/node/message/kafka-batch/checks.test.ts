@@ -2,17 +2,17 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { readOffset } from '../../../node/broker/streams/offsets.ts';
-import { singles } from '../../../node/broker/streams/singles.ts';
-import { encodeProperties, readProperties } from '../../../node/message/fields.ts';
-import { withStreamOffset } from '../../../node/message/stream-offset.ts';
-import type { StoredMessage } from '../../../node/message/types.ts';
-import { type KafkaRecord, writeBatch } from '../../../node/records/batch.ts';
-import { createRecordFormat } from '../../../node/records/keyed.ts';
-import { messageOf, recordOf } from '../../../node/records/mapping.ts';
-import { unpack } from '../../../node/records/unpack.ts';
-import { int64Of } from '../../../node/records/varints.ts';
-import { xxhash32 } from '../../../node/records/xxhash32.ts';
+import { readOffset } from '../../../../node/broker/streams/offsets.ts';
+import { singles } from '../../../../node/broker/streams/singles.ts';
+import { encodeProperties, readProperties } from '../../../../node/message/fields.ts';
+import { type KafkaRecord, writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
+import { createRecordFormat } from '../../../../node/message/kafka-batch/keyed.ts';
+import { messageOf, recordOf } from '../../../../node/message/kafka-batch/mapping.ts';
+import { unpack } from '../../../../node/message/kafka-batch/unpack.ts';
+import { int64Of } from '../../../../node/message/kafka-batch/varints.ts';
+import { xxhash32 } from '../../../../node/message/kafka-batch/xxhash32.ts';
+import { withStreamOffset } from '../../../../node/message/stream-offset.ts';
+import type { StoredMessage } from '../../../../node/message/types.ts';
 import {
   batchProblem,
   rawBatch,
@@ -25,9 +25,9 @@ import {
   unusualBatches,
   varint,
   wrongBatches,
-} from '../../support/batches.ts';
-import { fc } from '../../support/fast-check.ts';
-import { rounds } from '../../support/rounds.ts';
+} from '../../../support/batches.ts';
+import { fc } from '../../../support/fast-check.ts';
+import { rounds } from '../../../support/rounds.ts';
 import { batches } from './client-batches.ts';
 
 const problemOf = (batch: Buffer, needsKeys = false) => batchProblem(batch, testLimits, needsKeys);

@@ -1,6 +1,6 @@
 // How large a batch gets, before it is written. PURE.
 
-import { batchHeadBytes } from '../../cluster/index.ts';
+import { batchHeadBytes } from '../../../cluster/index.ts';
 import type { KafkaRecord } from './batch.ts';
 
 /** The most bytes of a record's attributes, time, offset, and its four lengths and counts. */

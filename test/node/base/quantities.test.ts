@@ -1,9 +1,9 @@
 // Times, ages and sizes as people type them.
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { parseMaxAge } from '../../cluster/machine/streams/limits.ts';
-import { readMaxAge } from '../../node/cli/values.ts';
-import { readAge, readSize, readTime } from '../../node/quantities.ts';
+import { parseMaxAge } from '../../../cluster/machine/streams/limits.ts';
+import { readAge, readSize, readTime } from '../../../node/base/quantities.ts';
+import { readMaxAge } from '../../../node/cli/values.ts';
 
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000];
 const now = Date.UTC(2030, 0, 31, 12);

@@ -2,14 +2,14 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { type KafkaRecord, packed, writeBatch } from '../../../node/records/batch.ts';
-import { crc32c } from '../../../node/records/crc32c.ts';
-import { messageOf, recordOf } from '../../../node/records/mapping.ts';
-import { type Codec, codecs, unpack } from '../../../node/records/unpack.ts';
-import { randomFrom } from '../../cluster/machine/shard-random.ts';
-import { batchProblem, readBatch, testLimits } from '../../support/batches.ts';
-import { createMemoryRandom } from '../../support/memory-random.ts';
-import { testSeed } from '../../support/seed.ts';
+import { type KafkaRecord, packed, writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
+import { crc32c } from '../../../../node/message/kafka-batch/crc32c.ts';
+import { messageOf, recordOf } from '../../../../node/message/kafka-batch/mapping.ts';
+import { type Codec, codecs, unpack } from '../../../../node/message/kafka-batch/unpack.ts';
+import { randomFrom } from '../../../cluster/machine/shard-random.ts';
+import { batchProblem, readBatch, testLimits } from '../../../support/batches.ts';
+import { createMemoryRandom } from '../../../support/memory-random.ts';
+import { testSeed } from '../../../support/seed.ts';
 import { batches } from './client-batches.ts';
 
 const records: KafkaRecord[] = [

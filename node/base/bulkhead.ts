@@ -8,7 +8,7 @@
 //
 // State owned: the counts by part. Invariant: counts never go down.
 
-import { BrokerError } from '../errors.ts';
+import { BrokerError } from './errors.ts';
 
 export interface BulkheadContext {
   readonly log: { error(details: object, message: string): void };

@@ -7,11 +7,11 @@
 //
 // Headers that a reader's frames cannot hold are left out, the largest first, and `x-kafka-problem` names them.
 
-import type { Arguments, ArgumentValue } from '../../cluster/index.ts';
-import { encodeProperties, type MessageProperties, propertyKinds, readProperties } from '../message/fields.ts';
-import { bodyOf } from '../message/stored.ts';
-import { cutText, encodeShortString, encodeTable } from '../message/table.ts';
-import type { StoredMessage } from '../message/types.ts';
+import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
+import { encodeProperties, type MessageProperties, propertyKinds, readProperties } from '../fields.ts';
+import { bodyOf } from '../stored.ts';
+import { cutText, encodeShortString, encodeTable } from '../table.ts';
+import type { StoredMessage } from '../types.ts';
 import type { KafkaRecord } from './batch.ts';
 
 export const keyHeader = 'x-kafka-key';
