@@ -10,9 +10,9 @@
 import type { Arguments, ArgumentValue, ExchangeType, MessageView, StreamStart } from '../../cluster/index.ts';
 import type { BrokerError } from '../base/errors.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
+import type { GroupStore } from './consumer-groups/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';
-import type { GroupStore } from './topics/groups-api.ts';
 
 export type { Arguments, ArgumentValue, ExchangeType, Publication, PublishRequest, StoredMessage, StreamStart, Traits };
 
@@ -206,13 +206,13 @@ export interface Place {
 
 export interface ReceiveRequest {
   readonly queue: string;
-  /** The most messages to receive, from 1 to `receivedMax` (`leases.ts`). */
+  /** The most messages to receive, from 1 to `receivedMax` (`consume/timed-leases.ts`). */
   readonly count: number;
   /** Once the bodies have this size together, the messages after them return as if never delivered. */
   readonly bytesMax: number;
   /** Longest wait for the first message; 0: none. */
   readonly waitMilliseconds: number;
-  /** How long the messages are leased: at least 1, and at most `leaseMillisecondsMax` (`leases.ts`). */
+  /** How long the messages are leased: at least 1, and at most `leaseMillisecondsMax` (`consume/timed-leases.ts`). */
   readonly leaseMilliseconds: number;
 }
 export interface ReadRequest {

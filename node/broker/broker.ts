@@ -28,17 +28,17 @@ import type {
   SessionInfo,
 } from './api.ts';
 import { ConnectionCounts } from './connection-counts.ts';
+import { Receivers } from './consume/receivers.ts';
+import { Reserves } from './consume/reserves.ts';
+import { ClusterGroupStore } from './consumer-groups/store.ts';
 import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } from './context.ts';
-import { PublishRates } from './publish-rates.ts';
-import { Receivers } from './receivers.ts';
-import { Removals } from './removals.ts';
-import { Reserves } from './reserves.ts';
+import { PublishRates } from './publish/rates.ts';
+import { Tickets } from './publish/tickets.ts';
 import { ClientSession } from './session.ts';
 import { Tallies } from './tallies.ts';
-import { Tickets } from './tickets.ts';
-import { ClusterGroupStore } from './topics/group-store.ts';
 import { ProducerIds } from './topics/producer-ids.ts';
 import { TopicTable } from './topics/table.ts';
+import { Removals } from './topology/removals.ts';
 import { metadataUnavailable } from './unavailable.ts';
 
 /** The system's functions that the broker uses. */

@@ -1,4 +1,4 @@
-// The broker's side of one channel: publishes, consumes, settles. Topology is in `topology.ts`.
+// The broker's side of one channel: publishes, consumes, settles. Topology is in `topology/topology.ts`.
 //
 // State owned: this channel's consumers. `delivering.ts` holds the leases that wait for the socket, `windows.ts` decides how many messages each
 // consumer is leased.
@@ -41,33 +41,33 @@ import type {
   Traits,
 } from './api.ts';
 import { noted } from './auditing.ts';
-import { Confirms } from './confirms.ts';
-import { dropConsumer, hasRoomToSpare, returnUndelivered } from './consumer.ts';
-import { consumerTerms, queueTimeout } from './consumer-arguments.ts';
+import { dropConsumer, hasRoomToSpare, returnUndelivered } from './consume/consumer.ts';
+import { consumerTerms, queueTimeout } from './consume/consumer-arguments.ts';
+import { DeadLetters } from './consume/dead-letters.ts';
+import type { Deliveries } from './consume/deliveries.ts';
+import { toldCounts } from './consume/deliveries.ts';
+import { Delivering } from './consume/delivering.ts';
+import { move } from './consume/moves.ts';
+import { peek } from './consume/peek.ts';
+import { cancelRedrive, redriveQueue } from './consume/redrive.ts';
+import { Windows } from './consume/windows.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
-import { DeadLetters } from './dead-letters.ts';
-import type { Deliveries } from './deliveries.ts';
-import { toldCounts } from './deliveries.ts';
-import { Delivering } from './delivering.ts';
 import { whenFresh } from './fresh.ts';
 import { shownMessage } from './hidden-headers.ts';
-import { move } from './moves.ts';
-import { peek } from './peek.ts';
-import { delayRefusal, isPostponed, newMessage, routeTo, targetsOf } from './publishing.ts';
-import { cancelRedrive, redriveQueue } from './redrive.ts';
+import { Confirms } from './publish/confirms.ts';
+import { delayRefusal, isPostponed, newMessage, routeTo, targetsOf } from './publish/publishing.ts';
+import { commit } from './publish/transactions.ts';
 import { declareReplyQueue } from './replies.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import { readChosen } from './search/queues.ts';
 import { search } from './search/search.ts';
 import { StreamReaders } from './streams/readers.ts';
-import { streamRefusal } from './streams/refusals.ts';
 import type { RouteTally } from './tallies.ts';
 import type { TopicChange, TopicChanged } from './topics/api.ts';
 import { changeTopic, notedChange } from './topics/changes.ts';
-import * as topology from './topology.ts';
-import { commit } from './transactions.ts';
+import { streamRefusal } from './topology/stream-refusals.ts';
+import * as topology from './topology/topology.ts';
 import { metadataUnavailable, notReturned } from './unavailable.ts';
-import { Windows } from './windows.ts';
 
 /** About the time of a commit. */
 const retryMilliseconds = 5;

@@ -16,15 +16,15 @@ import type {
   Traits,
 } from './api.ts';
 import type { ConnectionCounts } from './connection-counts.ts';
-import type { Deliveries } from './deliveries.ts';
+import type { Deliveries } from './consume/deliveries.ts';
 import type { Gate, Held } from './gate.ts';
-import type { PublishRates } from './publish-rates.ts';
-import type { Removals } from './removals.ts';
+import type { PublishRates } from './publish/rates.ts';
+import type { Tickets } from './publish/tickets.ts';
 import type { Rights } from './rights.ts';
 import type { ConsumerTally, RouteTally, Tallies } from './tallies.ts';
-import type { Tickets } from './tickets.ts';
 import type { ProducerIds } from './topics/producer-ids.ts';
 import type { TopicTable } from './topics/table.ts';
+import type { Removals } from './topology/removals.ts';
 
 export interface BrokerOptions extends SettingsUserOptions {
   /** Keeps an entry of the audit log. Absent: there is none. */

@@ -24,10 +24,10 @@ import type {
 } from './api.ts';
 import { note, refusalOf } from './auditing.ts';
 import { ClientChannel } from './channel.ts';
+import { extendLease, receive, renewLease, settleLease } from './consume/timed-leases.ts';
 import type { BrokerContext, ChannelContext, SessionContext } from './context.ts';
 import { Gate, type Held } from './gate.ts';
-import { extendLease, receive, renewLease, settleLease } from './leases.ts';
-import type { RateShare } from './publish-rates.ts';
+import type { RateShare } from './publish/rates.ts';
 import { type OnRefusal, Rights } from './rights.ts';
 import { readRecords } from './streams/reading.ts';
 import type { BrokerTopics } from './topics/api.ts';

@@ -3,7 +3,7 @@
 
 import { compilePattern, type QueueStatus } from '../../cluster/index.ts';
 import { Turns } from '../base/turns.ts';
-import type { StreamLag } from '../broker/streams/reader-sums.ts';
+import type { StreamLag } from '../broker/reader-sums.ts';
 import { queueCounts } from '../broker/tallies.ts';
 import type { Depth } from '../statistics/counts.ts';
 import type { Measures } from '../statistics/measures.ts';

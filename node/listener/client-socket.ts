@@ -10,7 +10,7 @@ import type { CertifiedName, Clock, Connection as Socket, Timer } from '../../cl
 import { type Bulkhead, Compartment, internalError } from '../base/bulkhead.ts';
 import { type BrokerError, refusedLogin } from '../base/errors.ts';
 import type { BrokerApi } from '../broker/api.ts';
-import { GuardedBroker } from '../bulkhead/guarded-broker.ts';
+import { GuardedBroker } from '../broker/guarded-broker.ts';
 import type { Counters } from './counters.ts';
 import type {
   ClientLife,

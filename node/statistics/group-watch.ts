@@ -2,7 +2,7 @@
 //
 // State owned: the groups of the last sample, and how the lag of each has changed.
 
-import { behind, type GroupLag, lagOf } from '../broker/topics/group-lags.ts';
+import { behind, type GroupLag, lagOf } from '../broker/consumer-groups/lags.ts';
 import type { Finding } from './counts.ts';
 import { grows, intervalsJudged, noPace } from './depths.ts';
 import { count, type FindingLimits } from './findings.ts';

@@ -17,9 +17,9 @@ import {
 } from '../../cluster/index.ts';
 import type { Bulkhead } from '../base/bulkhead.ts';
 import { Turns } from '../base/turns.ts';
-import type { StreamLag } from '../broker/streams/reader-sums.ts';
+import type { GroupLag } from '../broker/consumer-groups/lags.ts';
+import type { StreamLag } from '../broker/reader-sums.ts';
 import type { Sums, Tallies } from '../broker/tallies.ts';
-import type { GroupLag } from '../broker/topics/group-lags.ts';
 import type { ClientSocket } from '../listener/client-socket.ts';
 import type { Endpoint, ListenerMeasures } from '../listener/listener.ts';
 import { Conditions, certificateConditions, conditionsOf } from './conditions.ts';

@@ -3,8 +3,8 @@
 // State owned: the last samples of each line of a chart. Bound: `linesMax`. A line that a user looks at replaces the one that was unused for longest.
 
 import type { MetadataView } from '../../cluster/index.ts';
+import { behindAtMost, type GroupLag } from '../broker/consumer-groups/lags.ts';
 import { queueCounts, type Sums } from '../broker/tallies.ts';
-import { behindAtMost, type GroupLag } from '../broker/topics/group-lags.ts';
 import { deliveryNames } from './counts.ts';
 import { historySamples } from './histories.ts';
 import type { Point } from './series.ts';

@@ -3,8 +3,8 @@
 import type { Clock, Cluster } from '../../cluster/index.ts';
 import { readVersion } from '../base/version.ts';
 import type { Broker } from '../broker/broker.ts';
-import { ownLags } from '../broker/streams/reader-sums.ts';
-import { ownGroups } from '../broker/topics/group-lags.ts';
+import { ownGroups } from '../broker/consumer-groups/lags.ts';
+import { ownLags } from '../broker/reader-sums.ts';
 import type { OpenDoors } from '../process/open-doors.ts';
 import { peerCertificate } from '../process/peer-tls.ts';
 import { clientCertificate, watchExpiry } from '../process/tls.ts';

@@ -15,8 +15,8 @@ import {
   type Thing,
 } from '../../node/access/operations.ts';
 import { CommandExit, ExitCode } from '../../node/base/exit-codes.ts';
-import { type PolicyRule, queueArgumentRows } from '../../node/broker/queue-arguments.ts';
 import type { SharedClients } from '../../node/broker/shared-clients.ts';
+import { type PolicyRule, queueArgumentRows } from '../../node/broker/topology/queue-arguments.ts';
 import { commands } from '../../node/cli/commands.ts';
 import { commandHelp } from '../../node/cli/help.ts';
 import { nodeFlags } from '../../node/cli/parse.ts';

@@ -1,8 +1,8 @@
 // A valid request for each route of the HTTP door. Its path, fields and query follow from the route's row; this file only knows a good value for each name.
 
 import type { KeySealer } from '../../node/access/access-keys.ts';
-import { queueArgumentRows } from '../../node/broker/queue-arguments.ts';
 import type { SharedClients } from '../../node/broker/shared-clients.ts';
+import { queueArgumentRows } from '../../node/broker/topology/queue-arguments.ts';
 import { accessKeyRoutes } from '../../node/http/management/access-key-routes.ts';
 import { auditRoutes } from '../../node/http/management/audit-routes.ts';
 import type { Context } from '../../node/http/management/context.ts';

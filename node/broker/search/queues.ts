@@ -10,9 +10,9 @@ import {
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../api.ts';
+import { askReplicas, pageQuestion, peekedMax, readWaiting } from '../consume/peek.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import { askReplicas, pageQuestion, peekedMax, readWaiting } from '../peek.ts';
-import { unavailable } from '../topology.ts';
+import { unavailable } from '../topology/topology.ts';
 import type { MessageId } from './api.ts';
 import type { Step } from './step.ts';
 

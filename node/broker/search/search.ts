@@ -6,7 +6,7 @@ import { keyHeader, timeHeader } from '../../message/kafka-batch/mapping.ts';
 import { note } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { noTopic } from '../topics/changes.ts';
-import { queueFor } from '../topology.ts';
+import { queueFor } from '../topology/topology.ts';
 import type { SearchRequest, SearchResult } from './api.ts';
 import { searchQueue } from './queues.ts';
 import { Step } from './step.ts';

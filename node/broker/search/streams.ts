@@ -15,7 +15,7 @@ import { readHeaders } from '../../message/kafka-batch/record-scan.ts';
 import { bodyOf } from '../../message/stored.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { unpackShared } from '../streams/unpacked-batches.ts';
-import { noQueue, unavailable } from '../topology.ts';
+import { noQueue, unavailable } from '../topology/topology.ts';
 import type { Step } from './step.ts';
 
 const pieceBytesMax = 256 * 1024;

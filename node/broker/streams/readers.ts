@@ -5,13 +5,13 @@
 import type { Arguments, QueueRecord, StreamStart, Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, HeldSettlement, Reply } from '../api.ts';
-import { misplacedArgument } from '../arguments.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
-import { noQueue, unavailable } from '../topology.ts';
+import { misplacedArgument } from '../topology/arguments.ts';
+import { notForStreams } from '../topology/stream-refusals.ts';
+import { noQueue, unavailable } from '../topology/topology.ts';
 import { readFilter, type StreamFilter } from './filter.ts';
 import { offsetArgument, offsetsAllowed, readOffset } from './offsets.ts';
 import { StreamReader } from './reader.ts';
-import { notForStreams } from './refusals.ts';
 import { findStart } from './start.ts';
 
 /** A reader with this argument continues after its last acknowledgement, by its consumer tag; as in LavinMQ. */

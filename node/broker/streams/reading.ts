@@ -8,7 +8,7 @@ import { note } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import { queueFor, unavailable } from '../topology.ts';
+import { queueFor, unavailable } from '../topology/topology.ts';
 import { recordsLost } from './lost.ts';
 import { type Slices, singles } from './singles.ts';
 

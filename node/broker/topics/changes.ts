@@ -27,10 +27,10 @@ import {
 } from '../../../cluster/index.ts';
 import { BrokerError, type ErrorCode } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
-import { plain } from '../arguments.ts';
 import { noted } from '../auditing.ts';
 import type { BrokerOptions, SessionContext } from '../context.ts';
-import { bind, differentQueue, invalidQueue } from '../topology.ts';
+import { plain } from '../topology/arguments.ts';
+import { bind, differentQueue, invalidQueue } from '../topology/topology.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { NewTopic, ShownSetting, TopicChange, TopicChanged } from './api.ts';
 import { changeByParts, lacksParameter } from './by-parts.ts';

@@ -3,7 +3,7 @@
 import type { BindingRecord, QueueRecord } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { collect } from '../../base/turns.ts';
-import { keepsGroups } from '../../broker/topics/group-store.ts';
+import { keepsGroups } from '../../broker/consumer-groups/store.ts';
 import type { Context } from './context.ts';
 import { readBinding } from './definitions.ts';
 import { list } from './lists.ts';

@@ -14,8 +14,8 @@ import {
 } from '../../../cluster/index.ts';
 import { collect, flatMapInTurns, type Turns } from '../../base/turns.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../broker/api.ts';
+import { keepsGroups } from '../../broker/consumer-groups/store.ts';
 import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../broker/names.ts';
-import { keepsGroups } from '../../broker/topics/group-store.ts';
 import { describeUser } from './access-routes.ts';
 import type { BodyLimits } from './body.ts';
 import { described, Rows } from './lists.ts';

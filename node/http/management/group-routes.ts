@@ -2,10 +2,10 @@
 
 import type { TimeAnswer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
+import type { GroupOutcome } from '../../broker/consumer-groups/api.ts';
+import { behind, type GroupLag, lagMaxOf, lagOf } from '../../broker/consumer-groups/lags.ts';
+import { GroupQuestions, type ListedGroup } from '../../broker/consumer-groups/questions.ts';
 import type { BrokerTopics, Topic, TopicPartition } from '../../broker/topics/api.ts';
-import { behind, type GroupLag, lagMaxOf, lagOf } from '../../broker/topics/group-lags.ts';
-import { GroupQuestions, type ListedGroup } from '../../broker/topics/group-questions.ts';
-import type { GroupOutcome } from '../../broker/topics/groups-api.ts';
 import type { Context } from './context.ts';
 import { type Kind, list } from './lists.ts';
 import { checkOffset, readPlace } from './places.ts';

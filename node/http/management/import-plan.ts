@@ -28,7 +28,7 @@ import {
   invalidBinding,
   invalidExchange,
   invalidQueue,
-} from '../../broker/topology.ts';
+} from '../../broker/topology/topology.ts';
 import type { Document, Section } from './body.ts';
 import type { Context } from './context.ts';
 import { flagOf, type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';

@@ -17,8 +17,8 @@ import {
   type Retention,
   type StreamStatus,
 } from '../../../cluster/index.ts';
-import { type QueueArgument, queueArguments } from '../../broker/queue-arguments.ts';
-import { readerSums } from '../../broker/streams/reader-sums.ts';
+import { readerSums } from '../../broker/reader-sums.ts';
+import { type QueueArgument, queueArguments } from '../../broker/topology/queue-arguments.ts';
 import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
 import { type Depth, messagesIn } from '../../statistics/counts.ts';
 import { countedColumn, depthFields, exchangeStats, queueStats } from './figures.ts';

@@ -1,7 +1,7 @@
-// The keys and values of a policy's definition. Most are arguments of queues without their `x-` (`broker/queue-arguments.ts`). Pure.
+// The keys and values of a policy's definition. Most are arguments of queues without their `x-` (`topology/queue-arguments.ts`). Pure.
 
-import { count, text, type ValueRule } from '../../broker/argument-values.ts';
-import { queueArgumentRows } from '../../broker/queue-arguments.ts';
+import { count, text, type ValueRule } from '../../broker/topology/argument-values.ts';
+import { queueArgumentRows } from '../../broker/topology/queue-arguments.ts';
 
 const ofQueues = queueArgumentRows.flatMap(([name, { value, policy }]) =>
   policy === undefined ? [] : [{ key: name.replace(/^x-/, ''), value, isLimit: policy !== 'declared' }],

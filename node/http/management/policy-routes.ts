@@ -9,7 +9,7 @@ import {
   settingsComponent,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { fieldOf, notesComponent, redriveRefusal } from '../../broker/redrive-policy.ts';
+import { fieldOf, notesComponent, redriveRefusal } from '../../broker/topology/redrive-policy.ts';
 import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
 import type { Context } from './context.ts';
 import { list } from './lists.ts';

@@ -3,7 +3,7 @@
 import { isStream, type QueueRecord } from '../../../cluster/index.ts';
 import { identityOf } from '../../access/logins.ts';
 import type { Peeked, Settlement } from '../../broker/api.ts';
-import { GroupQuestions } from '../../broker/topics/group-questions.ts';
+import { GroupQuestions } from '../../broker/consumer-groups/questions.ts';
 import { consumersOf } from './client-routes.ts';
 import type { Context } from './context.ts';
 import { readQueue } from './definitions.ts';

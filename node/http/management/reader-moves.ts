@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cluster } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { readerSums } from '../../broker/streams/reader-sums.ts';
+import { readerSums } from '../../broker/reader-sums.ts';
 import type { TopicPartition } from '../../broker/topics/api.ts';
 
 /** Nodes store places once a second. After this time the last place of a reader that has just left is stored too. */

@@ -1,9 +1,9 @@
 // A stream and its readers, as the management API describes them. Pure.
 
 import type { StreamStatus } from '../../../cluster/index.ts';
-import { behindOf, type ReaderSum, recordsFrom } from '../../broker/streams/reader-sums.ts';
-import { behind, behindAtMost } from '../../broker/topics/group-lags.ts';
-import type { StreamGroup } from '../../broker/topics/group-questions.ts';
+import { behind, behindAtMost } from '../../broker/consumer-groups/lags.ts';
+import type { StreamGroup } from '../../broker/consumer-groups/questions.ts';
+import { behindOf, type ReaderSum, recordsFrom } from '../../broker/reader-sums.ts';
 import type { Description } from './values.ts';
 
 /** Fields of a stream in lists. Times are milliseconds since 1970; null: the stream has no records. */

@@ -28,7 +28,7 @@ import {
 import type { NewTopic } from '../../broker/topics/api.ts';
 import { keyOf } from '../../broker/topics/changes.ts';
 import { validSettings } from '../../broker/topics/settings.ts';
-import { differentExchange } from '../../broker/topology.ts';
+import { differentExchange } from '../../broker/topology/topology.ts';
 import { argumentsAsJson, asNumber, badRequest, type Description, isObject, shortText } from './values.ts';
 
 const partitionsUsual = 3;

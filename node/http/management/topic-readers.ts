@@ -1,9 +1,9 @@
 // The readers of a topic, by any protocol: consumer groups, named readers and other consumers, each with its lag over all partitions.
 
 import type { StreamStatus, TopicState } from '../../../cluster/index.ts';
-import { readerSums } from '../../broker/streams/reader-sums.ts';
-import { type PartitionLag, type TopicLag, topicLagOf } from '../../broker/topics/group-lags.ts';
-import type { GroupQuestions } from '../../broker/topics/group-questions.ts';
+import { type PartitionLag, type TopicLag, topicLagOf } from '../../broker/consumer-groups/lags.ts';
+import type { GroupQuestions } from '../../broker/consumer-groups/questions.ts';
+import { readerSums } from '../../broker/reader-sums.ts';
 import { consumersOfTopic } from './client-routes.ts';
 import type { Context } from './context.ts';
 import type { Description } from './values.ts';

@@ -2,9 +2,9 @@
 
 import { type MetadataView, type ParameterRecord, settingsComponent, type TopicState } from '../../../cluster/index.ts';
 import { topicNameProblem } from '../../base/topic-names.ts';
+import { GroupQuestions } from '../../broker/consumer-groups/questions.ts';
 import type { TopicChange, TopicChanged } from '../../broker/topics/api.ts';
 import { noTopic } from '../../broker/topics/changes.ts';
-import { GroupQuestions } from '../../broker/topics/group-questions.ts';
 import { partitionsBeforeGap } from '../../broker/topics/table.ts';
 import type { Context, Requester } from './context.ts';
 import { list } from './lists.ts';

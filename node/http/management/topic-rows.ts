@@ -1,7 +1,7 @@
 // Topics as the management API describes them: rows of lists, and one topic with its streams, readers and history. All work happens in turns.
 
 import type { QueueRecord, StreamStatus, TopicState } from '../../../cluster/index.ts';
-import type { GroupQuestions } from '../../broker/topics/group-questions.ts';
+import type { GroupQuestions } from '../../broker/consumer-groups/questions.ts';
 import { retentionOfAll, settingsShown } from '../../broker/topics/settings.ts';
 import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
 import { ratesOf, type TopicLine } from '../../statistics/topic-histories.ts';

@@ -5,7 +5,7 @@
 import { BrokerError } from '../../base/errors.ts';
 import type { LeasedMessage, LeaseName, LeaseOutcome, LeaseSettlement } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
-import { leaseMillisecondsMax, receivedMax } from '../../broker/leases.ts';
+import { leaseMillisecondsMax, receivedMax } from '../../broker/consume/timed-leases.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
 import { bodyBytesOf, readStored } from '../../message/stored.ts';
 import type { Context } from '../management/context.ts';

@@ -6,9 +6,9 @@
 import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { PublishRequest } from '../../broker/api.ts';
+import { takesWhole } from '../../broker/publish/whole-commits.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
 import { alarmed, shardUnavailable } from '../../broker/unavailable.ts';
-import { takesWhole } from '../../broker/whole-commits.ts';
 import { hasMoreBesideBodies, readMoved } from '../../message/moved.ts';
 import { BodyMemory } from '../management/body.ts';
 import type { Context } from '../management/context.ts';

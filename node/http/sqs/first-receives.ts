@@ -7,7 +7,7 @@
 
 import type { Cluster } from '../../../cluster/index.ts';
 import type { LeasedMessage } from '../../broker/api.ts';
-import { readHandle } from '../../broker/handles.ts';
+import { readHandle } from '../../broker/consume/handles.ts';
 
 const question = 'sqs first receive';
 /** Maximum of remembered times, which take some 10 MB. */

@@ -1,7 +1,7 @@
-// The operations of SQS that move messages out of a dead-letter queue. The queue's shard does it (`broker/redrive.ts`). Stateless.
+// The operations of SQS that move messages out of a dead-letter queue. The queue's shard does it (`consume/redrive.ts`). Stateless.
 
 import type { RedriveStatus } from '../../../cluster/index.ts';
-import type { QueueName } from '../../broker/redrive-policy.ts';
+import type { QueueName } from '../../broker/topology/redrive-policy.ts';
 import { statusOf } from '../management/objects.ts';
 import type { Operation, SqsContext } from './context.ts';
 import { invalid, SqsError } from './errors.ts';

@@ -1,6 +1,6 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
-import { notesArgument, type QueueName, unknownAccountRefusal } from '../../broker/redrive-policy.ts';
+import { notesArgument, type QueueName, unknownAccountRefusal } from '../../broker/topology/redrive-policy.ts';
 import { statusOf } from '../management/objects.ts';
 import { asText, isObject } from '../management/values.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';

@@ -3,6 +3,7 @@
 // The argument `x-sqs` of a queue has the attributes and tags that only SQS uses. Later changes are stored in a parameter of the component `sqs`.
 
 import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
+import { keepsGroups } from '../../broker/consumer-groups/store.ts';
 import {
   firstVhost,
   notesArgument,
@@ -11,8 +12,7 @@ import {
   type QueueName,
   queueInArn,
   vhostOfAccount,
-} from '../../broker/redrive-policy.ts';
-import { keepsGroups } from '../../broker/topics/group-store.ts';
+} from '../../broker/topology/redrive-policy.ts';
 import { encodeName, isObject } from '../management/values.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';

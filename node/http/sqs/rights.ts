@@ -8,8 +8,8 @@ import { identityOf } from '../../access/logins.ts';
 import { accessOf } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Principal } from '../../broker/api.ts';
-import type { QueueName } from '../../broker/redrive-policy.ts';
 import { Rights } from '../../broker/rights.ts';
+import type { QueueName } from '../../broker/topology/redrive-policy.ts';
 import type { QueueField } from './queues.ts';
 
 /**

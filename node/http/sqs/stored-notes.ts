@@ -1,6 +1,6 @@
 // Reads what is stored for an SQS queue. Other doors can write anything there, so only what SQS itself would have stored counts. PURE.
 
-import { readArn } from '../../broker/redrive-policy.ts';
+import { readArn } from '../../broker/topology/redrive-policy.ts';
 import { asText, isObject } from '../management/values.ts';
 import { SqsError } from './errors.ts';
 import {

@@ -2,7 +2,7 @@
 //
 //   join ──► all members have joined ──► sync: the leader says who reads what ──► heartbeats, until somebody joins or leaves
 
-import type { StoredGroup } from '../../broker/topics/groups-api.ts';
+import type { StoredGroup } from '../../broker/consumer-groups/api.ts';
 import type { ErrorCode } from '../errors.ts';
 
 /** How a member would divide the work. `metadata` is for the group's leader. */

@@ -16,7 +16,7 @@ import type {
   LiveGroups,
   StoredGroup,
   ToldOffsets,
-} from '../../broker/topics/groups-api.ts';
+} from '../../broker/consumer-groups/api.ts';
 import { cutText } from '../../message/table.ts';
 import { ErrorCode } from '../errors.ts';
 import type { GroupLimits, SavedGroup } from './api.ts';

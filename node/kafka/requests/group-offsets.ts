@@ -1,7 +1,7 @@
 // Stores, tells and deletes the offsets of consumer groups. Only the coordinator changes them, but any node tells them.
 
 import { BrokerError } from '../../base/errors.ts';
-import type { CommittedOffsets, GroupOffsets } from '../../broker/topics/groups-api.ts';
+import type { CommittedOffsets, GroupOffsets } from '../../broker/consumer-groups/api.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { ofConsumers } from '../groups/assignment.ts';

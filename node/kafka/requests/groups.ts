@@ -1,6 +1,6 @@
 // Requests of consumer groups. Each is for the node that coordinates the group; others answer with 16, and the client looks for that node.
 
-import type { GroupOutcome } from '../../broker/topics/groups-api.ts';
+import type { GroupOutcome } from '../../broker/consumer-groups/api.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { ErrorCode, noTransactions } from '../errors.ts';
 import type { Found } from '../groups/coordinator.ts';

@@ -6,7 +6,7 @@ import { CommitFlag, ResultCode, SettleOperation } from '../../../cluster/machin
 import { noExtras } from '../../../cluster/machine/extras.ts';
 import type { Destination } from '../../../cluster/machine/messages/outbox.ts';
 import { shardVersions } from '../../../cluster/machine/versions.ts';
-import { repeatKeyOf } from '../../../node/broker/extras.ts';
+import { repeatKeyOf } from '../../../node/broker/publish/extras.ts';
 import { newMessage } from '../../support/new-message.ts';
 import { consume, create, nodeOrigin, Script } from './shard-support.ts';
 

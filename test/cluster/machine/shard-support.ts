@@ -22,7 +22,7 @@ import type { Arguments, ShardChange } from '../../../cluster/machine/metadata-t
 import { type StoreBounds, storeBounds } from '../../../cluster/machine/queue/bounds.ts';
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
-import { repeatKeyOf } from '../../../node/broker/extras.ts';
+import { repeatKeyOf } from '../../../node/broker/publish/extras.ts';
 import { newMessage, noExpiration } from '../../support/new-message.ts';
 
 /** The state of queue 7 while it is empty and unused. */

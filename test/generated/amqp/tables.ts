@@ -1,6 +1,6 @@
 // Generates field tables of AMQP as bytes, so that they can have what no encoder writes: repeated names, every type of value, any depth.
 
-import { queueArgumentRows } from '../../../node/broker/queue-arguments.ts';
+import { queueArgumentRows } from '../../../node/broker/topology/queue-arguments.ts';
 import { tableDepthMax } from '../../../node/message/table.ts';
 import type { Dice } from '../dice.ts';
 

@@ -5,7 +5,7 @@ import { isInForce, ResultCode, type TenantCommand } from '../../../cluster/inde
 import { type OperationName, operations, type Thing } from '../../../node/access/operations.ts';
 import type { BrokerChannel, Outcome, Principal } from '../../../node/broker/api.ts';
 import type { Broker } from '../../../node/broker/broker.ts';
-import { answerPeeks } from '../../../node/broker/peek.ts';
+import { answerPeeks } from '../../../node/broker/consume/peek.ts';
 import { Rights } from '../../../node/broker/rights.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';

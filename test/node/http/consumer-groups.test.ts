@@ -1,8 +1,8 @@
 // Consumer groups by HTTP: who is behind on which node's word, and where a group continues.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { answerReaderSums } from '../../../node/broker/streams/reader-sums.ts';
-import { answerGroups, GroupQuestions } from '../../../node/broker/topics/group-questions.ts';
+import { answerGroups, GroupQuestions } from '../../../node/broker/consumer-groups/questions.ts';
+import { answerReaderSums } from '../../../node/broker/reader-sums.ts';
 import { streamStatusOf } from '../../../node/http/management/objects.ts';
 import { describeGroups, describeReaders, describeStream } from '../../../node/http/management/stream-rows.ts';
 import { Coordinator } from '../../../node/kafka/groups/coordinator.ts';

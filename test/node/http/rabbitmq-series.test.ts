@@ -1,7 +1,7 @@
 // GET /metrics has every series of RabbitMQ's reference, or a reason why not: an alert on a missing series never fires.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ownLags } from '../../../node/broker/streams/reader-sums.ts';
+import { ownLags } from '../../../node/broker/reader-sums.ts';
 import { renderMetrics } from '../../../node/http/metrics.ts';
 import { ProcessWatch } from '../../../node/statistics/measures.ts';
 import { NodeStatistics } from '../../../node/statistics/node-statistics.ts';

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { isInForce } from '../../../cluster/index.ts';
-import { redriveRefusal } from '../../../node/broker/redrive-policy.ts';
+import { redriveRefusal } from '../../../node/broker/topology/redrive-policy.ts';
 import { operations } from '../../../node/http/sqs/door.ts';
 import { isLocalProgram } from '../../../node/http/sqs/local-programs.ts';
 import { originOf } from '../../../node/http/sqs/origin.ts';

@@ -1,7 +1,7 @@
 // Consumer groups that fall behind: which of them are a finding, and which partitions metrics show.
 
 import { expect, test } from 'vitest';
-import type { GroupLag } from '../../../node/broker/topics/group-lags.ts';
+import type { GroupLag } from '../../../node/broker/consumer-groups/lags.ts';
 import { GroupWatch } from '../../../node/statistics/group-watch.ts';
 
 const interval = 5_000;

@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import type { MetadataView } from '../../../cluster/index.ts';
+import type { GroupLag } from '../../../node/broker/consumer-groups/lags.ts';
 import { queueCounts, type Sums } from '../../../node/broker/tallies.ts';
-import type { GroupLag } from '../../../node/broker/topics/group-lags.ts';
 import { historySamples } from '../../../node/statistics/histories.ts';
 import { joinLine, TopicHistories, type TopicLine } from '../../../node/statistics/topic-histories.ts';
 

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { nextVersion, ResultCode } from '../../../../cluster/index.ts';
 import { ConsumerGroups } from '../../../../cluster/machine/streams/consumer-groups.ts';
-import type { GroupOutcome, GroupSlot, GroupStore } from '../../../../node/broker/topics/groups-api.ts';
+import type { GroupOutcome, GroupSlot, GroupStore } from '../../../../node/broker/consumer-groups/api.ts';
 import { ErrorCode } from '../../../../node/kafka/errors.ts';
 import { Coordinator, type Found } from '../../../../node/kafka/groups/coordinator.ts';
 import { unexpected } from '../../../support/bulkhead.ts';

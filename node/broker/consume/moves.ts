@@ -1,0 +1,71 @@
+// Moves leased messages to other queues. One commit acknowledges each message and publishes it there, so that no death of a node leaves two or none.
+
+import { CommitFlag, isInForce, ResultCode, SettleOperation } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { ChannelEvents, Move, MoveOutcome, Reply } from '../api.ts';
+import type { BrokerContext, CommitContext } from '../context.ts';
+import { commitWhole, homeOf, type RoutedPublish } from '../publish/whole-commits.ts';
+import type { RouteTally } from '../tallies.ts';
+import { notStored, shardUnavailable } from '../unavailable.ts';
+
+const outcomes: ReadonlyMap<ResultCode, MoveOutcome> = new Map<ResultCode, MoveOutcome>([
+  [ResultCode.ok, 'moved'],
+  [ResultCode.noQueue, 'no queue'],
+  [ResultCode.rejected, 'full'],
+  [ResultCode.lost, 'gone'],
+]);
+
+export function move(
+  channel: CommitContext,
+  events: ChannelEvents,
+  moves: readonly Move[],
+  reply: Reply<MoveOutcome>,
+): void {
+  const { broker } = channel;
+  const { cluster, tallies } = broker;
+  const answer = (value: MoveOutcome) => reply({ ok: true, value });
+  if (!isInForce('moves', cluster.metadata.machineVersion)) return answer('divided');
+  const publishes: RoutedPublish[] = [];
+  const routes: RouteTally[] = [];
+  const sources = new Set<number>();
+  for (const { publish: held, consumer } of moves) {
+    const tally = channel.route(held.publication, held.properties, held.traits);
+    if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
+    const { shards } = tally.route;
+    if (shards.length === 0) return answer('no queue');
+    const source = channel.shardOf(consumer);
+    if (source === undefined) return answer('gone');
+    publishes.push({ held, shards });
+    routes.push(tally);
+    sources.add(source);
+  }
+  const home = homeOf(channel, publishes, settlementsOf(moves), sources);
+  if (home === null) return answer('divided');
+  for (const shard of [home, ...publishes.map(({ shards }) => shards[0]!.shard)])
+    if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: shardUnavailable(shard) });
+  for (const tally of routes) if (tally.publishes++ === 0) tallies.listRoute(tally);
+  const settle = () => {
+    for (const { consumer, leaseOrdinal } of moves)
+      cluster.pipe(home).settle(SettleOperation.accept, 0, consumer, leaseOrdinal, 1);
+  };
+  commitWhole(channel, events, { home, flags: CommitFlag.moves, publishes, routes: null, settle }, (code) => {
+    const outcome = code === undefined ? undefined : outcomes.get(code);
+    if (outcome === undefined) return reply({ ok: false, error: notStored() });
+    if (outcome === 'moved') for (const { consumer } of moves) countAccepted(broker, consumer);
+    answer(outcome);
+  });
+}
+
+const settlementsOf = (moves: readonly Move[]) =>
+  moves.map(
+    ({ consumer, leaseOrdinal }) => ({ settlement: 'accept', consumer, first: leaseOrdinal, count: 1 }) as const,
+  );
+
+/** Counts a moved message as settled. This must wait for the answer, because a refused move leaves the message with its consumer. */
+function countAccepted({ consumers, tallies }: BrokerContext, number: number): void {
+  const consumer = consumers.get(number);
+  if (consumer === undefined) return;
+  consumer.outstanding--;
+  consumer.tally.acknowledged++;
+  if (!consumer.tally.isListed) tallies.listConsumer(consumer.tally);
+}

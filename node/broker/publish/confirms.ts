@@ -1,0 +1,77 @@
+// Results of a channel's publishes, on their way from the pipes to the channel. A message for several shards is confirmed when the last of them has
+// it, and refused if one of them refused it.
+
+import type { ConfirmTarget, MessageView } from '../../../cluster/index.ts';
+import { PublishFlag } from '../../../cluster/index.ts';
+import type { ChannelEvents } from '../api.ts';
+import { shownMessage } from '../hidden-headers.ts';
+import type { Tallies } from '../tallies.ts';
+
+export class Confirms {
+  /** Receives results of messages that go to one shard. */
+  readonly one: ConfirmTarget;
+  readonly #several: ConfirmTarget;
+  readonly #events: ChannelEvents;
+  readonly #tallies: Pick<Tallies, 'confirmed' | 'refused' | 'returned'>;
+  /** By tag: the number of pending shards, and whether all others accepted the message. */
+  readonly #waiting = new Map<number, { shards: number; ok: boolean }>();
+  /** Publishes that this node refused; reported at the end of the turn. */
+  #refused: { readonly target: ConfirmTarget; readonly tag: number }[] = [];
+
+  constructor(events: ChannelEvents, tallies: Pick<Tallies, 'confirmed' | 'refused' | 'returned'>) {
+    this.#events = events;
+    this.#tallies = tallies;
+    this.one = {
+      confirmed: (first, last, ok) => {
+        if (first === 0) return;
+        if (ok) tallies.confirmed += last - first + 1;
+        else tallies.refused += last - first + 1;
+        events.confirmed(first, last, ok);
+      },
+      unroutable: (tag, message) => this.#return(message, tag),
+      placed: (tag, index, ordinal, isRepeat) => events.placed?.(tag, { index, ordinal, isRepeat }),
+    };
+    this.#several = {
+      confirmed: (first, last, ok) => {
+        for (let tag = first; tag <= last; tag++) this.#confirmPart(tag, ok);
+      },
+      // The message found a queue in another shard; or its queues were deleted while it was in flight, and it counts as routed.
+      unroutable: () => {},
+    };
+  }
+
+  /** Returns the target for the results of one message that goes to several shards. */
+  several(tag: number, shards: number): ConfirmTarget {
+    if (tag > 0) this.#waiting.set(tag, { shards, ok: true });
+    return this.#several;
+  }
+
+  refuse(target: ConfirmTarget, tag: number): void {
+    this.#refused.push({ target, tag });
+  }
+
+  /** Reports the refused publishes. */
+  flush(): void {
+    if (this.#refused.length === 0) return;
+    const refused = this.#refused;
+    this.#refused = [];
+    for (const { target, tag } of refused) target.confirmed(tag, tag, false);
+  }
+
+  #confirmPart(tag: number, ok: boolean): void {
+    const waiting = this.#waiting.get(tag);
+    if (waiting === undefined) return;
+    waiting.ok &&= ok;
+    if (--waiting.shards > 0) return;
+    this.#waiting.delete(tag);
+    if (waiting.ok) this.#tallies.confirmed++;
+    else this.#tallies.refused++;
+    this.#events.confirmed(tag, tag, waiting.ok);
+  }
+
+  #return(message: MessageView, tag: number): void {
+    if ((message.flags & PublishFlag.mandatory) === 0) return;
+    this.#tallies.returned++;
+    this.#events.returned(shownMessage(message), tag);
+  }
+}

@@ -1,0 +1,176 @@
+// Commits a transaction: in one entry if possible (`whole-commits.ts`). Otherwise its messages are stored before it settles any, so that a failure in
+// between can repeat a job, and loses none.
+//
+// Nothing is sent before every message is routed, and a shard without a majority refuses the whole transaction first. The answer waits for all
+// shards: then everything is on a majority's disks. If a part was refused (a full queue) or its result is unknown, the client gets an error.
+
+import { type Cluster, type ConfirmTarget, PublishFlag, ResultCode, relayedTo } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from '../api.ts';
+import type { CommitContext } from '../context.ts';
+import { shownMessage } from '../hidden-headers.ts';
+import type { RouteTally } from '../tallies.ts';
+import { shardUnavailable } from '../unavailable.ts';
+import { newMessage, targetsOf } from './publishing.ts';
+import { carriedRoutes, commitWhole, fitsEntry, homeOf, type RoutedPublish } from './whole-commits.ts';
+
+/** The part of a transaction that concerns one shard. */
+interface Share {
+  readonly publishes: { readonly held: PublishRequest; readonly queues: readonly number[] }[];
+  readonly settlements: HeldSettlement[];
+}
+
+export function commit(
+  channel: CommitContext,
+  events: ChannelEvents,
+  publishes: readonly PublishRequest[],
+  settlements: readonly HeldSettlement[],
+  reply: Reply<void>,
+): void {
+  const { cluster } = channel.broker;
+  const shares = new Map<number, Share>();
+  const unroutable: PublishRequest[] = [];
+  const tallies: RouteTally[] = [];
+  const routed: RoutedPublish[] = [];
+  for (const held of publishes) {
+    const tally = channel.route(held.publication, held.properties, held.traits);
+    if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
+    tallies.push(tally);
+    const shards = targetsOf(cluster.metadata, channel.session.vhost, held.publication, held.traits, tally.route);
+    if (shards.length === 0) unroutable.push(held);
+    else routed.push({ held, shards });
+    for (const { shard, queues } of shards) shareOf(shares, shard).publishes.push({ held, queues });
+  }
+  const settled = new Set<number>();
+  for (const settlement of settlements) {
+    const shard = channel.shardOf(settlement.consumer);
+    if (shard === undefined) continue;
+    shareOf(shares, shard).settlements.push(settlement);
+    settled.add(shard);
+  }
+  for (const shard of shares.keys())
+    if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: shardUnavailable(shard) });
+  for (const tally of tallies) if (tally.publishes++ === 0) channel.broker.tallies.listRoute(tally);
+  for (const { publication, properties, body } of unroutable) {
+    channel.countUnroutable(publication);
+    if (publication.mandatory) channel.returnUnroutable(publication, properties, body);
+  }
+  const home = homeOf(channel, routed, settlements, settled);
+  if (home === null) sendDivided(channel, events, shares, reply);
+  else {
+    const settle = () => {
+      for (const { settlement, consumer, first, count } of settlements)
+        channel.settleHeld(settlement, consumer, first, count);
+    };
+    const routes = carriedRoutes(cluster, home, routed, channel.broker.options.routesBytesMax);
+    commitWhole(channel, events, { home, flags: 0, publishes: routed, routes, settle }, (code) =>
+      reply(code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: problemOf(code, publishes) }),
+    );
+    // The end of a consumer is sent after the commit. Before, it would return the messages that the commit settles.
+    for (const { consumer } of settlements) channel.endSettled(consumer);
+  }
+}
+
+const partial = () => new BrokerError('precondition-failed', 'partial tx completion');
+
+function problemOf(code: ResultCode | undefined, publishes: readonly PublishRequest[]): BrokerError {
+  if (code === undefined) return partial();
+  // The machine has one code for both causes of a refusal.
+  const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
+    ? ', or has no room for more deduplication ids: try later, or shorten its x-deduplication-window'
+    : '';
+  const reason =
+    code === ResultCode.rejected
+      ? `a queue is full and refuses a message${otherCause}`
+      : 'a queue with messages to acknowledge was deleted';
+  return new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
+}
+
+function sendDivided(
+  channel: CommitContext,
+  events: ChannelEvents,
+  shares: ReadonlyMap<number, Share>,
+  reply: Reply<void>,
+): void {
+  const [only] = shares;
+  if (shares.size === 1 && isOneStep(channel.broker.cluster, ...only!)) return send(channel, events, shares, reply);
+  const [first, second] = [new Map<number, Share>(), new Map<number, Share>()];
+  for (const [shard, { publishes, settlements }] of shares) {
+    if (publishes.length > 0) first.set(shard, { publishes, settlements: [] });
+    if (settlements.length > 0) second.set(shard, { publishes: [], settlements });
+  }
+  send(channel, events, first, (outcome) => {
+    if (!outcome.ok || second.size === 0) reply(outcome);
+    // The end of the channel has returned its messages.
+    else if (channel.isClosed) reply({ ok: false, error: partial() });
+    else send(channel, events, second, reply);
+  });
+}
+
+/** Whether no settlement of the share can happen without its messages: one entry holds all, and no queue refuses any. */
+function isOneStep(cluster: Cluster, shard: number, { publishes, settlements }: Share): boolean {
+  if (settlements.length === 0) return true;
+  const furtherQueues = publishes.reduce((sum, { queues }) => sum + queues.length - 1, 0);
+  const takesAll = (uid: number) =>
+    (cluster.metadata.effectiveArguments(uid)?.['x-overflow'] ?? 'drop-head') === 'drop-head';
+  return (
+    fitsEntry(
+      cluster,
+      shard,
+      publishes.map(({ held }) => held),
+      settlements,
+      furtherQueues,
+    ) &&
+    publishes.every(({ held, queues }) => typeof held.traits?.wishes?.repeatId !== 'string' && queues.every(takesAll))
+  );
+}
+
+/** Gives each shard its share, in one batch as far as that holds it. */
+function send(
+  channel: CommitContext,
+  events: ChannelEvents,
+  shares: ReadonlyMap<number, Share>,
+  reply: Reply<void>,
+): void {
+  const { machineVersion } = channel.broker.cluster.metadata;
+  let isWhole = true;
+  // Number of missing answers: one for each shard, one for each publish in each shard, and one for this function itself.
+  let waiting = 1;
+  const answered = (count: number, ok: boolean) => {
+    isWhole &&= ok;
+    waiting -= count;
+    if (waiting > 0) return;
+    reply(isWhole ? { ok: true, value: undefined } : { ok: false, error: partial() });
+  };
+  const target: ConfirmTarget = {
+    confirmed: (first, last, ok) => answered(last - first + 1, ok),
+    unroutable: (_tag, message) => {
+      if ((message.flags & PublishFlag.mandatory) !== 0) events.returned(shownMessage(message), 0);
+    },
+  };
+  let tag = 0;
+  for (const [shard, { publishes, settlements }] of shares) {
+    const pipe = channel.broker.cluster.pipe(shard);
+    waiting += 1 + publishes.length;
+    pipe.atomically(
+      channel.session,
+      () => {
+        for (const { settlement, consumer, first, count } of settlements)
+          channel.settle(settlement, consumer, first, count);
+        for (const { held, queues } of publishes) {
+          const keptIn = queues === relayedTo ? channel.session.vhostUid : 0;
+          pipe.publish(channel.session, queues, newMessage(held, machineVersion, keptIn), target, ++tag);
+        }
+      },
+      (result) => answered(1, result !== null),
+    );
+    channel.session.published(pipe);
+  }
+  answered(1, true);
+}
+
+function shareOf(shares: Map<number, Share>, shard: number): Share {
+  let share = shares.get(shard);
+  if (share === undefined) shares.set(shard, (share = { publishes: [], settlements: [] }));
+  return share;
+}

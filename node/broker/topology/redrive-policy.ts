@@ -1,0 +1,97 @@
+// The queue that a redrive policy of Amazon SQS names, and the rights that it needs. Stateless.
+//
+// The policy is stored in a queue's arguments or in a parameter, which other doors can write too. Its dead letters later move without a user's rights.
+
+import type { MetadataView } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { Principal } from '../api.ts';
+import { Rights } from '../rights.ts';
+
+/** The argument with the attributes and tags that only SQS uses, as JSON. */
+export const notesArgument = 'x-sqs';
+/** The component of the parameters that have later changes of them, as `notes`. */
+export const notesComponent = 'sqs';
+export const firstVhost = '/';
+
+/** Names a queue, which may not exist. */
+export interface QueueName {
+  readonly vhost: string;
+  readonly name: string;
+}
+
+const accountPattern = /^\d{1,12}$/;
+const vhostUidMax = 2 ** 32 - 1;
+
+/** The account is the virtual host: zeros for '/', else its uid. Null: the text is no account. */
+export function vhostOfAccount(metadata: MetadataView, account: string): string | null {
+  if (!accountPattern.test(account)) return null;
+  // Tools with an account of their own mean the only one that there is.
+  return vhostWithUid(metadata, Number(account)) ?? firstVhost;
+}
+
+function vhostWithUid(metadata: MetadataView, uid: number): string | undefined {
+  if (uid === 0) return firstVhost;
+  for (const name of metadata.vhosts()) if (metadata.vhost(name)?.uid === uid) return name;
+  return undefined;
+}
+
+/** Null: the text is no ARN of a queue. */
+export function readArn(arn: string): { readonly account: string; readonly name: string } | null {
+  const [, , service, , account = '', ...name] = arn.split(':');
+  return service === 'sqs' && name.length > 0 && accountPattern.test(account)
+    ? { account, name: name.join(':') }
+    : null;
+}
+
+/** Null: the text is no ARN of a queue. */
+export function queueInArn(metadata: MetadataView, arn: string): QueueName | null {
+  const read = readArn(arn);
+  return read === null ? null : { vhost: vhostOfAccount(metadata, read.account)!, name: read.name };
+}
+
+/**
+ * Returns the error if a virtual host that is made later could get the ARN's account, else null: nobody has checked the user's rights there.
+ * Administrators pass, because they can give themselves any right.
+ */
+export function unknownAccountRefusal(metadata: MetadataView, principal: Principal, arn: string): BrokerError | null {
+  const account = readArn(arn)?.account ?? '0';
+  const uid = Number(account);
+  if (uid > vhostUidMax || vhostWithUid(metadata, uid) !== undefined || principal.tags.includes('administrator'))
+    return null;
+  return new BrokerError(
+    'access-refused',
+    `no virtual host has the account ${account} of the dead-letter queue: use that queue's attribute QueueArn`,
+  );
+}
+
+/** Returns the error if the notes have a redrive policy that the user may not set on `source`, else null. */
+export function redriveRefusal(
+  metadata: MetadataView,
+  principal: Principal,
+  source: QueueName,
+  notes: unknown,
+): BrokerError | null {
+  const arn = fieldOf(parseJson(fieldOf(fieldOf(notes, 'attributes'), 'RedrivePolicy')), 'deadLetterTargetArn');
+  if (typeof arn !== 'string') return null;
+  const target = queueInArn(metadata, arn);
+  if (target === null) return null;
+  const may = (right: 'read' | 'write', { vhost, name }: QueueName) =>
+    new Rights(() => metadata.access, principal, vhost).has(right, 'queue', name);
+  if (may('read', source) && may('write', target)) return unknownAccountRefusal(metadata, principal, arn);
+  const needs = `read access to that queue, and write access to its dead-letter queue '${target.name}'`;
+  return new BrokerError(
+    'access-refused',
+    `for the redrive policy of queue '${source.name}' user '${principal.user}' needs ${needs}`,
+  );
+}
+
+/** Null: the value is no text with JSON. */
+export function parseJson(text: unknown): unknown {
+  try {
+    return typeof text === 'string' ? JSON.parse(text) : null;
+  } catch {
+    return null;
+  }
+}
+
+export const fieldOf = (value: unknown, name: string): unknown => (value as Record<string, unknown> | null)?.[name];
