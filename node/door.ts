@@ -13,9 +13,9 @@ import type { ListenAddress, OsNet, Random } from '../cluster/index.ts';
 import type { OperationName } from './access/operations.ts';
 import type { HttpSources } from './http/sources.ts';
 import type { Listener, ListenerNode } from './listener/listener.ts';
+import type { LoginCounts } from './observe/statistics/counts.ts';
 import type { ListenPort } from './process/listen-check.ts';
 import type { Settings } from './settings/index.ts';
-import type { LoginCounts } from './statistics/counts.ts';
 
 export type Door = RequestDoor | ConnectionDoor;
 

@@ -2,11 +2,11 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { compilePattern } from '../../cluster/index.ts';
-import type { Measures } from '../statistics/measures.ts';
-import { joinMetrics, type ProcessMetricsText } from './joined-metrics.ts';
+import { joinMetrics, type ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
+import { metricsType, renderMetrics } from '../observe/metrics/metrics.ts';
+import { families, renderObjects } from '../observe/metrics/object-metrics.ts';
+import type { Measures } from '../observe/statistics/measures.ts';
 import { drained } from './management/writing.ts';
-import { metricsType, renderMetrics } from './metrics.ts';
-import { families, renderObjects } from './object-metrics.ts';
 import { patternSizeProblem } from './pattern-size.ts';
 
 export const metricsPaths = ['/metrics', '/metrics/per-object', '/metrics/detailed'];

@@ -5,9 +5,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Author, NodeEvent } from '../access/changes.ts';
 import { type Access, accessOf } from '../access/operations.ts';
-import { type Health, healthOf, readinessOf, rebuildCommand, type StatusView } from '../process/status.ts';
-import { healthOfNode } from '../processes/node-health.ts';
-import type { Finding } from '../statistics/counts.ts';
+import { type Health, healthOf, readinessOf, rebuildCommand, type StatusView } from '../observe/health.ts';
+import { healthOfNode } from '../observe/node-health.ts';
+import type { Finding } from '../observe/statistics/counts.ts';
 import { clientAddress } from './client-address.ts';
 import { answerOf } from './management/error-answers.ts';
 import { checkTag } from './management/roles.ts';

@@ -1,11 +1,11 @@
 // The parts of the node that the HTTP port reads and changes. Types only.
 
 import type { Changes } from '../access/changes.ts';
-import type { Phase, StatusView } from '../process/status.ts';
-import type { KnownProcess } from '../processes/node-health.ts';
-import type { Finding } from '../statistics/counts.ts';
-import type { Measures } from '../statistics/measures.ts';
-import type { ProcessMetricsText } from './joined-metrics.ts';
+import type { Phase, StatusView } from '../observe/health.ts';
+import type { ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
+import type { KnownProcess } from '../observe/node-health.ts';
+import type { Finding } from '../observe/statistics/counts.ts';
+import type { Measures } from '../observe/statistics/measures.ts';
 import type { Authentication } from './management/authentication.ts';
 import type { Management } from './management/management.ts';
 import type { SqsDoor } from './sqs/door.ts';

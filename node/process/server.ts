@@ -12,17 +12,17 @@ import { Bulkhead } from '../base/bulkhead.ts';
 import type { Log } from '../base/logger.ts';
 import type { DoorPort } from '../door.ts';
 import { doors } from '../doors.ts';
-import type { ProcessMetricsText } from '../http/joined-metrics.ts';
 import type { Management } from '../http/management/management.ts';
 import type { HttpAccess, HttpSources } from '../http/sources.ts';
 import type { SqsDoor } from '../http/sqs/door.ts';
+import { healthOf, type Phase, readinessOf, type StatusView } from '../observe/health.ts';
+import type { ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
+import type { Finding } from '../observe/statistics/counts.ts';
+import type { Measures } from '../observe/statistics/measures.ts';
 import type { ParentLink } from '../processes/parent-link.ts';
 import type { NodeConfig } from '../settings/config.ts';
-import type { Finding } from '../statistics/counts.ts';
-import type { Measures } from '../statistics/measures.ts';
 import type { DataFolder } from './data-folder.ts';
 import { OpenDoors } from './open-doors.ts';
-import { healthOf, type Phase, readinessOf, type StatusView } from './status.ts';
 
 /** The parts of a node, for starting and stopping. Each method is called at most once, in this order, except those that only read. */
 export interface NodeParts {

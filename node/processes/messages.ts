@@ -4,8 +4,8 @@
 //   process  listen → taken, ended … → state …
 
 import type { ListenAddress } from '../../cluster/index.ts';
+import type { KnownProcess, ProcessState } from '../observe/node-health.ts';
 import type { NodeConfig } from '../settings/config.ts';
-import type { KnownProcess, ProcessState } from './node-health.ts';
 
 export type ToProcess =
   | { readonly kind: 'start'; readonly process: number; readonly node: string; readonly config: NodeConfig }

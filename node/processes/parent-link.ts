@@ -5,9 +5,9 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { ListenAddress, StartListening } from '../../cluster/index.ts';
+import type { KnownProcess, ProcessState } from '../observe/node-health.ts';
 import type { NodeConfig } from '../settings/config.ts';
 import type { ToParent, ToProcess } from './messages.ts';
-import type { KnownProcess, ProcessState } from './node-health.ts';
 
 interface Listening {
   readonly server: Server;

@@ -18,10 +18,10 @@ import { processName } from '../../cluster/index.ts';
 import { ExitCode } from '../base/exit-codes.ts';
 import type { Log } from '../base/logger.ts';
 import { readOrder } from '../launch/orders.ts';
+import type { KnownProcess, ProcessState } from '../observe/node-health.ts';
 import type { NodeConfig } from '../settings/config.ts';
 import { ClientPorts, type Taker } from './client-ports.ts';
 import type { ToParent, ToProcess } from './messages.ts';
-import type { KnownProcess, ProcessState } from './node-health.ts';
 import { configOfProcess, folderOfProcess, processesFolder } from './process-config.ts';
 
 /** The program of a process. */

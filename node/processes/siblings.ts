@@ -7,8 +7,8 @@
 // State owned: metrics that another process is reading.
 
 import { type AskOptions, type Cluster, type ClusterStatus, nodeOfProcess } from '../../cluster/index.ts';
-import type { ProcessMetricsText } from '../http/joined-metrics.ts';
-import { type StatusByNode, statusByNode } from '../statistics/nodes.ts';
+import type { ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
+import { type StatusByNode, statusByNode } from '../observe/statistics/nodes.ts';
 
 interface MetricsQuestion {
   readonly path: string;

@@ -22,7 +22,7 @@ import type { Machine } from '../../cluster/machine/machine.ts';
 import { MetadataMachine } from '../../cluster/machine/metadata.ts';
 import { ShardMachine } from '../../cluster/machine/shard/shard.ts';
 import { createClock, createDisk } from '../../cluster/os/index.ts';
-import { openSchedule } from '../../node/statistics/schedule.ts';
+import { openSchedule } from '../../node/observe/statistics/schedule.ts';
 import { newMessage } from '../support/new-message.ts';
 import { count, milliseconds, type ProgressLine, tableText } from './report.ts';
 

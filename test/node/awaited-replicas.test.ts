@@ -1,8 +1,8 @@
 // When a node that has joined is ready.
 
 import { expect, test } from 'vitest';
+import { healthOf, readinessOf } from '../../node/observe/health.ts';
 import { awaitedReplicas, NewNode } from '../../node/process/awaited-replicas.ts';
-import { healthOf, readinessOf } from '../../node/process/status.ts';
 
 type Status = Parameters<typeof awaitedReplicas>[0];
 const member = (node: number, more = {}) => ({ node, processOf: node, state: 'member', up: true, ...more }) as const;

@@ -1,7 +1,7 @@
 // A route with facts that only the nodes themselves know: versions, clocks, disks, connections between them. For `warren doctor`.
 
 import type { MissingReason } from '../../../cluster/index.ts';
-import { type Checkup, checkupQuestion, clockQuestion } from '../../statistics/checkup.ts';
+import { type Checkup, checkupQuestion, clockQuestion } from '../../observe/statistics/checkup.ts';
 import type { Context } from './context.ts';
 import { ok, type Route, route } from './routes.ts';
 

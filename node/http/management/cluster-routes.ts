@@ -1,9 +1,9 @@
 // Routes for the cluster as a whole: name, upgrade, nodes, definitions.
 
 import { BrokerError } from '../../base/errors.ts';
-import { figuresByNode } from '../../statistics/nodes.ts';
-import { upgradeOf } from '../../statistics/upgrade.ts';
-import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
+import { clusterNameParameter, shownClusterName } from '../../observe/cluster-name.ts';
+import { figuresByNode } from '../../observe/statistics/nodes.ts';
+import { upgradeOf } from '../../observe/statistics/upgrade.ts';
 import type { Context, Requester } from './context.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';

@@ -7,7 +7,7 @@
 import type { AskOptions, Cluster, ClusterStatus } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Log } from '../../base/logger.ts';
-import { statusByNode } from '../../statistics/nodes.ts';
+import { statusByNode } from '../../observe/statistics/nodes.ts';
 import type { Context } from './context.ts';
 import type { ApiRequest } from './requests.ts';
 import { ok, type Route, route } from './routes.ts';

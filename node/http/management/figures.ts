@@ -2,7 +2,7 @@
 // Unknown figures are left out: a sum without the answer of a running node is shown only if it is not 0.
 
 import { exchangeCounts, queueCounts } from '../../broker/tallies.ts';
-import type { ClusterStatistics, Figures } from '../../statistics/cluster-statistics.ts';
+import type { ClusterStatistics, Figures } from '../../observe/statistics/cluster-statistics.ts';
 import {
   type Counted,
   type Depth,
@@ -11,9 +11,9 @@ import {
   messageSums,
   messagesIn,
   sumNames,
-} from '../../statistics/counts.ts';
-import type { HistoryRow } from '../../statistics/histories.ts';
-import { detailsOf, levelsOver, type Point, type Range, sumsOver, timesOf } from '../../statistics/series.ts';
+} from '../../observe/statistics/counts.ts';
+import type { HistoryRow } from '../../observe/statistics/histories.ts';
+import { detailsOf, levelsOver, type Point, type Range, sumsOver, timesOf } from '../../observe/statistics/series.ts';
 import type { Column } from './columns.ts';
 import { badRequest, type Description } from './values.ts';
 

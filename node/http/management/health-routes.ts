@@ -3,7 +3,7 @@
 // An answer that says "failed" has the findings of the node, as GET /health and GET /api/findings have them.
 
 import { BrokerError } from '../../base/errors.ts';
-import { figuresByNode, statusByNode } from '../../statistics/nodes.ts';
+import { figuresByNode, statusByNode } from '../../observe/statistics/nodes.ts';
 import type { Context } from './context.ts';
 import { checkHealth, inService, queuesWithoutLeader, untilExpiry } from './health.ts';
 import { type Answer, ok, type Route, route } from './routes.ts';

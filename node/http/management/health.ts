@@ -3,8 +3,8 @@
 import type { Cluster } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { collect } from '../../base/turns.ts';
-import { healthOf } from '../../process/status.ts';
-import type { NodeStatistics } from '../../statistics/node-statistics.ts';
+import { healthOf } from '../../observe/health.ts';
+import type { NodeStatistics } from '../../observe/statistics/node-statistics.ts';
 import type { Context } from './context.ts';
 import { named } from './lists.ts';
 import { describeListener } from './nodes.ts';

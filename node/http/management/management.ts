@@ -11,7 +11,7 @@ import { identityOf } from '../../access/logins.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Turns } from '../../base/turns.ts';
 import type { BrokerApi, Principal } from '../../broker/api.ts';
-import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
+import type { ClusterStatistics } from '../../observe/statistics/cluster-statistics.ts';
 import { clientAddress } from '../client-address.ts';
 import { accessRoutes } from './access-routes.ts';
 import { type Authentication, uiHeader, type Visitor } from './authentication.ts';

@@ -2,10 +2,10 @@
 
 import type { Cluster, ClusterStatus } from '../../../cluster/index.ts';
 import type { Endpoint } from '../../listener/listener.ts';
-import type { Figures } from '../../statistics/cluster-statistics.ts';
-import type { NodeFigures } from '../../statistics/counts.ts';
-import { figuresByNode, statusByNode } from '../../statistics/nodes.ts';
-import { releasesOf } from '../../statistics/releases.ts';
+import type { Figures } from '../../observe/statistics/cluster-statistics.ts';
+import type { NodeFigures } from '../../observe/statistics/counts.ts';
+import { figuresByNode, statusByNode } from '../../observe/statistics/nodes.ts';
+import { releasesOf } from '../../observe/statistics/releases.ts';
 import type { Kind } from './lists.ts';
 import type { Description } from './values.ts';
 

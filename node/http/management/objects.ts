@@ -19,8 +19,8 @@ import {
 } from '../../../cluster/index.ts';
 import { readerSums } from '../../broker/reader-sums.ts';
 import { type QueueArgument, queueArguments } from '../../broker/topology/queue-arguments.ts';
-import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
-import { type Depth, messagesIn } from '../../statistics/counts.ts';
+import type { ClusterStatistics } from '../../observe/statistics/cluster-statistics.ts';
+import { type Depth, messagesIn } from '../../observe/statistics/counts.ts';
 import { countedColumn, depthFields, exchangeStats, queueStats } from './figures.ts';
 import type { Kind } from './lists.ts';
 import { describeStream } from './stream-rows.ts';

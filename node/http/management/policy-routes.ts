@@ -10,7 +10,7 @@ import {
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../broker/topology/redrive-policy.ts';
-import { clusterNameParameter, shownClusterName } from '../cluster-name.ts';
+import { clusterNameParameter, shownClusterName } from '../../observe/cluster-name.ts';
 import type { Context } from './context.ts';
 import { list } from './lists.ts';
 import { definitionProblem } from './policy-definitions.ts';

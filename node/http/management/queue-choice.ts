@@ -2,7 +2,7 @@
 
 import { isStream, type QueueRecord } from '../../../cluster/index.ts';
 import { keepsGroups } from '../../broker/consumer-groups/store.ts';
-import { type Depth, messagesIn } from '../../statistics/counts.ts';
+import { type Depth, messagesIn } from '../../observe/statistics/counts.ts';
 import type { Context } from './context.ts';
 import { badRequest } from './values.ts';
 

@@ -1,10 +1,16 @@
 // Routes for the cluster's statistics: the overview, and the findings.
 
 import { exchangeTypes } from '../../broker/names.ts';
-import { findingOfQueue, findingOfStuck, isStuck, isSuspicious, mergeFindings } from '../../statistics/findings.ts';
-import { figuresByNode, statusByNode } from '../../statistics/nodes.ts';
-import { releaseFindings } from '../../statistics/releases.ts';
-import { shownClusterName } from '../cluster-name.ts';
+import { shownClusterName } from '../../observe/cluster-name.ts';
+import {
+  findingOfQueue,
+  findingOfStuck,
+  isStuck,
+  isSuspicious,
+  mergeFindings,
+} from '../../observe/statistics/findings.ts';
+import { figuresByNode, statusByNode } from '../../observe/statistics/nodes.ts';
+import { releaseFindings } from '../../observe/statistics/releases.ts';
 import type { Context } from './context.ts';
 import { clusterSums, queueTotals, rangeOf } from './figures.ts';
 import { listenersOf, ratesMode } from './nodes.ts';

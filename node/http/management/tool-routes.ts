@@ -2,7 +2,7 @@
 
 import { isInForce, type Novelty, notYetInForce } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { figuresByNode } from '../../statistics/nodes.ts';
+import { figuresByNode } from '../../observe/statistics/nodes.ts';
 import type { Context } from './context.ts';
 import { done, ok, type Route, route } from './routes.ts';
 import { badRequest } from './values.ts';

@@ -3,8 +3,8 @@
 import type { QueueRecord, StreamStatus, TopicState } from '../../../cluster/index.ts';
 import type { GroupQuestions } from '../../broker/consumer-groups/questions.ts';
 import { retentionOfAll, settingsShown } from '../../broker/topics/settings.ts';
-import type { ClusterStatistics } from '../../statistics/cluster-statistics.ts';
-import { ratesOf, type TopicLine } from '../../statistics/topic-histories.ts';
+import type { ClusterStatistics } from '../../observe/statistics/cluster-statistics.ts';
+import { ratesOf, type TopicLine } from '../../observe/statistics/topic-histories.ts';
 import type { Context } from './context.ts';
 import { described, type Key, type Kind } from './lists.ts';
 import { describeRetention, queueKind, streamStatusOf } from './objects.ts';

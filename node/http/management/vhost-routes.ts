@@ -8,7 +8,7 @@ import {
   type VhostRecord,
   vhostLimits,
 } from '../../../cluster/index.ts';
-import { statusByNode } from '../../statistics/nodes.ts';
+import { statusByNode } from '../../observe/statistics/nodes.ts';
 import type { Context } from './context.ts';
 import { limitNamed, listed, readLimit } from './limits.ts';
 import { list } from './lists.ts';

@@ -13,7 +13,7 @@ import { accessOf } from '../../access/operations.ts';
 import { callbackPath } from '../../access/tokens/provider-login.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Principal } from '../../broker/api.ts';
-import type { Health } from '../../process/status.ts';
+import type { Health } from '../../observe/health.ts';
 import { receive } from '../management/body.ts';
 import type { Management } from '../management/management.ts';
 import { mayDo, tagRefusal } from '../management/roles.ts';

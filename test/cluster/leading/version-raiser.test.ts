@@ -6,7 +6,7 @@ import type { JsonValue } from '../../../cluster/machine/metadata/tenant-types.t
 import { holdParameter, upgradeHoldOf, waitParameter } from '../../../cluster/machine/metadata/upgrade-hold.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { metadataVersions, notYetInForce, shardVersions } from '../../../cluster/machine/versions.ts';
-import { upgradeConditions, upgradeOf } from '../../../node/statistics/upgrade.ts';
+import { upgradeConditions, upgradeOf } from '../../../node/observe/statistics/upgrade.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
 const upTo = (version: number) => ({

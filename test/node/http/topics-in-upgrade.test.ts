@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { Refusal, ResultCode, type TenantCommand, tenantLimits } from '../../../cluster/index.ts';
 import { machineVersions } from '../../../cluster/machine/versions.ts';
 import type { TopicChange } from '../../../node/broker/topics/api.ts';
-import { TopicFindings } from '../../../node/statistics/topic-findings.ts';
+import { TopicFindings } from '../../../node/observe/statistics/topic-findings.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 

@@ -6,7 +6,7 @@ import { machineVersions } from '../../../cluster/machine/versions.ts';
 import { RequestClient } from '../../../node/broker/client.ts';
 import type { TopicChange } from '../../../node/broker/topics/api.ts';
 import { changeByParts } from '../../../node/broker/topics/by-parts.ts';
-import { TopicFindings } from '../../../node/statistics/topic-findings.ts';
+import { TopicFindings } from '../../../node/observe/statistics/topic-findings.ts';
 import { BrokerClient } from '../../support/broker-client.ts';
 import { HttpWorld } from '../../support/http-world.ts';
 

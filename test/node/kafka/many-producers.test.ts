@@ -8,7 +8,7 @@ import { metadata } from '../../../node/kafka/messages/connecting.ts';
 import { produce } from '../../../node/kafka/messages/records.ts';
 import { writeBatch } from '../../../node/message/kafka-batch/batch.ts';
 import { crc32c } from '../../../node/message/kafka-batch/crc32c.ts';
-import { findingOfProducers } from '../../../node/statistics/stream-findings.ts';
+import { findingOfProducers } from '../../../node/observe/statistics/stream-findings.ts';
 import { KafkaWorld } from '../../support/kafka-world.ts';
 
 function batchOf(producer: number): Buffer {

@@ -2,13 +2,13 @@
 
 import { expect, it } from 'vitest';
 import type { ClusterStatus } from '../../../cluster/index.ts';
-import { joinMetrics } from '../../../node/http/joined-metrics.ts';
-import type { KnownProcess } from '../../../node/processes/node-health.ts';
-import { healthOfNode } from '../../../node/processes/node-health.ts';
-import { conditionsOf } from '../../../node/statistics/conditions.ts';
-import type { NodeFigures } from '../../../node/statistics/counts.ts';
-import { figuresByNode, statusByNode } from '../../../node/statistics/nodes.ts';
-import { processConditions } from '../../../node/statistics/process-conditions.ts';
+import { joinMetrics } from '../../../node/observe/metrics/joined-metrics.ts';
+import type { KnownProcess } from '../../../node/observe/node-health.ts';
+import { healthOfNode } from '../../../node/observe/node-health.ts';
+import { conditionsOf } from '../../../node/observe/statistics/conditions.ts';
+import type { NodeFigures } from '../../../node/observe/statistics/counts.ts';
+import { figuresByNode, statusByNode } from '../../../node/observe/statistics/nodes.ts';
+import { processConditions } from '../../../node/observe/statistics/process-conditions.ts';
 
 const member = (node: number, name: string, up = true) => ({ node, name, up, state: 'member', pid: node, peer: 'x:1' });
 const status = (members: readonly object[]): ClusterStatus =>

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ExitCode } from '../../../node/base/exit-codes.ts';
 import type { Log } from '../../../node/base/logger.ts';
+import type { ProcessState } from '../../../node/observe/node-health.ts';
 import type { ToParent, ToProcess } from '../../../node/processes/messages.ts';
-import type { ProcessState } from '../../../node/processes/node-health.ts';
 import { startProcesses } from '../../../node/processes/parent.ts';
 import { readConfig } from '../../../node/settings/config-sources.ts';
 

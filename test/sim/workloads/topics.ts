@@ -7,7 +7,7 @@ import type { Cluster, MetadataView, TopicSettings } from '../../../cluster/inde
 import { holdParameter, isSameRetention, partitionBinding, upgradeHoldOf } from '../../../cluster/index.ts';
 import type { BrokerChannel, ChannelEvents, Reply, SessionEvents } from '../../../node/broker/api.ts';
 import type { TopicChange } from '../../../node/broker/topics/api.ts';
-import { upgradeOf } from '../../../node/statistics/upgrade.ts';
+import { upgradeOf } from '../../../node/observe/statistics/upgrade.ts';
 import type { Until } from '../drain.ts';
 import type { RunningWorkload, Workload, WorkloadContext } from '../workload.ts';
 

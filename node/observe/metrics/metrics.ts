@@ -1,0 +1,327 @@
+// GET /metrics: what is measured of a node, in the text format of Prometheus, version 0.0.4.
+//
+// Keeps nothing. Invariants: base units (seconds, bytes); sums end in _total and never go down while the process lives; there are as many series
+// as groups, nodes and fixed words together, whatever clients do: never one per queue, connection or user. Only the lag of consumer groups has a
+// series for each partition, and a setting for their number.
+
+import { nodeOfProcess } from '../../../cluster/index.ts';
+import type { ChannelSums } from '../statistics/counts.ts';
+import type { Measures, ProcessMeasures } from '../statistics/measures.ts';
+import type { NodeStatistics } from '../statistics/node-statistics.ts';
+import { Exposition, type Sample } from './exposition.ts';
+import { writeRabbitmq } from './rabbitmq-metrics.ts';
+
+export const metricsType = 'text/plain; version=0.0.4; charset=utf-8';
+
+/** `isReady`, `isHealthy`: what GET /health would say. */
+export function renderMetrics(
+  measures: Measures,
+  isHealthy: boolean,
+  endpoint: 'aggregated' | 'per-object' = 'aggregated',
+  channels: ChannelSums | null = null,
+): string {
+  const out = new Exposition();
+  writeProcess(out, measures.process);
+  out.gauge('warren_healthy', '1 if GET /health reports this node as healthy.', [[{}, flag(isHealthy)]]);
+  const { cluster, clients } = measures;
+  if (cluster !== null) {
+    writeNode(out, cluster);
+    writeLog(out, cluster);
+    writeGroups(out, cluster);
+    writeQueues(out, cluster);
+    writeStreams(out, cluster);
+  }
+  out.counter(
+    'warren_internal_errors_total',
+    'Unexpected errors that ended a request or connection, or paused background work. The log has each one.',
+    [[{}, measures.internalErrors]],
+  );
+  if (clients !== null) writeClients(out, clients);
+  if (measures.statistics) {
+    writeFindings(out, measures.statistics);
+    writeLags(out, measures.statistics);
+    writeRabbitmq(out, measures, measures.statistics, endpoint, channels);
+  }
+  return out.text();
+}
+
+function writeFindings(out: Exposition, statistics: NodeStatistics): void {
+  const kinds = new Map<string, Sample>();
+  for (const { kind, severity } of statistics.findings())
+    kinds.set(`${kind} ${severity}`, [{ kind, severity }, (kinds.get(`${kind} ${severity}`)?.[1] ?? 0) + 1]);
+  out.gauge(
+    'warren_findings',
+    'Problems that this node has found, by kind and severity. GET /api/findings explains them.',
+    [...kinds.values()],
+  );
+}
+
+function writeLags(out: Exposition, { groups }: NodeStatistics): void {
+  out.gauge(
+    'warren_consumer_group_lag',
+    'Records of a partition that a consumer group, or a named reader, has not read. The node that coordinates the group reports it.',
+    groups.series().map(({ lag, ...labels }): Sample => [labels, lag]),
+  );
+}
+
+function writeProcess(out: Exposition, { version, nodeVersion, ...process }: ProcessMeasures): void {
+  const { cpu, memory, eventLoop, collections } = process;
+  out.gauge('warren_build_info', 'Always 1. The labels have the versions of Warren and Node.js.', [
+    [{ version, node_version: nodeVersion }, 1],
+  ]);
+  out.gauge('warren_start_time_seconds', 'Start time of the process, in seconds since 1970.', [
+    [{}, process.startedAt],
+  ]);
+  out.gauge('warren_uptime_seconds', 'Time since the process started.', [[{}, process.uptimeSeconds]]);
+  out.counter('warren_cpu_seconds_total', 'Processor time used by the process.', [
+    [{ mode: 'user' }, cpu.user / 1e6],
+    [{ mode: 'system' }, cpu.system / 1e6],
+  ]);
+  out.gauge('warren_memory_bytes', 'Memory used by the process. external: buffers outside the JavaScript heap.', [
+    [{ kind: 'resident' }, memory.rss],
+    [{ kind: 'heap_used' }, memory.heapUsed],
+    [{ kind: 'heap_total' }, memory.heapTotal],
+    [{ kind: 'external' }, memory.external],
+  ]);
+  out.counter(
+    'warren_event_loop_seconds_total',
+    'Time that the event loop worked (active) or waited for work (idle).',
+    [
+      [{ state: 'active' }, eventLoop.active / 1000],
+      [{ state: 'idle' }, eventLoop.idle / 1000],
+    ],
+  );
+  out.gauge('warren_event_loop_delay_longest_seconds', 'Longest delay of the event loop in the last ten seconds.', [
+    [{}, process.longestDelay.milliseconds / 1000],
+  ]);
+  const own = process.longestDelay.ownMilliseconds;
+  out.gauge(
+    'warren_event_loop_delay_longest_own_seconds',
+    'Longest delay of the event loop in the last ten seconds, without the time that the process waited for a processor.',
+    own === null ? [] : [[{}, own / 1000]],
+  );
+  const ofKinds = [...collections];
+  out.counter(
+    'warren_gc_runs_total',
+    'Garbage collections.',
+    ofKinds.map(([kind, { count }]) => [{ kind }, count]),
+  );
+  out.counter(
+    'warren_gc_seconds_total',
+    'Time that garbage collections stopped all other work.',
+    ofKinds.map(([kind, { milliseconds }]) => [{ kind }, milliseconds / 1000]),
+  );
+}
+
+type ClusterPart = NonNullable<Measures['cluster']>;
+
+function writeNode(out: Exposition, { status, elections }: ClusterPart): void {
+  const { node, name, clusterName, clusterId, incarnation, nodes, disk } = status;
+  out.gauge('warren_node_info', 'Always 1. The labels identify the node and its cluster.', [
+    [{ node, name: nodeOfProcess(name), cluster: clusterName, cluster_id: clusterId }, 1],
+  ]);
+  out.gauge(
+    'warren_incarnation',
+    'Incarnation number of this node. It rises with each start, and each time the cluster fences the node.',
+    [[{}, incarnation]],
+  );
+  out.gauge('warren_ready', '1 if this node is ready to serve clients.', [[{}, flag(status.ready)]]);
+  const peers = nodes.filter((other) => other.node !== node);
+  out.gauge(
+    'warren_peer_up',
+    '1 if this node is connected to the peer.',
+    peers.map((peer) => [{ peer: peer.node, name: peer.name }, flag(peer.up)]),
+  );
+  out.gauge('warren_members', 'Nodes of the cluster: joining, full members, and leaving.', [
+    ...['joining', 'member', 'leaving'].map(
+      (state): Sample => [{ state }, nodes.filter((member) => member.state === state).length],
+    ),
+  ]);
+  out.gauge('warren_shards_moving', 'Shards whose replicas are being moved to other nodes.', [
+    [{}, status.placements.filter(({ target }) => target !== null).length],
+  ]);
+  out.counter('warren_elections_begun_total', 'Raft elections that this node started.', [[{}, elections.begun]]);
+  out.counter('warren_elections_won_total', 'Raft elections that this node won.', [[{}, elections.won]]);
+  out.gauge(
+    'warren_publishers_alarm',
+    '1 if publishers are paused because a disk in the cluster has little free space.',
+    [[{}, flag(status.alarm !== null)]],
+  );
+  out.gauge(
+    'warren_disk_room',
+    '1 for the current state of the data disk. low: publishers are paused. full: no message is stored.',
+    ['ok', 'low', 'full'].map((state) => [{ state }, flag(disk.room === state)]),
+  );
+  if (disk.free !== null)
+    out.gauge('warren_disk_free_bytes', 'Free space on the disk that holds the data folder.', [[{}, disk.free]]);
+  if (disk.total !== null)
+    out.gauge('warren_disk_total_bytes', 'Size of the disk that holds the data folder.', [[{}, disk.total]]);
+}
+
+function writeLog(out: Exposition, { status: { log }, writeTimes, confirmTimes, unapplied }: ClusterPart): void {
+  out.gauge('warren_log_files', 'Number of log files.', [[{}, log.files]]);
+  out.gauge('warren_log_bytes', 'Size of the log on disk.', [[{}, log.bytes]]);
+  out.gauge('warren_log_bound_bytes', 'Size below which compaction keeps the log.', [[{}, log.boundBytes]]);
+  out.gauge('warren_log_live_bytes', 'Live data in the compacted part of the log.', [[{}, log.liveBytes]]);
+  out.gauge('warren_log_cached_bytes', 'Size of the log entries cached in memory.', [[{}, log.cachedBytes]]);
+  out.gauge('warren_log_set_aside_files', 'Damaged log files that were set aside. Inspect and delete them.', [
+    [{}, log.setAside.length],
+  ]);
+  out.counter('warren_log_appended_bytes_total', 'Bytes appended to the log.', [[{}, log.appendedBytes]]);
+  out.counter('warren_log_rewritten_bytes_total', 'Bytes rewritten by compaction of the log.', [
+    [{}, log.rewrittenBytes],
+  ]);
+  out.counter('warren_log_scrubbed_bytes_total', 'Stored bytes of the log that were read again to find damage.', [
+    [{}, log.scrubbedBytes],
+  ]);
+  out.counter('warren_log_syncs_total', 'Syncs of the log to disk.', [[{}, log.syncs]]);
+  out.durations('warren_log_write_seconds', 'Time of a log write, including its sync to disk.', writeTimes);
+  out.durations(
+    'warren_confirm_seconds',
+    'Time from a publish to its confirm, measured for the first publish of each batch.',
+    confirmTimes,
+  );
+  out.gauge('warren_unapplied_bytes', 'Size of the requests from clients of this node that are still pending.', [
+    [{}, unapplied.bytes],
+  ]);
+  out.gauge('warren_unapplied_oldest_seconds', 'Age of the oldest pending request from a client of this node.', [
+    [{}, unapplied.milliseconds / 1000],
+  ]);
+}
+
+function writeGroups(out: Exposition, { status: { node, groups } }: ClusterPart): void {
+  type Group = (typeof groups)[number];
+  const each = (name: string, help: string, value: (group: Group) => number) =>
+    out.gauge(
+      name,
+      help,
+      groups.map((group) => [{ group: group.name }, value(group)]),
+    );
+  each('warren_group_leader', '1 if this node leads the Raft group.', (group) =>
+    flag(group.halted === null && group.leader === node && group.role === 'leader'),
+  );
+  each('warren_group_leader_node', 'Number of the node that leads the Raft group. 0: unknown.', ({ leader }) => leader);
+  each('warren_group_term', 'Raft term of the replica on this node.', ({ term }) => term);
+  each(
+    'warren_group_commit_index',
+    'Index of the last log entry that this replica knows to be committed.',
+    ({ commit }) => commit,
+  );
+  each(
+    'warren_group_applied_index',
+    'Index of the last log entry that this replica has applied.',
+    ({ applied }) => applied,
+  );
+  each('warren_group_last_index', 'Index of the last log entry of this replica.', ({ lastIndex }) => lastIndex);
+  each(
+    'warren_group_snapshot_index',
+    'Index of the last log entry in the snapshot of this replica.',
+    ({ snapshotIndex }) => snapshotIndex,
+  );
+  each('warren_group_halted', '1 if the replica on this node is halted by a bug or damage.', ({ halted }) =>
+    flag(halted !== null),
+  );
+  each('warren_group_damaged', '1 if the replica on this node is damaged and not yet rebuilt.', ({ damaged }) =>
+    flag(damaged),
+  );
+  out.gauge(
+    'warren_group_lag_entries',
+    'Log entries that the peer still lacks. Only the leader of a group reports it.',
+    groups.flatMap((group) =>
+      group.lag
+        .filter((replica) => replica.node !== node)
+        .map((replica): Sample => [{ group: group.name, peer: replica.node }, Math.max(0, replica.behind)]),
+    ),
+  );
+}
+
+function writeQueues(out: Exposition, { queues }: ClusterPart): void {
+  type Row = (typeof queues)[number];
+  const each = (name: string, help: string, value: (row: Row) => number) =>
+    out.gauge(
+      name,
+      help,
+      queues.map((row) => [{ group: row.group }, value(row)]),
+    );
+  each(
+    'warren_queues',
+    'Queues in the group. volatile: the exclusive and non-durable queues of this node.',
+    (row) => row.queues,
+  );
+  each('warren_messages_ready', 'Messages ready for delivery in the queues of the group.', ({ ready }) => ready);
+  each(
+    'warren_messages_unacknowledged',
+    'Messages delivered to consumers and not yet acknowledged.',
+    ({ unsettled }) => unsettled,
+  );
+  each('warren_messages_delayed', 'Delayed messages that are not yet due.', ({ delayed }) => delayed);
+  each(
+    'warren_messages_departing',
+    'Dead letters and moved messages that have not reached their target queue yet.',
+    ({ departing }) => departing,
+  );
+  each('warren_messages_bytes', 'Size of the messages in the queues of the group.', ({ bytes }) => bytes);
+  each('warren_queue_consumers', 'Consumers of the queues of the group, on all nodes.', ({ consumers }) => consumers);
+}
+
+function writeStreams(out: Exposition, { streams }: ClusterPart): void {
+  const each = (name: string, help: string, value: (row: (typeof streams)[number]) => number) =>
+    out.gauge(
+      name,
+      help,
+      streams.map((row) => [{ group: row.group }, value(row)]),
+    );
+  each('warren_streams', 'Streams in the group.', (row) => row.streams);
+  each('warren_stream_records', 'Records that the streams of the group keep.', ({ records }) => records);
+  each('warren_stream_bytes', 'Size of these records.', ({ bytes }) => bytes);
+}
+
+function writeClients(out: Exposition, clients: NonNullable<Measures['clients']>): void {
+  const { counters } = clients;
+  const gauge = (name: string, help: string, value: number) => out.gauge(name, help, [[{}, value]]);
+  const counter = (name: string, help: string, value: number) => out.counter(name, help, [[{}, value]]);
+  gauge('warren_connections', 'Client connections to this node.', clients.connections);
+  gauge('warren_connections_held', 'Client connections to this node whose publishes are paused.', clients.held);
+  gauge('warren_channels', 'Channels open on this node.', clients.channels);
+  gauge('warren_consumers', 'Consumers connected to this node.', clients.consumers);
+  counter('warren_connections_opened_total', 'Client connections that logged in.', counters.connectionsOpened);
+  counter(
+    'warren_connections_refused_total',
+    'Client connections refused because the node had reached its limit or was stopping.',
+    counters.connectionsRefused,
+  );
+  counter(
+    'warren_logins_refused_total',
+    'Logins refused, for example because of a wrong password.',
+    counters.loginsRefused,
+  );
+  counter('warren_received_bytes_total', 'Bytes received from clients.', counters.receivedBytes);
+  counter('warren_sent_bytes_total', 'Bytes sent to clients.', counters.sentBytes);
+  const { tallies } = clients;
+  const publishes = tallies.sizes.reduce((sum, count) => sum + count, 0);
+  counter('warren_publishes_total', 'Messages published by clients.', publishes);
+  counter('warren_published_bytes_total', 'Size of the bodies of published messages.', tallies.publishedBytes);
+  counter('warren_publishes_confirmed_total', 'Publishes confirmed to their publishers.', tallies.confirmed);
+  counter('warren_publishes_refused_total', 'Publishes answered with a nack.', tallies.refused);
+  counter(
+    'warren_publishes_returned_total',
+    'Mandatory messages returned to their publishers because no queue matched.',
+    tallies.returned,
+  );
+  counter(
+    'warren_publishes_unroutable_total',
+    'Published messages that no queue matched, returned or dropped.',
+    tallies.unroutable,
+  );
+  const deliveries = tallies.deliveries();
+  counter('warren_deliveries_total', 'Messages delivered to consumers.', deliveries.all);
+  counter('warren_redeliveries_total', 'Messages delivered again after an earlier delivery.', deliveries.again);
+  const { accept, requeue, reject, discard, release } = tallies.settled;
+  out.counter('warren_settlements_total', 'Deliveries settled by clients: acknowledged, requeued or discarded.', [
+    [{ kind: 'ack' }, accept],
+    [{ kind: 'requeue' }, requeue + reject + release],
+    [{ kind: 'discard' }, discard],
+  ]);
+}
+
+const flag = (value: boolean): number => (value ? 1 : 0);
