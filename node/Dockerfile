@@ -33,7 +33,7 @@ COPY --from=build /warren/cluster/raft-ts/package.json cluster/raft-ts/
 COPY --from=build /warren/cluster/raft-ts/dist cluster/raft-ts/dist
 COPY --from=build /warren/dist dist
 COPY --from=build /warren/node/warren.js /warren/node/requirements.js node/
-COPY --from=build /warren/node/http/ui/static node/http/ui/static
+COPY --from=build /warren/node/doors/http/ui/static node/doors/http/ui/static
 RUN chmod +x node/warren.js && ln -s /warren/node/warren.js /usr/local/bin/warren \
     && mkdir /data && chown node:node /data
 USER node

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { type Clock, type Cluster, isInForce, ResultCode } from '../../cluster/index.ts';
 import { isLoopbackHost } from '../base/hosts.ts';
 import type { Log } from '../base/logger.ts';
-import { doorPorts } from '../doors.ts';
+import { doorPorts } from '../doors/index.ts';
 import type { NodeConfig } from '../settings/config.ts';
 import { hashPassword, isPassword } from './passwords.ts';
 

@@ -9,7 +9,7 @@
 //   cli        commands of `warren`, which ask the routes above  name and password
 //
 // A route, SQS operation or command without an entry here does not work: add it to the row of its operation, or add a row. AMQP and other protocols
-// with connections name what their clients send themselves, by the operations of this table (`rights` in `door.ts`); the broker asks it for them.
+// with connections name what their clients send themselves, by the operations of this table (`rights` in `doors/door.ts`); the broker asks it for them.
 //
 // Two rules apply to all rows. An operation in a virtual host requires permissions in that virtual host. And every login obeys `loopback.users`: these users
 // can connect only from the node's own machine, and a browser must have used the machine's address or `localhost`.

@@ -16,8 +16,8 @@ import {
   FrameType,
   heartbeatFrame,
   protocolHeader,
-} from '../amqp/frames.ts';
-import { encodeMethod, type Method, type MethodName, readMethod } from '../amqp/methods.ts';
+} from '../doors/amqp/frames.ts';
+import { encodeMethod, type Method, type MethodName, readMethod } from '../doors/amqp/methods.ts';
 import { readU64 } from '../message/bytes.ts';
 import { encodeShortString } from '../message/table.ts';
 

@@ -1,4 +1,4 @@
-// The open doors of a running node. All listening for clients happens here, for every protocol. `door.ts` describes the life of a door.
+// The open doors of a running node. All listening for clients happens here, for every protocol. `doors/door.ts` describes the life of a door.
 //
 // State owned: open doors, the addresses where they listen, and the node's identity for all clients with TLS.
 // Invariant: each open port listens on at least one address, or the node does not start. Optional ports that are taken are closed from the start on.
@@ -6,12 +6,12 @@
 import type { Server } from 'node:net';
 import { createNet, type ListenAddress, type OsNet, type StartListening, startListening } from '../../cluster/index.ts';
 import { isMissingAddress } from '../base/errors.ts';
-import type { ConnectionDoor, Door, DoorPort, OpenDoor, RequestDoor, ServingNode } from '../door.ts';
-import type { HttpSources } from '../http/sources.ts';
-import type { ClientSocket } from '../listener/client-socket.ts';
-import { sumCounters } from '../listener/counters.ts';
-import type { Endpoint, Listener, ListenerMeasures } from '../listener/listener.ts';
-import type { ListenerLog } from '../listener/protocol.ts';
+import type { ConnectionDoor, Door, DoorPort, OpenDoor, RequestDoor, ServingNode } from '../doors/door.ts';
+import type { HttpSources } from '../doors/http/sources.ts';
+import type { ClientSocket } from '../doors/listener/client-socket.ts';
+import { sumCounters } from '../doors/listener/counters.ts';
+import type { Endpoint, Listener, ListenerMeasures } from '../doors/listener/listener.ts';
+import type { ListenerLog } from '../doors/listener/protocol.ts';
 import type { LoginCounts } from '../observe/statistics/counts.ts';
 import type { Key, Settings } from '../settings/index.ts';
 import { holdPort, listenAddresses } from './listen-check.ts';

@@ -2,7 +2,7 @@
 
 import type { X509Certificate } from 'node:crypto';
 import { createPeerNet, type PeerNet, type PeerTls } from '../../cluster/index.ts';
-import type { ListenerLog } from '../listener/protocol.ts';
+import type { ListenerLog } from '../doors/listener/protocol.ts';
 import type { Settings } from '../settings/index.ts';
 import { toPem } from './certificates.ts';
 import { type FileWatch, readIdentityFiles, watchFiles } from './tls.ts';

@@ -11,7 +11,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import type { ServerFront } from '../../cluster/index.ts';
 import { matcherOf, toldBy } from '../base/hosts.ts';
-import type { ListenerLog } from '../listener/protocol.ts';
+import type { ListenerLog } from '../doors/listener/protocol.ts';
 import { readProxyHeader } from './proxy-header.ts';
 
 const waitingMax = 1_024;

@@ -10,11 +10,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Bulkhead } from '../base/bulkhead.ts';
 import type { Log } from '../base/logger.ts';
-import type { DoorPort } from '../door.ts';
-import { doors } from '../doors.ts';
-import type { Management } from '../http/management/management.ts';
-import type { HttpAccess, HttpSources } from '../http/sources.ts';
-import type { SqsDoor } from '../http/sqs/door.ts';
+import type { DoorPort } from '../doors/door.ts';
+import type { Management } from '../doors/http/management.ts';
+import type { HttpAccess, HttpSources } from '../doors/http/sources.ts';
+import { doors } from '../doors/index.ts';
+import type { SqsDoor } from '../doors/sqs/door.ts';
 import { healthOf, type Phase, readinessOf, type StatusView } from '../observe/health.ts';
 import type { ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
 import type { Finding } from '../observe/statistics/counts.ts';

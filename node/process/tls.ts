@@ -6,8 +6,8 @@ import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import type { TlsIdentity } from '../../cluster/index.ts';
 import { toUtf8 } from '../base/text.ts';
-import { doorPorts } from '../doors.ts';
-import type { ListenerLog } from '../listener/protocol.ts';
+import { doorPorts } from '../doors/index.ts';
+import type { ListenerLog } from '../doors/listener/protocol.ts';
 import type { Settings } from '../settings/index.ts';
 import { chainOf, type Read, readCertificates, readKey, readRevocations, toPem } from './certificates.ts';
 

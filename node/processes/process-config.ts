@@ -7,7 +7,7 @@
 import { join } from 'node:path';
 import { processName } from '../../cluster/index.ts';
 import { isWildcardHost } from '../base/hosts.ts';
-import { doorPorts } from '../doors.ts';
+import { doorPorts } from '../doors/index.ts';
 import { portOfProcess } from '../process/listen-check.ts';
 import type { NodeConfig } from '../settings/config.ts';
 import type { Settings } from '../settings/index.ts';

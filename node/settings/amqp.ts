@@ -1,6 +1,6 @@
 // Settings: the AMQP front-end and its clients.
 
-import type { AmqpOptions } from '../amqp/options.ts';
+import type { AmqpOptions } from '../doors/amqp/options.ts';
 import {
   bytes,
   common,

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import { type Address, type ClusterLimits, createPattern } from '../../cluster/index.ts';
 import { isWildcardHost } from '../base/hosts.ts';
-import { doorPorts, doors } from '../doors.ts';
+import { doorPorts, doors } from '../doors/index.ts';
 import { findSharedAddresses, type ListenPort, portsOfFurther } from '../process/listen-check.ts';
 import { countProcessors } from '../process/processors.ts';
 import { availabilityLimits } from './availability.ts';

@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { plainRoutes } from '../../node/http/plain-routes.ts';
+import { plainRoutes } from '../../node/doors/http/plain-routes.ts';
 import { leaveMilliseconds } from '../../node/kubernetes/before-stop.ts';
 import { defaultSettings } from '../../node/settings/config.ts';
 import { readConfig } from '../../node/settings/config-sources.ts';

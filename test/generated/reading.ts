@@ -3,10 +3,10 @@
 import type { Message } from 'amqplib';
 import { expect } from 'vitest';
 import { leaveConnection, openConnection } from '../../chaos/client.ts';
-import { metadata } from '../../node/kafka/messages/connecting.ts';
-import { describeGroups, listGroups, offsetFetch } from '../../node/kafka/messages/groups.ts';
-import { fetchRecords, listOffsets } from '../../node/kafka/messages/records.ts';
-import { describeConfigs } from '../../node/kafka/messages/topics.ts';
+import { metadata } from '../../node/doors/kafka/schemas/connecting.ts';
+import { describeGroups, listGroups, offsetFetch } from '../../node/doors/kafka/schemas/groups.ts';
+import { fetchRecords, listOffsets } from '../../node/doors/kafka/schemas/records.ts';
+import { describeConfigs } from '../../node/doors/kafka/schemas/topics.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { signRequest } from '../support/sign-request.ts';
 import { type Bench, witnesses } from './bench.ts';

@@ -7,7 +7,7 @@ import { dirname, join, relative } from 'node:path';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, type Program } from '../../chaos/local-cluster.ts';
 import { shimEnvironment, shimFlags } from '../../chaos/shim/send-orders.ts';
-import { fetchRecords } from '../../node/kafka/messages/records.ts';
+import { fetchRecords } from '../../node/doors/kafka/schemas/records.ts';
 import { batches } from '../node/message/kafka-batch/client-batches.ts';
 import { rawBatch, rawRecord, readBatch, splitBatches } from '../support/batches.ts';
 import type { KafkaSpeaker } from '../support/kafka-world.ts';

@@ -4,7 +4,7 @@ import { connect } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
-import { saslAuthenticate, saslHandshake } from '../../node/kafka/messages/connecting.ts';
+import { saslAuthenticate, saslHandshake } from '../../node/doors/kafka/schemas/connecting.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { createSigner, cluster as resource, TokenProvider } from '../support/token-provider.ts';
 

@@ -6,8 +6,8 @@ import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { type ChannelModel, connect, type GetMessage } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Context } from '../../node/http/management/context.ts';
-import { managementRoutes } from '../../node/http/management/management.ts';
+import type { Context } from '../../node/doors/http/api/context.ts';
+import { managementRoutes } from '../../node/doors/http/management.ts';
 import { useCluster } from '../processes/support.ts';
 import { until } from './brokers.ts';
 

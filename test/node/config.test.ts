@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { defaultLimits } from '../../cluster/options.ts';
-import { amqpOptions } from '../../node/amqp/door.ts';
-import { defaultAmqpOptions } from '../../node/amqp/options.ts';
+import { amqpOptions } from '../../node/doors/amqp/door.ts';
+import { defaultAmqpOptions } from '../../node/doors/amqp/options.ts';
 import {
   clusterLimits,
   defaultSettings,

@@ -9,7 +9,7 @@ import { connect as connectSecurely } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createNet, type NetOptions } from '../../cluster/os/net.ts';
 import { matcherOf } from '../../node/base/hosts.ts';
-import { clientAddress, noteForwarded } from '../../node/http/client-address.ts';
+import { clientAddress, noteForwarded } from '../../node/doors/http-kit/client-address.ts';
 import { ProxyFront } from '../../node/process/proxy-front.ts';
 import { readProxyHeader } from '../../node/process/proxy-header.ts';
 import { createAuthority, createCertificate } from '../support/certificates.ts';

@@ -176,8 +176,8 @@ describe('the package', () => {
     expect(other.sort()).toEqual([
       'LICENSE',
       'README.md',
-      'node/http/ui/static/icon.svg',
-      'node/http/ui/static/style.css',
+      'node/doors/http/ui/static/icon.svg',
+      'node/doors/http/ui/static/style.css',
       'node/requirements.js',
       'node/systemd/warren.service',
       'node/warren.js',

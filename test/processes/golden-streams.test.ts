@@ -3,8 +3,8 @@
 import type { ConsumeMessage } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
-import { describeGroups, listGroups, offsetFetch } from '../../node/kafka/messages/groups.ts';
-import { listOffsets, produce } from '../../node/kafka/messages/records.ts';
+import { describeGroups, listGroups, offsetFetch } from '../../node/doors/kafka/schemas/groups.ts';
+import { listOffsets, produce } from '../../node/doors/kafka/schemas/records.ts';
 import { type Files, readFolder } from '../golden/folders.ts';
 import {
   assignmentBytes,

@@ -2,8 +2,8 @@
 // The records that machine version 14 has made of them open too.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { offsetFetch } from '../../node/kafka/messages/groups.ts';
-import { listOffsets } from '../../node/kafka/messages/records.ts';
+import { offsetFetch } from '../../node/doors/kafka/schemas/groups.ts';
+import { listOffsets } from '../../node/doors/kafka/schemas/records.ts';
 import { readFolder } from '../golden/folders.ts';
 import { createGoldenNode, type GoldenNode, madeAt, startOn } from '../golden/streams-scene.ts';
 import { askNode, committed, convertedFolder, recordTimes, topicsFolder } from '../golden/topics-scene.ts';

@@ -4,7 +4,7 @@ import type { Cluster, Membership } from '../../cluster/index.ts';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import type { WatchedReplica } from '../../cluster/options.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
-import type { Listener } from '../../node/listener/listener.ts';
+import type { Listener } from '../../node/doors/listener/listener.ts';
 import type { MemoryDisk } from '../support/memory-disk.ts';
 import type { NodeClock } from '../support/node-clock.ts';
 

@@ -28,9 +28,9 @@ import { latestVersion, type MachineVersions } from '../../cluster/machine/versi
 import { contactMillisecondsOf } from '../../cluster/options.ts';
 import type { Random } from '../../cluster/ports.ts';
 import { segmentsFolder } from '../../cluster/streams/segments.ts';
-import { createAmqpServer } from '../../node/amqp/server.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import { Broker } from '../../node/broker/broker.ts';
+import { createAmqpServer } from '../../node/doors/amqp/server.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
 import { readHeaders } from '../../node/message/properties.ts';

@@ -1,7 +1,7 @@
 // What Kafka's consumers tell each other through their group, in version 0.
 
-import { array, bytes, int16, int32, struct, type Type, text } from '../../node/kafka/wire/types.ts';
-import { MessageWriter } from '../../node/kafka/wire/writer.ts';
+import { array, bytes, int16, int32, struct, type Type, text } from '../../node/doors/kafka/wire/types.ts';
+import { MessageWriter } from '../../node/doors/kafka/wire/writer.ts';
 
 const subscription = struct({ version: int16, topics: array(text), data: bytes });
 const assignment = struct({

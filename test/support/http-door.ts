@@ -1,8 +1,8 @@
 // HTTP at ports of a test's own, without the rest of a node.
 
-import { httpDoor } from '../../node/http/door.ts';
-import type { HttpSources } from '../../node/http/sources.ts';
-import type { ListenerLog } from '../../node/listener/protocol.ts';
+import { httpDoor } from '../../node/doors/http/door.ts';
+import type { HttpSources } from '../../node/doors/http/sources.ts';
+import type { ListenerLog } from '../../node/doors/listener/protocol.ts';
 import { OpenDoors } from '../../node/process/open-doors.ts';
 import { defaultSettings, type Settings } from '../../node/settings/config.ts';
 

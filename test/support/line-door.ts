@@ -8,17 +8,17 @@
 
 import type { BrokerError } from '../../node/base/errors.ts';
 import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Outcome } from '../../node/broker/api.ts';
-import type { ConnectionDoor, Door } from '../../node/door.ts';
-import { doors } from '../../node/doors.ts';
-import { Counters } from '../../node/listener/counters.ts';
-import { Listener } from '../../node/listener/listener.ts';
+import type { ConnectionDoor, Door } from '../../node/doors/door.ts';
+import { doors } from '../../node/doors/index.ts';
+import { Counters } from '../../node/doors/listener/counters.ts';
+import { Listener } from '../../node/doors/listener/listener.ts';
 import type {
   ClientLife,
   ConnectionFacts,
   Output,
   ProtocolConnection,
   SocketHost,
-} from '../../node/listener/protocol.ts';
+} from '../../node/doors/listener/protocol.ts';
 import { composeMessage } from '../../node/message/outgoing.ts';
 import { readStored } from '../../node/message/stored.ts';
 import { type Key, keys, type Settings } from '../../node/settings/index.ts';

@@ -20,8 +20,8 @@ import { Turns } from '../../base/turns.ts';
 import type { GroupLag } from '../../broker/consumer-groups/lags.ts';
 import type { StreamLag } from '../../broker/reader-sums.ts';
 import type { Sums, Tallies } from '../../broker/tallies.ts';
-import type { ClientSocket } from '../../listener/client-socket.ts';
-import type { Endpoint, ListenerMeasures } from '../../listener/listener.ts';
+import type { ClientSocket } from '../../doors/listener/client-socket.ts';
+import type { Endpoint, ListenerMeasures } from '../../doors/listener/listener.ts';
 import { Conditions, certificateConditions, conditionsOf } from './conditions.ts';
 import { GroupWatch } from './consumer-group-watch.ts';
 import {

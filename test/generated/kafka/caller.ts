@@ -1,9 +1,9 @@
 // Sends any bytes as a request of Kafka, each on a connection of its own, and says how the node has answered.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Api } from '../../../node/kafka/messages/api.ts';
-import { apiVersions, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
-import { MessageReader } from '../../../node/kafka/wire/reader.ts';
+import type { Api } from '../../../node/doors/kafka/schemas/api.ts';
+import { apiVersions, saslAuthenticate, saslHandshake } from '../../../node/doors/kafka/schemas/connecting.ts';
+import { MessageReader } from '../../../node/doors/kafka/wire/reader.ts';
 import { KafkaSpeaker } from '../../support/kafka-world.ts';
 import { guest, rightless } from '../bench.ts';
 

@@ -3,7 +3,7 @@
 import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { openConnection } from '../../../chaos/client.ts';
-import type { Api } from '../../../node/kafka/messages/api.ts';
+import type { Api } from '../../../node/doors/kafka/schemas/api.ts';
 import { defaultSettings } from '../../../node/settings/index.ts';
 import { rawBatch, rawRecord } from '../../support/batches.ts';
 import { type KafkaSpeaker, requestOf } from '../../support/kafka-world.ts';

@@ -2,10 +2,10 @@
 
 import { gzipSync } from 'node:zlib';
 import { settingsShown } from '../../../node/broker/topics/settings.ts';
-import { operations } from '../../../node/kafka/apis.ts';
-import type { Api } from '../../../node/kafka/messages/api.ts';
-import { apiVersions, saslAuthenticate, saslHandshake } from '../../../node/kafka/messages/connecting.ts';
-import * as wire from '../../../node/kafka/wire/types.ts';
+import { operations } from '../../../node/doors/kafka/apis.ts';
+import type { Api } from '../../../node/doors/kafka/schemas/api.ts';
+import { apiVersions, saslAuthenticate, saslHandshake } from '../../../node/doors/kafka/schemas/connecting.ts';
+import * as wire from '../../../node/doors/kafka/wire/types.ts';
 import { rawBatch, rawRecord, sized, unusualBatches, varint, wrongBatches } from '../../support/batches.ts';
 import type { Dice } from '../dice.ts';
 

@@ -1,10 +1,10 @@
 // Makes what generated requests of Kafka name: topics with records, and a consumer group with one member and an offset.
 
 import { expect, vi } from 'vitest';
-import { findCoordinator, metadata } from '../../../node/kafka/messages/connecting.ts';
-import { joinGroup, offsetCommit, syncGroup } from '../../../node/kafka/messages/groups.ts';
-import { produce } from '../../../node/kafka/messages/records.ts';
-import { createTopics, deleteTopics } from '../../../node/kafka/messages/topics.ts';
+import { findCoordinator, metadata } from '../../../node/doors/kafka/schemas/connecting.ts';
+import { joinGroup, offsetCommit, syncGroup } from '../../../node/doors/kafka/schemas/groups.ts';
+import { produce } from '../../../node/doors/kafka/schemas/records.ts';
+import { createTopics, deleteTopics } from '../../../node/doors/kafka/schemas/topics.ts';
 import { rawBatch, threeRecords } from '../../support/batches.ts';
 import { KafkaSpeaker } from '../../support/kafka-world.ts';
 import type { Bench } from '../bench.ts';

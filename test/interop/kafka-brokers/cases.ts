@@ -1,7 +1,7 @@
 // The requests that Warren and Kafka both get: an ordinary one in each version of each operation, and variants of it in the last version.
 
-import { operations } from '../../../node/kafka/apis.ts';
-import type { Api } from '../../../node/kafka/messages/api.ts';
+import { operations } from '../../../node/doors/kafka/apis.ts';
+import type { Api } from '../../../node/doors/kafka/schemas/api.ts';
 import { versionsOf } from '../../generated/kafka/requests.ts';
 import { rawBatch, rawRecord } from '../../support/batches.ts';
 

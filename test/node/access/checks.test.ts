@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { type CheckLimits, Checks } from '../../../node/access/checks.ts';
 import { refusalLimits } from '../../../node/access/refusals.ts';
-import { FakeClock } from '../amqp/harness.ts';
+import { FakeClock } from '../doors/amqp/harness.ts';
 
 const limits: CheckLimits = { atOnce: 1, lineLengthMax: 50, restMillisecondsMax: 2_000 };
 const hashMilliseconds = 40;

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { Entrance } from '../../../node/access/entrance.ts';
 import { networkOf, refusalLimits } from '../../../node/access/refusals.ts';
 import type { AuditEntry } from '../../../node/broker/api.ts';
-import { FakeClock } from '../amqp/harness.ts';
+import { FakeClock } from '../doors/amqp/harness.ts';
 
 function world() {
   const clock = new FakeClock();

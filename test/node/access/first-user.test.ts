@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { chooseFirstUser, proposeFirstUser } from '../../../node/access/first-user.ts';
 import { readConfig } from '../../../node/settings/config-sources.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
-import { quietLog } from '../amqp/harness.ts';
+import { quietLog } from '../doors/amqp/harness.ts';
 
 it('a new cluster has the virtual host of the settings, and its first user may do everything in it', async () => {
   const environment = { RABBITMQ_DEFAULT_USER: 'shop', RABBITMQ_DEFAULT_PASS: 'own', RABBITMQ_DEFAULT_VHOST: 'orders' };

@@ -16,20 +16,20 @@ import {
   operations,
   type RequestKind,
 } from '../../../node/access/operations.ts';
-import { amqpDoor } from '../../../node/amqp/door.ts';
-import { methodNames } from '../../../node/amqp/methods.ts';
 import { BrokerError } from '../../../node/base/errors.ts';
 import type { AuditEntry } from '../../../node/broker/api.ts';
 import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { commands } from '../../../node/cli/commands.ts';
-import { accessKeyRoutes } from '../../../node/http/management/access-key-routes.ts';
-import { auditRoutes } from '../../../node/http/management/audit-routes.ts';
-import { Authentication } from '../../../node/http/management/authentication.ts';
-import { Management } from '../../../node/http/management/management.ts';
-import { messageRoutes } from '../../../node/http/messages/routes.ts';
-import { plainRoutes } from '../../../node/http/plain-routes.ts';
-import { operations as sqsOperations } from '../../../node/http/sqs/door.ts';
-import { Sessions } from '../../../node/http/ui/sessions.ts';
+import { amqpDoor } from '../../../node/doors/amqp/door.ts';
+import { methodNames } from '../../../node/doors/amqp/methods.ts';
+import { accessKeyRoutes } from '../../../node/doors/http/api/access-key-routes.ts';
+import { auditRoutes } from '../../../node/doors/http/api/audit-routes.ts';
+import { Authentication } from '../../../node/doors/http/authentication.ts';
+import { Management } from '../../../node/doors/http/management.ts';
+import { messageRoutes } from '../../../node/doors/http/messages/routes.ts';
+import { plainRoutes } from '../../../node/doors/http/plain-routes.ts';
+import { Sessions } from '../../../node/doors/http/sessions.ts';
+import { operations as sqsOperations } from '../../../node/doors/sqs/door.ts';
 import { OpenDoors } from '../../../node/process/open-doors.ts';
 import { createStatistics } from '../../../node/server/statistics.ts';
 import { defaultSettings } from '../../../node/settings/config.ts';
@@ -37,7 +37,7 @@ import { createBroker } from '../../support/broker-client.ts';
 import { strictBulkhead } from '../../support/bulkhead.ts';
 import { openHttp } from '../../support/http-door.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
-import { quietLog } from '../amqp/harness.ts';
+import { quietLog } from '../doors/amqp/harness.ts';
 import { freeHttpPort } from '../ports.ts';
 
 const tags = ['', 'management', 'policymaker', 'monitoring', 'administrator'] as const;

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { passwordProblem } from '../../../node/access/password-rules.ts';
-import { readUser } from '../../../node/http/management/access-routes.ts';
+import { readUser } from '../../../node/doors/http/api/access-routes.ts';
 
 it('a new password needs its length and must match the pattern, and a stored hash is taken as it is', async () => {
   const rules = { lengthMin: 8, pattern: '[0-9]' };

@@ -7,7 +7,7 @@ import { algorithms } from '../../../node/access/tokens/jwt.ts';
 import { Provider } from '../../../node/access/tokens/provider.ts';
 import { Tokens } from '../../../node/access/tokens/tokens.ts';
 import { createSigner, type Signer, signToken } from '../../support/token-provider.ts';
-import { FakeClock, quietLog } from '../amqp/harness.ts';
+import { FakeClock, quietLog } from '../doors/amqp/harness.ts';
 
 const [second, minute, hour] = [1000, 60_000, 3_600_000];
 const [old, next, own] = [createSigner('main'), createSigner('main'), createSigner('own')];

@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { createLog } from '../../../node/base/logger.ts';
 import { ClientChannel } from '../../../node/broker/channel.ts';
 import { ClientSession } from '../../../node/broker/session.ts';
-import { Ui } from '../../../node/http/ui/ui.ts';
+import { Ui } from '../../../node/doors/http/ui/ui.ts';
 import { openDataFolder } from '../../../node/process/data-folder.ts';
 import { createParts } from '../../../node/process/parts.ts';
 import { createNodeServer, type NodeServer } from '../../../node/process/server.ts';

@@ -1,9 +1,9 @@
 // Limits of queues and messages, and the headers of dead letters, from the client's frames through the cluster and back.
 
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { Method } from '../../../node/amqp/methods.ts';
+import type { Method } from '../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, get, headersOf, type Speaker } from '../../support/amqp-world.ts';
-import { consume } from '../amqp/harness.ts';
+import { consume } from '../doors/amqp/harness.ts';
 
 const confirm: Method = { kind: 'confirm.select', nowait: false };
 /** expiration, as text. */

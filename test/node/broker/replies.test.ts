@@ -1,10 +1,10 @@
 // Direct reply-to, from the client's frames through three nodes and back.
 
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { Method } from '../../../node/amqp/methods.ts';
+import type { Method } from '../../../node/doors/amqp/methods.ts';
 import { PropertyScan } from '../../../node/message/properties.ts';
 import { AmqpWorld, declareQueue, type Heard, type Speaker } from '../../support/amqp-world.ts';
-import { consume } from '../amqp/harness.ts';
+import { consume } from '../doors/amqp/harness.ts';
 
 const directReplyTo = 'amq.rabbitmq.reply-to';
 /** correlation-id "7", reply-to. */

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Checkup, diagnose, type Facts } from '../../../node/cli/commands/doctor-checks.ts';
 import type { NodeRow } from '../../../node/cli/commands/status.ts';
-import { needed } from '../../../node/http/management/drain-routes.ts';
+import { needed } from '../../../node/doors/http/api/drain-routes.ts';
 
 const numbers = [1, 2, 3];
 const GiB = 2 ** 30;

@@ -492,7 +492,7 @@ const amqp: readonly Row[] = [
     name: 'confirm-covers-a-gap',
     pitfall: 'lost',
     mistake: 'a multiple confirm covers a pending publish',
-    file: 'node/amqp/confirms.ts',
+    file: 'node/doors/amqp/confirms.ts',
     find: 'if (ok) this.#loose.push(first, last); return;',
     replace: 'if (ok) this.#countPrefix(last, last - first + 1); return;',
   },

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { AmqpWorld, declareQueue, get } from '../../../support/amqp-world.ts';
 import { statusOf } from '../../../support/memory-cluster.ts';
-import { consume, publishFrames } from '../../amqp/harness.ts';
+import { consume, publishFrames } from '../../doors/amqp/harness.ts';
 
 describe.each([
   ['a body in parts', 1, 1, 2_000_000],

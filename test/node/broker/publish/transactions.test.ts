@@ -2,9 +2,9 @@
 
 import { beforeEach, describe, expect, test } from 'vitest';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
-import type { Method } from '../../../../node/amqp/methods.ts';
+import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, get, headers, type Speaker } from '../../../support/amqp-world.ts';
-import { consume } from '../../amqp/harness.ts';
+import { consume } from '../../doors/amqp/harness.ts';
 
 const select: Method = { kind: 'tx.select' };
 const commit: Method = { kind: 'tx.commit' };

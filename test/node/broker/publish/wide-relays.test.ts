@@ -2,10 +2,10 @@
 
 import { describe, expect, test } from 'vitest';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
-import type { Method } from '../../../../node/amqp/methods.ts';
+import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, get } from '../../../support/amqp-world.ts';
 import { statusOf } from '../../../support/memory-cluster.ts';
-import { consume } from '../../amqp/harness.ts';
+import { consume } from '../../doors/amqp/harness.ts';
 
 const names = Array.from({ length: 120 }, (_, i) => `q${i}`);
 const full = { 'x-max-length': 1, 'x-overflow': 'reject-publish' };

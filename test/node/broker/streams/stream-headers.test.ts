@@ -2,8 +2,8 @@
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import type { Outcome, ReadRecords, ReadRequest } from '../../../../node/broker/api.ts';
-import { metadata } from '../../../../node/kafka/messages/connecting.ts';
-import { produce } from '../../../../node/kafka/messages/records.ts';
+import { metadata } from '../../../../node/doors/kafka/schemas/connecting.ts';
+import { produce } from '../../../../node/doors/kafka/schemas/records.ts';
 import { readStored } from '../../../../node/message/stored.ts';
 import { rawBatch, rawRecord, sized, varint } from '../../../support/batches.ts';
 import { BrokerClient } from '../../../support/broker-client.ts';

@@ -14,7 +14,7 @@ import {
   type QueueArgumentName,
   queueArgumentRows,
 } from '../../../../node/broker/topology/queue-arguments.ts';
-import { definitionProblem } from '../../../../node/http/management/policy-definitions.ts';
+import { definitionProblem } from '../../../../node/doors/http/api/policy-definitions.ts';
 
 interface Sample {
   /** Two values with an effect; of numbers, the lower one first. */

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { renderMetrics } from '../../../../node/observe/metrics/metrics.ts';
 import { type Measures, ProcessWatch } from '../../../../node/observe/statistics/measures.ts';
 import { AmqpWorld, declareQueue, get } from '../../../support/amqp-world.ts';
-import { consume } from '../../amqp/harness.ts';
+import { consume } from '../../doors/amqp/harness.ts';
 
 interface Family {
   readonly type: string;

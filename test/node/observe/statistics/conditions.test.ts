@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../../../cluster/index.ts';
-import { untilExpiry } from '../../../../node/http/management/health.ts';
+import { untilExpiry } from '../../../../node/doors/http/api/health.ts';
 import { healthOf } from '../../../../node/observe/health.ts';
 import { Conditions, certificateConditions, conditionsOf } from '../../../../node/observe/statistics/conditions.ts';
 import { mergeFindings } from '../../../../node/observe/statistics/findings.ts';

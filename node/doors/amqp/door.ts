@@ -1,0 +1,64 @@
+// AMQP 0-9-1 in the list of doors.
+
+import { readPort } from '../../process/listen-check.ts';
+import { amqpLimits } from '../../settings/amqp.ts';
+import type { Settings } from '../../settings/index.ts';
+import { tokenBytesMax } from '../../settings/oauth.ts';
+import type { ConnectionDoor } from '../door.ts';
+import type { AmqpOptions } from './options.ts';
+
+export const amqpDoor: ConnectionDoor = {
+  kind: 'connections',
+  name: 'AMQP',
+  rights: {
+    'publish messages': ['basic.publish'],
+    'receive messages': ['basic.get', 'basic.consume'],
+    'settle received messages': ['basic.ack', 'basic.nack', 'basic.reject', 'basic.recover', 'basic.recover-async'],
+    'delete waiting messages': ['queue.purge'],
+    'declare and delete queues': ['queue.declare', 'queue.delete'],
+    'declare and delete exchanges': ['exchange.declare', 'exchange.delete'],
+    'bind and unbind': ['queue.bind', 'queue.unbind', 'exchange.bind', 'exchange.unbind'],
+    'connect, and use channels': [
+      'connection.start-ok',
+      'connection.secure-ok',
+      'connection.tune-ok',
+      'connection.open',
+      'connection.update-secret',
+      'connection.close',
+      'connection.close-ok',
+      'channel.open',
+      'channel.flow',
+      'channel.flow-ok',
+      'channel.close',
+      'channel.close-ok',
+      'access.request',
+      'basic.qos',
+      'basic.cancel',
+      'basic.cancel-ok',
+      'confirm.select',
+      'tx.select',
+      'tx.commit',
+      'tx.rollback',
+    ],
+  },
+  ports: (settings) => [
+    { ...readPort(settings, 'amqp.port', 'amqp.host'), protocol: 'amqp', hasTls: false },
+    { ...readPort(settings, 'amqp.tls.port', 'amqp.tls.host', 'amqp.host'), protocol: 'amqp', hasTls: true },
+  ],
+  async open(settings, node) {
+    const { createAmqpServer } = await import('./server.ts');
+    return createAmqpServer(amqpOptions(settings), node);
+  },
+};
+
+export function amqpOptions(settings: Settings) {
+  return {
+    ...amqpLimits(settings),
+    tokenBytesMax: tokenBytesMax(settings),
+    largeBytesAtOnce: settings['large.bytes.at.once'],
+    largeRestMilliseconds: settings['large.rest.milliseconds'],
+    mechanisms: settings['amqp.login.mechanisms'],
+    clusterName: settings['cluster.name'],
+    loginsByCommonName: settings['tls.login.name'] === 'common-name',
+  } satisfies Partial<AmqpOptions>;
+}

@@ -1,0 +1,72 @@
+// A door is a protocol by which clients reach the node. Types only; `index.ts` lists the doors, and `process/open-doors.ts` walks the list.
+//
+//   ports       from the settings alone, before anything starts: the port check, certificates, and whether other machines can come in
+//   open        joins the door to the node. Doors for requests open first, and answer while the node has no cluster yet, or no majority.
+//               Doors for connections open once there is a broker
+//   listen      once for each address of each port; doors for connections as soon as the node serves clients
+//   stop        doors for connections stop accepting, and close after the node has given its leaderships to others; then the others close
+//
+// `access/operations.ts` says who may do what through every door. Doors reach queues by `broker/api.ts` alone. Its settings are a table of
+// `settings/index.ts`. An exception in a door ends its request or connection (`bulkhead/`).
+
+import type { ListenAddress, OsNet, Random } from '../../cluster/index.ts';
+import type { OperationName } from '../access/operations.ts';
+import type { LoginCounts } from '../observe/statistics/counts.ts';
+import type { ListenPort } from '../process/listen-check.ts';
+import type { Settings } from '../settings/index.ts';
+import type { HttpSources } from './http/sources.ts';
+import type { Listener, ListenerNode } from './listener/listener.ts';
+
+export type Door = RequestDoor | ConnectionDoor;
+
+/** A port of a door. */
+export interface DoorPort extends ListenPort {
+  /** What the port serves, as management tools list it: `http`, `http/prometheus`. */
+  readonly protocol: string;
+  readonly hasTls: boolean;
+  /** The clients of the port, for messages. */
+  readonly purpose?: string;
+  /** Where clients find the port, as HOST:PORT, if that is not what it listens on. */
+  readonly address?: string;
+}
+
+interface WithPorts {
+  /** All ports of the door, closed ones included. */
+  ports(settings: Settings): readonly DoorPort[];
+}
+
+/** A door whose requests stand alone: each says who asks. */
+export interface RequestDoor extends WithPorts {
+  readonly kind: 'requests';
+  open(settings: Settings, node: HttpSources): Promise<OpenDoor>;
+}
+
+/** Clients log in, and stay. `Listener` has what such protocols have in common: limits, timeouts, heartbeats, backpressure, counts. */
+export interface ConnectionDoor extends WithPorts {
+  readonly kind: 'connections';
+  /** The name that people read in the manual and in logs. */
+  readonly name: string;
+  /** What clients send, by the operation whose right it requires. The broker checks these rights; the manual lists them. */
+  readonly rights: { readonly [O in OperationName]?: readonly string[] };
+  open(settings: Settings, node: ServingNode): Promise<Listener>;
+}
+
+/** What a door for connections gets of the node. */
+export interface ServingNode extends ListenerNode {
+  /** The host by which other nodes find this one. */
+  readonly host: string;
+  readonly random: Random;
+}
+
+export interface OpenDoor {
+  /** The protocol's name in monitoring. */
+  readonly protocol: string;
+  /** Logins since the process began. */
+  readonly logins: LoginCounts;
+  /** The most connections to the node at a time, for each address. */
+  readonly connectionsMax: number;
+  /** Listens at an address of the port, and returns the port's number. Rejects if the address is busy, or the machine lacks it. */
+  listen(address: ListenAddress, net: OsNet, port: DoorPort): Promise<number>;
+  /** Disconnects all clients, and stops listening. */
+  close(): Promise<void>;
+}

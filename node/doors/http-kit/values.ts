@@ -1,0 +1,221 @@
+// Converts between JSON and the broker's values: tables of arguments, and the properties of a message. Pure.
+
+import { type Arguments, type ArgumentValue, compilePattern, createPattern } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { type MessageProperties, type PropertyKind, propertyKinds } from '../../message/fields.ts';
+import { isList, tableDepthMax } from '../../message/table.ts';
+import { patternSize, patternSizeProblem } from './pattern-size.ts';
+
+const shortStringBytesMax = 255;
+
+export const badRequest = (detail: string): BrokerError => new BrokerError('precondition-failed', detail);
+
+/** Refuses a value that other brokers accept and Warren does not support. An import can skip it on request. */
+export class Unsupported extends BrokerError {
+  constructor(detail: string) {
+    super('precondition-failed', detail);
+  }
+}
+
+/** An object in a request or an answer. */
+export function throwIfAny(problem: BrokerError | null): void {
+  if (problem !== null) throw problem;
+}
+
+export type Description = { readonly [name: string]: unknown };
+
+export const isObject = (value: unknown): value is Description =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** PHP writes an empty object as an empty list. */
+export const isNothing = (value: unknown): boolean =>
+  value === undefined || value === null || (Array.isArray(value) && value.length === 0);
+
+/** Converts any value of a request to text. A template throws for an object that has a field `toString`. */
+export const asText = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : `${value}`);
+
+/** Converts any value of a request to a number; NaN for objects and lists. */
+export const asNumber = (value: unknown): number =>
+  typeof value === 'object' && value !== null ? Number.NaN : Number(value);
+
+/** Replaces lone surrogates, as encoding in UTF-8 does. JSON can have them, but no path and no other protocol can name them. */
+export const wellFormed = (text: string): string => text.replace(/\p{Surrogate}/gu, '\ufffd');
+
+/** Percent-encodes a stored name. Earlier releases have stored names with lone surrogates. */
+export const encodeName = (name: string): string => encodeURIComponent(wellFormed(name));
+
+/** AMQP encodes the length of names and routing keys in one byte. */
+export function shortText(value: unknown, what: string): string {
+  if (typeof value !== 'string') throw badRequest(`${what} must be text`);
+  if (Buffer.byteLength(value) > shortStringBytesMax)
+    throw badRequest(`${what} is longer than ${shortStringBytesMax} bytes`);
+  return wellFormed(value);
+}
+
+/** Reads bytes that a request gives as base64, with or without padding and line breaks. Node.js alone would skip what is no base64. */
+export function readBase64(value: unknown, what: string): Buffer {
+  const text = typeof value === 'string' ? withoutSpace(value).replace(/={1,2}$/, '') : null;
+  const bytes = Buffer.from(text ?? '', 'base64');
+  if (text === null || text.length % 4 === 1 || bytes.length !== Math.floor((text.length * 3) / 4))
+    throw badRequest(`${what} is no base64`);
+  return bytes;
+}
+
+/** `replace` would take seconds for millions of spaces. */
+function withoutSpace(text: string): string {
+  if (!/[\r\n\t ]/.test(text)) return text;
+  const bytes = Buffer.from(text);
+  let length = 0;
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at]!;
+    if (byte !== 0x20 && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) bytes[length++] = byte;
+  }
+  return bytes.toString('utf8', 0, length);
+}
+
+export interface PatternLimits {
+  /** Largest `patternSize` of a pattern. */
+  readonly patternSizeMax: number;
+}
+
+/** Larger patterns stay out of the cache until they are used: a refused import could fill it with gigabytes. */
+const cachedSizeMax = 200;
+
+/** Reads a valid pattern. */
+export function patternText(value: unknown, what: string, { patternSizeMax }: PatternLimits): string {
+  if (typeof value !== 'string') throw badRequest(`${what} must be a regular expression`);
+  const compile = patternSize(value) > cachedSizeMax ? compilePattern : createPattern;
+  const pattern = patternSizeProblem([value], patternSizeMax) ?? compile(value);
+  if (typeof pattern === 'string') throw new Unsupported(`${what}: ${pattern}`);
+  return value;
+}
+
+export function wholeNumber(value: unknown, what: string): number {
+  if (!Number.isSafeInteger(value)) throw badRequest(`${what} must be a whole number`);
+  return value as number;
+}
+
+/** Reads a list of texts; older tools write one text with commas. */
+export function textList(value: unknown, what: string): string[] {
+  const items = typeof value === 'string' ? value.split(',') : value;
+  if (!Array.isArray(items) || items.some((item) => typeof item !== 'string'))
+    throw badRequest(`${what} must be a list of texts, or a text with commas`);
+  return items.map((item: string) => item.trim()).filter((item) => item !== '');
+}
+
+/** `what` names the table in errors. An omitted table is empty. */
+export function readArguments(value: unknown, what: string, depth = 1): Arguments {
+  if (isNothing(value)) return {};
+  if (!isObject(value)) throw badRequest(`${what} must be an object`);
+  const table: Record<string, ArgumentValue> = Object.create(null);
+  for (const [name, field] of Object.entries(value))
+    table[shortText(name, `a name in ${what}`)] = argumentOf(field, `${what}.${name}`, depth + 1);
+  return table;
+}
+
+function argumentOf(value: unknown, what: string, depth: number): ArgumentValue {
+  if (depth > tableDepthMax) throw badRequest(`${what} is nested too deep`);
+  if (Array.isArray(value)) return value.map((item, i) => argumentOf(item, `${what}[${i}]`, depth + 1));
+  if (Number.isInteger(value) && !Number.isSafeInteger(value)) return largeInteger(value as number);
+  return isObject(value) ? { table: readArguments(value, what, depth) } : (value as ArgumentValue);
+}
+
+const int64Max = 2n ** 63n - 1n;
+
+/** Reads a large integer. JSON has only the nearest double, which for the largest 64-bit integer is greater by one. */
+function largeInteger(value: number): ArgumentValue {
+  if (Math.abs(value) > Number(int64Max)) return value;
+  const exact = BigInt(value);
+  return { int64: `${exact > int64Max ? int64Max : exact}` };
+}
+
+/**
+ * Converts to JSON, which cannot distinguish all types. A field without a value is "undefined", as in RabbitMQ, which refuses definitions with null.
+ * Large integers are texts where people and programs read them, and numbers in definitions, where RabbitMQ needs these.
+ */
+export function argumentsAsJson(table: Arguments, use: 'shown' | 'defined' = 'defined'): Description {
+  return Object.fromEntries(Object.entries(table).map(([name, value]) => [name, asJson(value, use)]));
+}
+
+function asJson(value: ArgumentValue, use: 'shown' | 'defined'): unknown {
+  if (value === null) return 'undefined';
+  if (typeof value !== 'object') return value;
+  if (isList(value)) return value.map((item) => asJson(item, use));
+  if ('table' in value) return argumentsAsJson(value.table, use);
+  if ('int64' in value) return use === 'defined' ? Number(value.int64) : value.int64;
+  if ('double' in value) return value.double;
+  if ('timestamp' in value) return value.timestamp;
+  if ('decimal' in value) return value.decimal[1] / 10 ** value.decimal[0];
+  return Buffer.from(value.bytes, 'base64').toString('latin1');
+}
+
+/** Arguments of definitions, with the fields that have no value (see `argumentsAsJson`). */
+export const restoredArguments = (given: Arguments): Arguments =>
+  Object.fromEntries(Object.entries(given).map(([name, value]) => [name, restoredValue(value)]));
+
+function restoredValue(value: ArgumentValue): ArgumentValue {
+  if (value === 'undefined') return null;
+  if (typeof value !== 'object' || value === null) return value;
+  if (isList(value)) return value.map(restoredValue);
+  return 'table' in value ? { table: restoredArguments(value.table) } : value;
+}
+
+/** JSON names of the properties: `content_type` for `contentType`. */
+const jsonNames = new Map(
+  Object.keys(propertyKinds).map((name) => [
+    name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+    name as keyof MessageProperties,
+  ]),
+);
+
+/** Reads the properties of a message from a request. `what` names them in errors. */
+export function readMessageProperties(given: unknown, what = 'properties'): MessageProperties {
+  const values = isNothing(given) ? {} : given;
+  if (!isObject(values)) throw badRequest(`${what} must be an object`);
+  const properties: Record<string, unknown> = {};
+  for (const [name, value] of Object.entries(values)) {
+    const field = jsonNames.get(name);
+    if (field === undefined)
+      throw badRequest(`${what} has no ${name}; it may have ${[...jsonNames.keys()].join(', ')}`);
+    if (value !== null && value !== undefined)
+      properties[field] = readProperty(value, propertyKinds[field], `${what}.${name}`);
+  }
+  return properties as MessageProperties;
+}
+
+/** Throws if the headers of a message have more than `valuesMax` values. Encoding takes several microseconds for each. */
+export function checkHeaders({ headers = {} }: MessageProperties, valuesMax: number): void {
+  if (countValues(Object.values(headers)) > valuesMax)
+    throw new BrokerError(
+      'content-too-large',
+      `the headers of a message have more than ${valuesMax} values (http.headers.values.max): put the data into its payload`,
+    );
+}
+
+function countValues(values: readonly ArgumentValue[]): number {
+  let count = values.length;
+  for (const value of values)
+    if (isList(value)) count += countValues(value);
+    else if (typeof value === 'object' && value !== null && 'table' in value)
+      count += countValues(Object.values(value.table));
+  return count;
+}
+
+function readProperty(value: unknown, kind: PropertyKind, what: string): string | number | Arguments {
+  if (kind === 'text') return shortText(value, what);
+  if (kind === 'table') return readArguments(value, what);
+  const most = kind === 'octet' ? 255 : Number.MAX_SAFE_INTEGER;
+  if (typeof value !== 'number' || !Number.isInteger(value) || value < 0 || value > most)
+    throw badRequest(`${what} must be a whole number from 0 to ${most}`);
+  return value;
+}
+
+export function propertiesAsJson(properties: MessageProperties): Description {
+  const values: Record<string, unknown> = {};
+  for (const [name, field] of jsonNames) {
+    const value = properties[field];
+    if (value === undefined) continue;
+    values[name] = typeof value === 'object' ? argumentsAsJson(value, 'shown') : value;
+  }
+  return values;
+}

@@ -1,0 +1,43 @@
+// Routes for the access keys of users, for clients of Amazon SQS. The answer that creates a key is the only one with its secret.
+
+import { type KeySealer, keyCommand } from '../../../access/access-keys.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { done, ok, type Route, route } from '../../http-kit/routes.ts';
+import type { Context } from './context.ts';
+
+export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
+  const { metadata } = context.cluster;
+  const userOf = (name: string) => {
+    const user = metadata.access.user(name);
+    if (user === undefined) throw new BrokerError('not-found', `no user '${name}'`);
+    return user;
+  };
+  return [
+    route('GET', 'users/:user/access-keys', 'ids of the user’s access keys', (_, { user }) =>
+      ok(userOf(user).accessKeys.map(({ id }) => ({ id }))),
+    ),
+    route(
+      'POST',
+      'users/:user/access-keys',
+      'makes an access key for Amazon SQS. The answer has its `secret`, which is not shown again',
+      async (request, { user }) => {
+        const record = userOf(user);
+        const { key, secret } = sealer.create();
+        await context.change(request, keyCommand(record, { kind: 'add', ...key }, metadata.machineVersion));
+        return { status: 201, body: { id: key.id, secret } };
+      },
+    ),
+    route(
+      'DELETE',
+      'users/:user/access-keys/:id',
+      'deletes an access key: its signatures are refused from now on',
+      async (request, { user, id }) => {
+        const record = userOf(user);
+        if (!record.accessKeys.some((key) => key.id === id))
+          throw new BrokerError('not-found', `user '${user}' has no access key '${id}'`);
+        await context.change(request, keyCommand(record, { kind: 'remove', id }, metadata.machineVersion));
+        return done;
+      },
+    ),
+  ];
+}

@@ -1,0 +1,37 @@
+// Routes for the latest changes of users, virtual hosts, policies and so on, made through any node.
+
+import type { Change } from '../../../access/changes.ts';
+import { list } from '../../http-kit/lists.ts';
+import { ok, type Route, route } from '../../http-kit/routes.ts';
+import type { Context } from './context.ts';
+
+const question = 'changes';
+const shownMax = 1_000;
+
+/** Answers the questions of other nodes for the changes made here. */
+export const answerChanges = ({ cluster, changes }: Context): void => cluster.answer(question, () => changes.latest);
+
+export function changeRoutes(context: Context): Route[] {
+  const { cluster, options, turns } = context;
+  return [
+    route(
+      'GET',
+      'changes',
+      'changes of users, virtual hosts, permissions, policies and parameters: by which user, from where and when; latest first',
+      async ({ query }) => {
+        const { answers } = await cluster.ask(question, null, { milliseconds: options.askMilliseconds });
+        const all = answers.flatMap(({ value }) => value as readonly Change[]).sort((a, b) => b.at - a.at);
+        const describe = ({ at, user, remoteAddress, event, details }: Change) => ({
+          time: new Date(at).toISOString(),
+          event,
+          user,
+          remote_address: remoteAddress,
+          details,
+        });
+        return ok(
+          await list(all.slice(0, shownMax), { nameOf: ({ event }) => event, describe }, query, options, turns),
+        );
+      },
+    ),
+  ];
+}

@@ -1,0 +1,58 @@
+// A route with facts that only the nodes themselves know: versions, clocks, disks, connections between them. For `warren doctor`.
+
+import type { MissingReason } from '../../../../cluster/index.ts';
+import { type Checkup, checkupQuestion, clockQuestion } from '../../../observe/statistics/checkup.ts';
+import { ok, type Route, route } from '../../http-kit/routes.ts';
+import type { Context } from './context.ts';
+
+export const checkupRoutes = (context: Context): Route[] => [
+  route(
+    'GET',
+    'checkup',
+    'versions, clocks, connections between the nodes, and how long the disk of each takes for a durable write, which is measured',
+    async () => ok(await checkUp(context)),
+  ),
+];
+
+async function checkUp(context: Context) {
+  const { cluster, options } = context;
+  const asking = { milliseconds: options.askMilliseconds };
+  const { nodes } = cluster.status();
+  const nameOf = (number: number) => nodes.find(({ node }) => node === number)?.name ?? `${number}`;
+  const up = nodes.filter((node) => node.up);
+  // Read the clocks first, because answers take longer while the disks are measured.
+  const clocks = new Map(
+    await Promise.all(up.map(async ({ node }) => [node, await readClock(context, node)] as const)),
+  );
+  const { answers, missing } = await cluster.ask(checkupQuestion, null, {
+    ...asking,
+    nodes: up.map(({ node }) => node),
+  });
+  const rows = answers.map(({ node, value }) => {
+    const { connected, syncMilliseconds: times, diskProblem, ...versions } = value as Checkup;
+    return {
+      name: nameOf(node),
+      ...versions,
+      connected_to: connected.map(nameOf),
+      clock: clocks.get(node) ?? null,
+      disk: {
+        problem: diskProblem,
+        ...(times.length === 0 ? {} : { sync_milliseconds: { median: times[times.length >> 1]!, max: times.at(-1)! } }),
+      },
+    };
+  });
+  const silent = missing.map(({ node, reason }): { name: string; reason: MissingReason } => ({
+    name: nameOf(node),
+    reason,
+  }));
+  return { nodes: rows, missing_nodes: silent };
+}
+
+/** Returns how far a node's clock is ahead of this node's, and the largest error of that: half of the time that the answer took. */
+async function readClock({ cluster, options }: Context, node: number) {
+  const [wall, begun] = [Date.now(), performance.now()];
+  const { answers } = await cluster.ask(clockQuestion, null, { milliseconds: options.askMilliseconds, nodes: [node] });
+  const half = (performance.now() - begun) / 2;
+  const told = answers[0]?.value;
+  return typeof told === 'number' ? { ahead_milliseconds: told - wall - half, accuracy_milliseconds: half + 1 } : null;
+}

@@ -1,0 +1,190 @@
+// Routes for connections, channels and consumers of all nodes. Each node is asked for its own (`client-answers.ts`), all at once, page by page.
+//
+// The header `x-missing-nodes` names the nodes that did not answer, so that clients can recognise a partial list.
+
+import type { Tag } from '../../../access/operations.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { columnOf, readColumns } from '../../http-kit/columns.ts';
+import { type Kind, list } from '../../http-kit/lists.ts';
+import type { ApiRequest } from '../../http-kit/requests.ts';
+import { hasTag } from '../../http-kit/roles.ts';
+import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
+import type { Description } from '../../http-kit/values.ts';
+import {
+  closeQuestion,
+  listQuestion,
+  type Page,
+  type PageRequest,
+  type Place,
+  type Selection,
+} from './client-answers.ts';
+import type { Context } from './context.ts';
+
+const missingHeader = 'x-missing-nodes';
+const reasonDefault = 'Closed via management plugin';
+
+/** The fields that lists are searched by: the name of connections and channels, the tag of consumers. */
+const names: readonly (readonly [string])[] = [['name'], ['consumer_tag']];
+const rowKind: Kind<Description> = {
+  nameOf: ({ name, consumer_tag: tag }) => `${name ?? tag}`,
+  describe: (row) => row,
+};
+
+interface Found {
+  readonly rows: readonly Description[];
+  /** The nodes that did not answer, such as `n2 (slow), n3 (older)`; empty: all nodes have answered. */
+  readonly missing: string;
+  /** A node that did not answer may have the wanted rows. */
+  readonly isPartial: boolean;
+}
+
+export function clientRoutes(context: Context): Route[] {
+  const listed = (request: ApiRequest, wanted: PageRequest) =>
+    listAll(context, request, mayDoAll('monitoring', request) ? wanted : { ...wanted, user: request.principal.user });
+  /** Throws if there is no such connection, or the user may not see it. */
+  const connectionNamed = async (request: ApiRequest, connection: string, tag: Tag = 'monitoring') =>
+    ownOr(tag, request, one(await find(context, { list: 'connections', connection }), 'connection', connection));
+  return [
+    route('GET', 'connections', 'connections of all nodes', (request) => listed(request, { list: 'connections' })),
+    route('GET', 'connections/:connection', 'one connection', async (request, { connection }) =>
+      ok(await connectionNamed(request, connection)),
+    ),
+    route(
+      'DELETE',
+      'connections/:connection',
+      'closes a connection; the header `X-Reason` tells its client why',
+      async (request, { connection }) => {
+        await connectionNamed(request, connection, 'administrator');
+        return close(context, { connection }, request);
+      },
+    ),
+    route('GET', 'connections/username/:user', 'connections of a user', (request, { user }) => {
+      ownOr('monitoring', request, { user });
+      return listed(request, { list: 'connections', user });
+    }),
+    route('DELETE', 'connections/username/:user', 'closes all connections of a user, likewise', (request, { user }) => {
+      ownOr('administrator', request, { user });
+      return close(context, { user }, request);
+    }),
+    route('GET', 'connections/:connection/channels', 'channels of a connection', async (request, { connection }) => {
+      await connectionNamed(request, connection);
+      return listed(request, { list: 'channels', connection });
+    }),
+    route('GET', 'vhosts/:vhost/connections', 'connections to a virtual host', (request, { vhost }) =>
+      listed(request, { list: 'connections', vhost: context.vhost(vhost) }),
+    ),
+    route('GET', 'channels', 'channels of all connections', (request) => listed(request, { list: 'channels' })),
+    route('GET', 'channels/:channel', 'one channel, with its consumers', async (request, { channel }) => {
+      const connection = channel.replace(/ \(\d+\)$/, '');
+      const found = await find(context, { list: 'channels', connection });
+      const rows = found.rows.filter(({ name }) => name === channel);
+      const row = ownOr('monitoring', request, one({ ...found, rows }, 'channel', channel));
+      const consumers = await find(context, { list: 'consumers', connection });
+      const its = consumers.rows.filter((consumer) => (consumer.channel_details as Description).name === channel);
+      return ok({ ...row, consumer_details: its });
+    }),
+    route('GET', 'vhosts/:vhost/channels', 'channels of a virtual host', (request, { vhost }) =>
+      listed(request, { list: 'channels', vhost: context.vhost(vhost) }),
+    ),
+    route('GET', 'consumers', 'consumers of all queues', (request) => listed(request, { list: 'consumers' })),
+    route('GET', 'consumers/:vhost', 'consumers of a virtual host', (request, { vhost }) =>
+      listed(request, { list: 'consumers', vhost: context.vhost(vhost) }),
+    ),
+  ];
+}
+
+/** Users see and close their own connections. For those of other users they need a tag, as in RabbitMQ. */
+const mayDoAll = (tag: Tag, { principal }: ApiRequest): boolean => principal.uid === null || hasTag(principal, tag);
+
+/** Throws unless the row belongs to the user, or the user has this tag. */
+function ownOr(tag: Tag, request: ApiRequest, row: Description): Description {
+  const { user } = request.principal;
+  if (row.user === user || mayDoAll(tag, request)) return row;
+  throw new BrokerError('not-authorised', `user '${user}' needs the tag ${tag} for connections of other users`);
+}
+
+async function listAll(context: Context, { query }: ApiRequest, wanted: PageRequest): Promise<Answer> {
+  const { options, turns } = context;
+  const columns = readColumns(query.get('columns'), options.columnsMax);
+  const sort = query.get('sort') ?? '';
+  // Requests only the needed fields from other nodes: lists may be long.
+  const fields =
+    columns === null ? {} : { fields: [...new Set([...columns, columnOf(sort), ...names].map(([first]) => first!))] };
+  const { rows, missing } = await find(context, { ...wanted, ...fields });
+  const body = await list(rows, rowKind, query, options, turns);
+  return missing === '' ? ok(body) : { ...ok(body), headers: { [missingHeader]: missing } };
+}
+
+/** Finds the consumers of a queue on all nodes that answer. */
+export const consumersOf = async (context: Context, vhost: string, queue: string): Promise<readonly Description[]> =>
+  (await find(context, { list: 'consumers', vhost, queue })).rows;
+
+/** An older node answers with all its consumers in the virtual host. */
+export const consumersOfTopic = async (
+  context: Context,
+  vhost: string,
+  topic: string,
+): Promise<readonly Description[]> => (await find(context, { list: 'consumers', vhost, topic })).rows;
+
+/** Returns the rows of all nodes, by node and then in the order in which clients connected. */
+async function find({ cluster, options, turns }: Context, wanted: PageRequest): Promise<Found> {
+  const { askMilliseconds: milliseconds } = options;
+  const first = await cluster.ask(listQuestion, wanted, { milliseconds });
+  const missing = [...first.missing];
+  const lists = await Promise.all(
+    first.answers.map(async ({ node, value }) => {
+      const rows: Description[] = [];
+      const take = (page: unknown): Place | undefined => {
+        const { rows: some, next } = page as Page;
+        for (const row of some) rows.push(row);
+        return next;
+      };
+      for (let after = take(value); after !== undefined; ) {
+        if (turns.isOver) await turns.next();
+        const { answers, missing: gone } = await cluster.ask(
+          listQuestion,
+          { ...wanted, after },
+          { milliseconds, nodes: [node] },
+        );
+        missing.push(...gone);
+        after = answers.length === 0 ? undefined : take(answers[0]!.value);
+      }
+      return rows;
+    }),
+  );
+  return { rows: lists.flat(), ...describeMissing(cluster.status().nodes, missing) };
+}
+
+function describeMissing(
+  nodes: readonly { readonly node: number; readonly name: string }[],
+  missing: readonly { readonly node: number; readonly reason: string }[],
+): Pick<Found, 'missing' | 'isPartial'> {
+  const nameOf = (number: number) => nodes.find(({ node }) => node === number)?.name ?? `node ${number}`;
+  return {
+    missing: missing.map(({ node, reason }) => `${nameOf(node)} (${reason})`).join(', '),
+    // The connections of an unreachable node have ended or will end soon, so they are not missing.
+    isPartial: missing.some(({ reason }) => reason !== 'unreachable'),
+  };
+}
+
+/** Returns the row that was found. Throws if there is none. */
+function one({ rows, missing, isPartial }: Found, what: string, name: string): Description {
+  const [found] = rows;
+  if (found !== undefined) return found;
+  const rest = missing === '' ? '' : `; without an answer from ${missing}`;
+  throw new BrokerError(isPartial ? 'unavailable' : 'not-found', `no ${what} '${name}'${rest}`);
+}
+
+/** Clients that disconnected in between count as closed. */
+async function close(context: Context, selection: Selection, request: ApiRequest): Promise<Answer> {
+  const { cluster, options } = context;
+  const reason = request.header('x-reason') ?? reasonDefault;
+  const { missing } = await cluster.ask(
+    closeQuestion,
+    { ...selection, reason },
+    { milliseconds: options.askMilliseconds },
+  );
+  const open = describeMissing(cluster.status().nodes, missing);
+  if (!open.isPartial) return done;
+  throw new BrokerError('unavailable', `connections may be open at nodes that did not answer: ${open.missing}`);
+}

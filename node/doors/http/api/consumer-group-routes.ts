@@ -1,0 +1,277 @@
+// Routes for the readers of streams that have a name: consumer groups of Kafka's clients, and readers of AMQP that continue where they were.
+
+import type { TimeAnswer } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import type { GroupOutcome } from '../../../broker/consumer-groups/api.ts';
+import { behind, type GroupLag, lagMaxOf, lagOf } from '../../../broker/consumer-groups/lags.ts';
+import { GroupQuestions, type ListedGroup } from '../../../broker/consumer-groups/questions.ts';
+import type { BrokerTopics, Topic, TopicPartition } from '../../../broker/topics/api.ts';
+import { type Kind, list } from '../../http-kit/lists.ts';
+import type { ApiRequest } from '../../http-kit/requests.ts';
+import { only, visibleOf } from '../../http-kit/roles.ts';
+import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
+import { badRequest, type Description } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+import { checkOffset, readPlace } from './places.ts';
+import { moveReader, placeOfReader } from './reader-moves.ts';
+
+export function groupRoutes(context: Context): Route[] {
+  const groups = new GroupQuestions(context.cluster, context.options.askMilliseconds);
+  const listed = async (request: ApiRequest, isWanted: (vhost: string) => boolean): Promise<Answer> => {
+    const { groups: all } = await groups.list(context.options.snapshotMilliseconds);
+    const visible = [...visibleOf(all, context.cluster.metadata.access, request.principal)];
+    const wanted = visible.filter(({ vhost }) => isWanted(vhost));
+    return ok(await list(wanted, listKind, request.query, context.options, context.turns));
+  };
+  return [
+    route(
+      'GET',
+      'consumer-groups',
+      "consumer groups of [Kafka's clients](kafka.md#consumer-groups), and named readers of streams: members, topics, and how many records they are behind",
+      (request) => listed(request, () => true),
+    ),
+    route('GET', 'consumer-groups/:vhost', 'those of one virtual host', (request, { vhost }) =>
+      listed(request, only(context.vhost(vhost))),
+    ),
+    route(
+      'GET',
+      'consumer-groups/:vhost/:group',
+      'one group: its members, and its place in each partition',
+      async (_, { vhost, group }) => ok(describeGroup(await find(groups, context.vhost(vhost), group))),
+    ),
+    route(
+      'POST',
+      'consumer-groups/:vhost/:group/offsets',
+      'moves a group without members, or a named reader: `to` is `earliest`, `latest`, an offset, [a time or an age](operate.md#times-ages-and-sizes); `topic` and `partition` choose a part; `protocol`, if a group and a reader share the name; `dry_run: true` changes nothing. Answers with the old and new offsets',
+      async (request, { vhost, group }) => ok(await moveGroup(context, groups, request, vhost, group)),
+    ),
+    route(
+      'DELETE',
+      'consumer-groups/:vhost/:group',
+      'deletes a group without members, and its offsets',
+      (request, names) =>
+        context.as(request, names.vhost, async ({ topics }) => {
+          const refused = topics.groupRefusal(names.group);
+          if (refused !== null) throw refused;
+          checkOutcome(await groups.remove(names.vhost, names.group), names.group, names.vhost);
+          topics.noteGroup('deleteGroup', names.group);
+          return done;
+        }),
+    ),
+  ];
+}
+
+const listKind: Kind<ListedGroup> = {
+  nameOf: ({ name }) => name,
+  describe: ({ vhost, name, protocol, state, members, topics, partitions, lag, lagMax = lag }) => ({
+    ...{ vhost, name, protocol, state, members, topics, partitions, lag, lag_max: lagMax },
+  }),
+};
+
+async function find(groups: GroupQuestions, vhost: string, name: string): Promise<GroupLag> {
+  const found = await groups.find(vhost, name);
+  if (found === null) throw noAnswer(name);
+  if (found === undefined) throw noGroup(name, vhost);
+  return found;
+}
+
+const noAnswer = (name: string) =>
+  new BrokerError('unavailable', `a node that may coordinate group '${name}' does not answer`);
+const noGroup = (name: string, vhost: string) =>
+  new BrokerError('not-found', `no consumer group '${name}' in vhost '${vhost}'`);
+
+function describeGroup(group: GroupLag): Description {
+  const { vhost, name, protocol, live, partitions } = group;
+  const readers = new Map<string, string>();
+  for (const { id, partitions: read } of live?.members ?? [])
+    for (const [topic, partition] of read) readers.set(`${topic}\n${partition}`, id);
+  const rows = new Map(
+    partitions.map((place) => {
+      const { topic, partition, offset, end } = place;
+      const key = `${topic}\n${partition}`;
+      return [key, { topic, partition, offset, end, lag: behind(place), member: readers.get(key) ?? null }];
+    }),
+  );
+  const members = (live?.members ?? []).map(({ id, client, host, partitions: read }) => ({
+    ...{ id, client, host },
+    partitions: read.map(([topic, partition]) => ({ topic, partition })),
+  }));
+  return {
+    vhost,
+    name,
+    protocol,
+    state: live?.state ?? null,
+    lag: lagOf(group),
+    lag_max: lagMaxOf(group),
+    members,
+    partitions: [...rows.values()],
+  };
+}
+
+function checkOutcome(outcome: GroupOutcome, name: string, vhost: string): void {
+  switch (outcome) {
+    case 'stored':
+      return;
+    case 'in-use':
+      throw new BrokerError(
+        'precondition-failed',
+        `consumer group '${name}' has members: stop them first. One that died counts until its session is over, 45 seconds for most clients`,
+      );
+    case 'gone':
+      throw noGroup(name, vhost);
+    case 'full':
+      throw new BrokerError(
+        'resource-error',
+        `there is no room for offsets of consumer group '${name}': delete other groups`,
+      );
+    case 'too-large':
+      throw new BrokerError(
+        'content-too-large',
+        `the offsets of consumer group '${name}' exceed kafka.group.bytes.max`,
+      );
+    default:
+      throw new BrokerError('unavailable', `no node coordinates consumer group '${name}' at the moment: try again`);
+  }
+}
+
+/** Where a group shall continue. `earliest` and `latest` are Kafka's words. */
+type Target = number | 'first' | 'next' | { readonly time: number };
+
+function readTarget(given: unknown): Target {
+  if (typeof given === 'number' && Number.isSafeInteger(given) && given >= 0) return given;
+  const words: Readonly<Record<string, Target>> = { earliest: 'first', first: 'first', latest: 'next', next: 'next' };
+  const text = typeof given === 'string' || typeof given === 'number' ? `${given}` : '';
+  if (Object.hasOwn(words, text)) return words[text]!;
+  const what = `to is ${JSON.stringify(given)}`;
+  if (/^-\d+$/.test(text))
+    throw badRequest(
+      `${what}, and that may mean the end, the beginning or a step back: write latest, earliest or an offset`,
+    );
+  return readPlace(text, what, 'earliest, latest');
+}
+
+async function readMove(request: ApiRequest) {
+  const { to, topic, partition, protocol, dry_run: isTrial = false, ...others } = await request.body();
+  const unknown = Object.keys(others)[0];
+  if (unknown !== undefined)
+    throw badRequest(`there is no field ${unknown}: to, topic, partition, protocol and dry_run are possible`);
+  const target = readTarget(to);
+  if (topic !== undefined && typeof topic !== 'string') throw badRequest('topic must be the name of a topic');
+  if (partition !== undefined && (topic === undefined || !Number.isInteger(partition)))
+    throw badRequest('partition must be a whole number, beside topic');
+  if (protocol !== undefined && protocol !== 'kafka' && protocol !== 'amqp')
+    throw badRequest('protocol must be kafka for a consumer group, or amqp for a named reader');
+  if (typeof isTrial !== 'boolean') throw badRequest('dry_run must be true or false');
+  return { target, topic, partition: partition as number | undefined, protocol, isTrial };
+}
+
+/** A partition in which a group or a reader is moved. `before`: null if it has no offset there. */
+interface Part {
+  readonly topic: string;
+  readonly place: TopicPartition;
+  readonly before: number | null;
+}
+
+async function moveGroup(
+  context: Context,
+  groups: GroupQuestions,
+  request: ApiRequest,
+  vhost: string,
+  name: string,
+): Promise<readonly Description[]> {
+  const { target, topic, partition, protocol, isTrial } = await readMove(request);
+  return context.as(request, vhost, async ({ topics }) => {
+    const refused = topics.groupRefusal(name);
+    if (refused !== null) throw refused;
+    const placesIn = (read: readonly string[]) =>
+      (topic === undefined ? [...new Set(read)] : [topic]).flatMap((one) => {
+        const known = topics.find(one, 'read');
+        if (known instanceof BrokerError) throw known;
+        return chosen(known, partition).map((place) => ({ topic: one, place }));
+      });
+    const found = protocol === 'amqp' ? undefined : await groups.find(vhost, name);
+    const read =
+      protocol === 'kafka'
+        ? []
+        : placesIn(topic === undefined ? await topicsOfReader(context, groups, vhost, name) : []);
+    const ofReader = await partsOfReader(context, name, read);
+    const isReader = ofReader.length > 0;
+    if (isReader && found)
+      throw badRequest(
+        `'${name}' is both a consumer group and a named reader of AMQP: choose by protocol, kafka or amqp`,
+      );
+    if (!isReader && protocol === 'amqp') throw new BrokerError('not-found', `no reader '${name}' has a place there`);
+    if (!isReader && !found && topic === undefined) throw found === null ? noAnswer(name) : noGroup(name, vhost);
+    const before = new Map(found?.partitions.map(({ stream, offset }) => [stream, offset]));
+    const parts = isReader
+      ? ofReader
+      : placesIn(found?.partitions.map((one) => one.topic) ?? []).map((part) => ({
+          ...part,
+          before: before.get(part.place.stream) ?? null,
+        }));
+    const moves = await Promise.all(
+      parts.map(async (part) => ({ ...part, offset: await offsetOf(topics, part.place, target) })),
+    );
+    if (typeof target === 'number')
+      checkOffset(
+        target,
+        moves.reduce((end, { offset }) => Math.max(end, offset), 0),
+        `to is ${target}`,
+      );
+    const rows = moves.map(({ topic: of, place, before: old, offset }) => ({
+      topic: of,
+      partition: place.number,
+      before: old,
+      offset,
+    }));
+    if (isTrial) return rows;
+    const offsets = moves.map(({ place, offset }) => [place.uid, offset, ''] as const);
+    if (isReader) await moveReader(context.cluster, name, moves);
+    else checkOutcome(await groups.setOffsets(vhost, name, offsets), name, vhost);
+    topics.noteGroup('resetGroup', name);
+    return rows;
+  });
+}
+
+async function topicsOfReader({ options }: Context, groups: GroupQuestions, vhost: string, name: string) {
+  const { groups: all } = await groups.list(options.snapshotMilliseconds);
+  return all.find((one) => one.protocol === 'amqp' && one.vhost === vhost && one.name === name)?.topics ?? [];
+}
+
+/** Returns those of the partitions in which a named reader has a place. */
+async function partsOfReader(
+  { cluster }: Context,
+  name: string,
+  all: readonly Omit<Part, 'before'>[],
+): Promise<Part[]> {
+  const parts = await Promise.all(
+    all.map(async (part) => ({ ...part, before: await placeOfReader(cluster, name, part.place) })),
+  );
+  return parts.filter(({ before }) => before !== null);
+}
+
+function chosen({ name, partitions }: Topic, partition: number | undefined): readonly TopicPartition[] {
+  if (partition === undefined) return partitions;
+  const place = partitions[partition];
+  if (place === undefined)
+    throw badRequest(`topic '${name}' has no partition ${partition}: it has ${partitions.length}`);
+  return [place];
+}
+
+/** Returns the offset of the target, within the records that are there. */
+async function offsetOf(topics: BrokerTopics, place: TopicPartition, target: Target): Promise<number> {
+  const isKnown = await new Promise<boolean>((resolve) => topics.whenUpToDate(place.group, resolve));
+  const state = isKnown
+    ? await new Promise<Parameters<Parameters<BrokerTopics['state']>[1]>[0]>((resolve) => topics.state(place, resolve))
+    : null;
+  if (state === null) throw new BrokerError('unavailable', `stream '${place.stream}' does not answer: try again`);
+  const { first, next } = state;
+  if (target === 'first') return first;
+  if (target === 'next') return next;
+  if (typeof target === 'number') return Math.min(next, Math.max(first, target));
+  const found = await new Promise<TimeAnswer>((resolve) => void topics.findTime(place, state, target.time, resolve));
+  if (found === null)
+    throw new BrokerError('unavailable', `the search in stream '${place.stream}' took too long: try again`);
+  if (found === 'none') return next;
+  return found.lostFrom === undefined ? found.offset : found.lostFrom;
+}

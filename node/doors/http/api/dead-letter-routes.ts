@@ -1,0 +1,222 @@
+// Dead letters: the queue that they came from and the reason, the queue that holds them now, and how to move them back.
+//
+//   queues with a dead-letter exchange ──► queues bound to that exchange ──► their first messages, grouped by the header `x-death`
+//
+// Stateless. Counting takes no message from its queue.
+
+import { type Arguments, lastDeathOf, type QueueRecord, redrivePerSecondMax } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import type { Peeked } from '../../../broker/api.ts';
+import { readStored } from '../../../message/stored.ts';
+import type { StoredMessage } from '../../../message/types.ts';
+import type { ApiRequest } from '../../http-kit/requests.ts';
+import { visibleVhosts } from '../../http-kit/roles.ts';
+import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
+import { asNumber, asText, badRequest, propertiesAsJson } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+import { describeRedrive, statusOf } from './objects.ts';
+
+/** Dead letters are read from at most this many queues, the fullest ones. */
+const queuesMax = 50;
+const messagesMax = 100;
+const bytesMax = 4 * 1024 * 1024;
+const movedMax = 1000;
+/** Default speed of a redrive, in messages per second. */
+const usualPace = 10_000;
+
+/** The last death of a message. */
+interface Death {
+  readonly queue: string;
+  readonly reason: string;
+  readonly exchange: string;
+  readonly key: string;
+  /** Seconds since 1970. */
+  readonly time: number;
+}
+
+interface Group {
+  readonly vhost: string;
+  /** The queue that holds the dead letters. */
+  readonly queue: string;
+  readonly from_queue: string;
+  readonly reason: string;
+  readonly exchange: string;
+  readonly routing_key: string;
+  /** Number among the messages that were read. */
+  messages: number;
+  /** When the first of these messages died, in milliseconds since 1970. */
+  first: number;
+  /** When the last of these messages died, in milliseconds since 1970. */
+  last: number;
+  readonly looked_at: number;
+  readonly queue_messages: number;
+}
+
+export function deadLetterRoutes(context: Context): Route[] {
+  return [
+    route(
+      'GET',
+      'dead-letters',
+      `dead letters by queue and reason, counted from the first ${messagesMax} messages of each queue where they wait`,
+      async (request) => ok(await groupsOf(context, request)),
+    ),
+    route(
+      'POST',
+      'queues/:vhost/:queue/move',
+      'moves messages to the queue `to`, or dead letters back to where they died; `count`, and only those with this `from_queue` and `reason`. Each is in one queue, even if nodes die meanwhile, [with two exceptions](queues.md#dead-letters)',
+      async (request, { vhost, queue }) => {
+        const { count = 1, to, from_queue: from, reason } = await request.body();
+        if (!Number.isInteger(count) || (count as number) < 1 || (count as number) > movedMax)
+          throw badRequest(`count must be a whole number from 1 to ${movedMax}`);
+        const { name } = context.queue(vhost, queue);
+        if (to !== undefined) context.queue(vhost, asText(to));
+        if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
+        const targetOf = (message: StoredMessage): string | null => {
+          const death = deathOf(message);
+          // A dead letter of SQS has no `x-death`.
+          const origin = originOf(message);
+          if ((from ?? origin) !== origin && from !== death?.queue) return null;
+          if ((reason ?? death?.reason) !== death?.reason) return null;
+          const target = to === undefined ? origin : asText(to);
+          return target === name ? null : target;
+        };
+        const moved = await context.as(request, vhost, (client) => client.move(name, count as number, targetOf));
+        return ok({ moved });
+      },
+    ),
+    route(
+      'POST',
+      'queues/:vhost/:queue/redrive',
+      'moves all messages back to the queues that they died in, or to the queue `to`, at most `per_second` (10,000). The cluster goes on with it by itself, and each message arrives once',
+      async (request, { vhost, queue }) => {
+        const { to = null, per_second: perSecond = usualPace } = await request.body();
+        if (to !== null && (typeof to !== 'string' || to === '')) throw badRequest('to must be the name of a queue');
+        if (!Number.isInteger(perSecond) || (perSecond as number) < 1 || (perSecond as number) > redrivePerSecondMax)
+          throw badRequest(`per_second must be a whole number from 1 to ${redrivePerSecondMax}`);
+        const { name } = context.queue(vhost, queue);
+        await context.as(request, vhost, (client) =>
+          client.ask<void>((channel, reply) => channel.redriveQueue(name, to, perSecond as number, reply)),
+        );
+        return created;
+      },
+    ),
+    route('GET', 'queues/:vhost/:queue/redrive', 'how far the redrive is', async (request, { vhost, queue }) => {
+      const record = context.queue(vhost, queue);
+      if (!visibleVhosts(context.cluster.metadata.access, request.principal)(vhost))
+        throw new BrokerError('not-authorised', `vhost '${vhost}' is not yours`);
+      const status = await statusOf(context.cluster, record);
+      if (status === undefined) throw new BrokerError('unavailable', `the shard of queue '${queue}' does not answer`);
+      if (status.redrive === undefined) throw new BrokerError('not-found', `queue '${queue}' had no redrive`);
+      return ok(describeRedrive(status.redrive));
+    }),
+    route(
+      'DELETE',
+      'queues/:vhost/:queue/redrive',
+      'cancels the redrive. Messages that have left arrive all the same',
+      async (request, { vhost, queue }) => {
+        const { name } = context.queue(vhost, queue);
+        await context.as(request, vhost, (client) =>
+          client.ask<void>((channel, reply) => channel.cancelRedrive(name, reply)),
+        );
+        return done;
+      },
+    ),
+  ];
+}
+
+/** The queue in which a message died last, by AMQP or by SQS; null: it never died. */
+export const originOf = (message: StoredMessage): string | null =>
+  lastDeathOf(readStored(message).properties.headers ?? {});
+
+function deathOf(message: StoredMessage): Death | null {
+  const { headers } = propertiesAsJson(readStored(message).properties) as { readonly headers?: Arguments };
+  const [last] = [headers?.['x-death']].flat() as readonly (Readonly<Record<string, unknown>> | undefined)[];
+  if (last === undefined || last === null || typeof last.queue !== 'string') return null;
+  const { queue, reason, exchange, time, 'routing-keys': keys } = last;
+  return {
+    queue,
+    reason: asText(reason),
+    exchange: asText(exchange ?? ''),
+    key: asText([keys].flat()[0] ?? ''),
+    time: asNumber(time),
+  };
+}
+
+async function groupsOf(context: Context, request: ApiRequest): Promise<readonly Group[]> {
+  const { cluster, statistics } = context;
+  await statistics.objects();
+  const isVisible = visibleVhosts(cluster.metadata.access, request.principal);
+  const waiting = [...(await targetsOf(context))]
+    .filter(({ vhost }) => isVisible(vhost))
+    .map((queue) => ({ queue, ready: statistics.depth(queue)?.ready ?? 0 }))
+    .filter(({ ready }) => ready > 0)
+    .sort((a, b) => b.ready - a.ready)
+    .slice(0, queuesMax);
+  const groups: Group[] = [];
+  for (const { queue, ready } of waiting)
+    groups.push(...grouped(queue, ready, await lookInto(context, request, queue)));
+  return groups.sort((a, b) => b.messages - a.messages);
+}
+
+/** Omits queues that this user may not read, and queues without an answering replica. */
+async function lookInto(context: Context, request: ApiRequest, queue: QueueRecord): Promise<readonly Peeked[]> {
+  try {
+    return await context.as(request, queue.vhost, (client) =>
+      client.ask<readonly Peeked[]>((channel, reply) => channel.peekQueue(queue.name, messagesMax, bytesMax, reply)),
+    );
+  } catch (error) {
+    if (error instanceof BrokerError) return [];
+    throw error;
+  }
+}
+
+function grouped({ vhost, name }: QueueRecord, ready: number, messages: readonly Peeked[]): Group[] {
+  const groups = new Map<string, Group>();
+  // The depth comes from an earlier sample, and may be too low.
+  const all = Math.max(ready, messages.length);
+  for (const { message } of messages) {
+    const death = deathOf(message);
+    if (death === null) continue;
+    const id = JSON.stringify([death.queue, death.reason]);
+    const at = death.time * 1000;
+    const group = groups.get(id) ?? {
+      ...{ vhost, queue: name, from_queue: death.queue, reason: death.reason },
+      ...{ exchange: death.exchange, routing_key: death.key },
+      ...{ messages: 0, first: at, last: at, looked_at: messages.length, queue_messages: all },
+    };
+    groups.set(id, group);
+    group.messages++;
+    group.first = Math.min(group.first, at);
+    group.last = Math.max(group.last, at);
+  }
+  return [...groups.values()];
+}
+
+/** Returns the queues that dead letters may reach, whatever their routing keys. */
+async function targetsOf({ cluster: { metadata }, turns }: Context): Promise<ReadonlySet<QueueRecord>> {
+  const targets = new Set<QueueRecord>();
+  const seen = new Set<string>();
+  const add = (vhost: string, name: string): void => {
+    const queue = metadata.queue(vhost, name);
+    if (queue !== undefined) targets.add(queue);
+  };
+  for (const queue of metadata.queues()) {
+    if (turns.isOver) await turns.next();
+    const terms = metadata.effectiveArguments(queue.uid) ?? queue.arguments;
+    const exchange = terms['x-dead-letter-exchange'];
+    if (typeof exchange !== 'string') continue;
+    if (exchange === '') add(queue.vhost, `${terms['x-dead-letter-routing-key'] ?? queue.name}`);
+    for (const open = exchange === '' ? [] : [exchange]; open.length > 0; ) {
+      const next = open.pop()!;
+      const id = JSON.stringify([queue.vhost, next]);
+      if (seen.has(id)) continue;
+      seen.add(id);
+      for (const { destination } of metadata.bindingsFrom(queue.vhost, next)) {
+        if (turns.isOver) await turns.next();
+        if (destination.kind === 'queue') add(queue.vhost, destination.name);
+        else open.push(destination.name);
+      }
+    }
+  }
+  return targets;
+}

@@ -1,0 +1,100 @@
+// Answers RabbitMQ's health checks with what this node knows. Asks no other node.
+
+import type { Cluster } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { collect } from '../../../base/turns.ts';
+import { healthOf } from '../../../observe/health.ts';
+import type { NodeStatistics } from '../../../observe/statistics/node-statistics.ts';
+import { named } from '../../http-kit/lists.ts';
+import { badRequest } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+import { describeListener } from './nodes.ts';
+
+const dayMilliseconds = 86_400_000;
+const unitDays: Readonly<Record<string, number>> = { days: 1, weeks: 7, months: 30, years: 365 };
+/** The most queues that one answer names. */
+const queuesMax = 1_000;
+
+/** Returns the problem, or null. `words`: the check's name and its argument. Throws for an unknown check. */
+export function checkHealth({ cluster, statistics }: Context, [check = '', about]: readonly string[]): string | null {
+  switch (check) {
+    case 'alarms':
+      return cluster.alarm;
+    case 'local-alarms':
+      return cluster.status().disk.room === 'ok' ? null : 'this node is low on disk space';
+    case 'virtual-hosts':
+    case 'is-in-service':
+    case 'ready-to-serve-clients':
+      return inService(cluster);
+    case 'node-is-quorum-critical':
+      return quorumCritical(cluster);
+    case 'node-is-mirror-sync-critical':
+      // There are no mirrored classic queues, so this check always succeeds. The check above covers all queues.
+      return null;
+    case 'below-node-connection-limit': {
+      const { sockets_used: used, sockets_total: limit } = statistics.own.resources;
+      return used < limit ? null : `the node has ${used} connections, and takes ${limit}`;
+    }
+    case 'reached-target-cluster-size': {
+      const down = cluster.status().nodes.filter(({ up }) => !up);
+      return down.length === 0 ? null : `not there: ${down.map(({ name }) => name).join(', ')}`;
+    }
+    case 'port-listener':
+      return isListening(statistics.own, 'port', Number(about)) ? null : `no listener on port ${about}`;
+    case 'protocol-listener':
+      return isListening(statistics.own, 'protocol', protocolAliases.get(about ?? '') ?? about)
+        ? null
+        : `no listener for protocol ${about}`;
+    default:
+      throw new BrokerError('not-found', `no health check '${check}'`);
+  }
+}
+
+/** The result of GET /health. Without a majority nothing can be declared, which shows earlier than an election does. */
+export function inService(cluster: Cluster): string | null {
+  const { reasons } = healthOf('running', cluster.status());
+  if (reasons.length > 0) return reasons.join('; ');
+  return cluster.isFresh ? null : 'the cluster has no majority of its nodes at the moment';
+}
+
+/** Returns a problem if shards would lose their majority when this node stops now; else null. */
+function quorumCritical(cluster: Cluster): string | null {
+  const { node, nodes, placements } = cluster.status();
+  const isUp = (one: number) => nodes.some((known) => known.node === one && known.up);
+  const critical = placements.filter(({ voters }) => {
+    const others = voters.filter((one) => one !== node && isUp(one)).length;
+    return voters.length > 1 && voters.includes(node) && others < Math.floor(voters.length / 2) + 1;
+  });
+  return critical.length === 0 ? null : `without this node ${critical.length} shards have no majority`;
+}
+
+/** Other names of protocols that clients of RabbitMQ use. */
+const protocolAliases = new Map([
+  ['amqp091', 'amqp'],
+  ['amqps', 'amqp/ssl'],
+]);
+
+function isListening({ listeners }: NodeStatistics, field: 'port' | 'protocol', value: unknown): boolean {
+  return listeners.some((listener) => describeListener('', listener)[field] === value);
+}
+
+/** `ends`: when the certificate expires, in milliseconds since 1970; null: there is none. */
+export function untilExpiry(ends: number | null, within: string, unit: string): string | null {
+  const days = Number(within) * (unitDays[unit] ?? Number.NaN);
+  if (!(days >= 0)) throw badRequest(`'${within}/${unit}' is no time: 2/weeks, for example, is`);
+  if (ends === null || ends - Date.now() > days * dayMilliseconds) return null;
+  return `the certificate of this node is valid until ${new Date(ends).toISOString()}`;
+}
+
+/** Durable queues whose shard has no leader. `pattern`: a regular expression for names. `vhost` null: all. */
+export async function queuesWithoutLeader({ cluster, turns }: Context, vhost: string | null, pattern: string) {
+  const led = new Set(cluster.status().placements.flatMap(({ group, leader }) => (leader === 0 ? [] : [group])));
+  const queues = await collect(
+    cluster.metadata.queues(),
+    (queue) => queue.home === null && !led.has(queue.shard) && (vhost === null || queue.vhost === vhost),
+    turns,
+  );
+  const query = new URLSearchParams({ name: pattern, use_regex: 'true' });
+  const found = await named(queues, { nameOf: ({ name }) => name }, query, turns);
+  return found.slice(0, queuesMax).map(({ name, vhost: virtual_host }) => ({ name, virtual_host, type: 'quorum' }));
+}

@@ -1,0 +1,28 @@
+// Reads the place in a stream that a request names: an offset, a time or an age. Pure.
+
+import { epochOf, readTime, timesAllowed } from '../../../base/quantities.ts';
+import { badRequest } from '../../http-kit/values.ts';
+
+export type Place = number | { readonly time: number };
+
+/** `what`: begins the error, such as `offset is 'soon'`. `words`: those that the route takes besides. */
+export function readPlace(text: string, what: string, words: string): Place {
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  const time = readTime(text, Date.now());
+  if (typeof time === 'number') return { time };
+  throw badRequest(`${what}, and ${time ?? `not ${words}, an offset, ${timesAllowed}`}`);
+}
+
+/** Says how to write the time that a number may stand for, as Kafka's tools print it or as a day such as 20300131. Null: it looks like none. */
+export function timeHint(offset: number): string | null {
+  const time = epochOf(offset);
+  if (time !== null) return `If it is the time ${new Date(time).toISOString()}, write that, or @${offset}`;
+  const day = /^(20\d\d)(\d\d)(\d\d)$/.exec(`${offset}`)?.slice(1).join('-');
+  return day !== undefined && typeof readTime(day, 0) === 'number' ? `If it is the day ${day}, write that` : null;
+}
+
+/** Throws for an offset beyond `end` that looks like a time. Taken for an offset, it would skip all records. */
+export function checkOffset(offset: number, end: number, what: string): void {
+  const hint = offset > end ? timeHint(offset) : null;
+  if (hint !== null) throw badRequest(`${what}, and no record has such an offset. ${hint}`);
+}

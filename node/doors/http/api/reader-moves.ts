@@ -1,0 +1,39 @@
+// Moves a named reader of AMQP. The streams keep its places, so no coordinator of Kafka's groups knows them. Stateless.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Cluster } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { readerSums } from '../../../broker/reader-sums.ts';
+import type { TopicPartition } from '../../../broker/topics/api.ts';
+
+/** Nodes store places once a second. After this time the last place of a reader that has just left is stored too. */
+const settleMilliseconds = 1_250;
+const triesMax = 4;
+
+/** Returns the offset at which a reader continues in a partition; null: it has no place there. */
+export function placeOfReader(cluster: Cluster, name: string, partition: TopicPartition): Promise<number | null> {
+  return new Promise((resolve, reject) =>
+    cluster.streamStatus(partition.group, partition.uid, (status) => {
+      if (status !== undefined) resolve(Object.hasOwn(status.places, name) ? status.places[name]! : null);
+      else reject(new BrokerError('unavailable', `stream '${partition.stream}' does not answer: try again`));
+    }),
+  );
+}
+
+/** Resolves once the streams have the new places. Throws if the reader is connected, because it would replace them. */
+export async function moveReader(
+  cluster: Cluster,
+  name: string,
+  moves: readonly { readonly place: TopicPartition; readonly offset: number }[],
+): Promise<void> {
+  const streams = moves.map(({ place }) => place.uid);
+  for (let tries = 0; tries < triesMax; tries++) {
+    if ([...(await readerSums(cluster, streams)).values()].some(({ names }) => names.includes(name)))
+      throw new BrokerError('precondition-failed', `reader '${name}' is connected: stop it first`);
+    for (const { place, offset } of moves) cluster.storeStreamPlace(place.group, place.uid, name, offset);
+    await sleep(settleMilliseconds);
+    const stored = await Promise.all(moves.map(({ place }) => placeOfReader(cluster, name, place)));
+    if (moves.every(({ offset }, at) => stored[at] === offset)) return;
+  }
+  throw new BrokerError('unavailable', `not all places of reader '${name}' were stored in time: try again`);
+}

@@ -1,0 +1,97 @@
+// Routes for the cluster's statistics: the overview, and the findings.
+
+import { exchangeTypes } from '../../../broker/names.ts';
+import { shownClusterName } from '../../../observe/cluster-name.ts';
+import {
+  findingOfQueue,
+  findingOfStuck,
+  isStuck,
+  isSuspicious,
+  mergeFindings,
+} from '../../../observe/statistics/findings.ts';
+import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.ts';
+import { releaseFindings } from '../../../observe/statistics/releases.ts';
+import { visibleVhosts } from '../../http-kit/roles.ts';
+import { ok, type Route, route } from '../../http-kit/routes.ts';
+import type { Description } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+import { clusterSums, queueTotals, rangeOf } from './figures.ts';
+import { listenersOf, ratesMode } from './nodes.ts';
+
+export function statisticsRoutes(context: Context): Route[] {
+  return [
+    route(
+      'GET',
+      'overview',
+      'versions, totals, rates and listeners of the cluster; `msg_rates_age` and `msg_rates_incr` (seconds) add samples of rates, `lengths_age` and `lengths_incr` of queued messages',
+      async ({ query }) => ok(await overview(context, query)),
+    ),
+    route(
+      'GET',
+      'findings',
+      'what is wrong: severity, since when, why, and what to do; the worst first',
+      async ({ principal }) => {
+        const isVisible = visibleVhosts(context.cluster.metadata.access, principal);
+        const { findings, missing } = await findingsOf(context);
+        const shown = findings.filter(({ object: { vhost } }) => vhost === undefined || isVisible(vhost));
+        return ok({ findings: shown, missing_nodes: missing });
+      },
+    ),
+  ];
+}
+
+async function overview(context: Context, query: URLSearchParams): Promise<Description> {
+  const { cluster, statistics, options } = context;
+  const { product, version } = options;
+  const rates = rangeOf(query, 'msg_rates');
+  const lengths = rangeOf(query, 'lengths');
+  const figures = await statistics.figures();
+  const status = cluster.status();
+  const { name, nodes } = statusByNode(status);
+  const byNode = figuresByNode(status, figures);
+  const isComplete = figures.missing.length === 0;
+  const total = (count: 'connections' | 'channels' | 'consumers'): Description => {
+    const sum = [...figures.nodes.values()].reduce((all, one) => all + one[count], 0);
+    return sum > 0 || isComplete ? { [count]: sum } : {};
+  };
+  const { queues, streams, exchanges } = await context.objectCounts();
+  return {
+    management_version: version,
+    rabbitmq_version: version,
+    product_name: product,
+    product_version: version,
+    rates_mode: ratesMode,
+    exchange_types: [...exchangeTypes].sort().map((type) => ({ name: type, enabled: true })),
+    cluster_name: shownClusterName(cluster.metadata, status),
+    node: name,
+    ...clusterSums(figures, statistics, rates),
+    queue_totals: queueTotals(figures, statistics, cluster.metadata.firstShards, lengths),
+    object_totals: {
+      ...total('channels'),
+      ...total('connections'),
+      ...total('consumers'),
+      queues,
+      exchanges,
+    },
+    stream_count: streams,
+    listeners: nodes.flatMap((node) => listenersOf(node, byNode.get(node.node))),
+    missing_nodes: figures.missing,
+  };
+}
+
+async function findingsOf({ cluster, statistics, options }: Context) {
+  const figures = await statistics.objects();
+  const { nodes, missing } = figures;
+  const now = Date.now();
+  const found = [...nodes.values()].flatMap(({ findings }) => findings);
+  for (const depth of statistics.depths()) {
+    const [areStuck, isWaiting] = [isStuck(depth, now, options), isSuspicious(depth, now, options)];
+    const queue = areStuck || isWaiting ? cluster.metadata.queueByUid(depth.uid) : undefined;
+    if (queue === undefined) continue;
+    if (areStuck) found.push(findingOfStuck(queue, depth));
+    const finding = isWaiting ? findingOfQueue(queue, depth, statistics.queue(depth.uid)) : null;
+    if (finding !== null) found.push(finding);
+  }
+  found.push(...releaseFindings(cluster.status().clusterName, figures, now));
+  return { findings: mergeFindings(found), missing };
+}

@@ -1,0 +1,134 @@
+// Routes for streams: their records, and streams in partitions. Everything else is as for queues (`queue-routes.ts`).
+
+import { orderArgument, type QueueRecord, type StreamStart, topicBounds } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import type { Arguments, ReadRecord } from '../../../broker/api.ts';
+import type { BrokerTopics } from '../../../broker/topics/api.ts';
+import { noTopic } from '../../../broker/topics/changes.ts';
+import { partitionsBeforeGap } from '../../../broker/topics/table.ts';
+import { Rows } from '../../http-kit/lists.ts';
+import type { ApiRequest } from '../../http-kit/requests.ts';
+import { type Answer, ok, type Route, route } from '../../http-kit/routes.ts';
+import { badRequest, type Description, readArguments } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+import { describeMessage } from './message-rows.ts';
+import { streamStatusOf } from './objects.ts';
+import { checkOffset, readPlace, timeHint } from './places.ts';
+import { readPartitions } from './topic-definitions.ts';
+import { changeTopic, declared } from './topic-routes.ts';
+
+const waitSecondsMax = 30;
+
+export function streamRoutes(context: Context): Route[] {
+  return [
+    route(
+      'PUT',
+      'stream/super-streams/:vhost/:stream',
+      'declares a [stream in partitions](streams.md#partitions): `partitions` (a number) or `binding-keys`, `arguments` of each',
+      (request, { vhost, stream }) => declarePartitions(context, request, vhost, stream),
+    ),
+    route(
+      'GET',
+      'topics/:vhost/:topic/partitions',
+      "the stream of each partition, and the routing key by which the topic's exchange reaches it; `is_queue`: a queue or plain stream has the name too",
+      (request, { vhost, topic }) =>
+        context.as(request, vhost, async ({ topics }) => ok(describePlaces(context, topics, vhost, topic))),
+    ),
+  ];
+}
+
+/** Commands ask this of every name, so a topic that the user may not see is missing here, and no refusal in the audit log. */
+function describePlaces(
+  { cluster: { metadata } }: Context,
+  topics: BrokerTopics,
+  vhost: string,
+  name: string,
+): Description {
+  const partitions = partitionsBeforeGap(metadata.topics.find(vhost, name));
+  if (partitions.length === 0 || topics.placeOf(partitions[0]!.uid) === null) throw noTopic(vhost, name);
+  const keyOf = (stream: string, number: number) =>
+    [...metadata.bindingsTo(vhost, 'queue', stream)].find(
+      ({ source, arguments: table }) => source === name && table[orderArgument] === number,
+    )?.routingKey ?? null;
+  return {
+    is_queue: metadata.queue(vhost, name) !== undefined,
+    partitions: partitions.map(({ number, stream }) => ({
+      partition: number,
+      stream: stream.name,
+      routing_key: keyOf(stream.name, number),
+    })),
+  };
+}
+
+/** Reads the records of a stream from an offset or a time on. The answer's header `x-next-offset` says where to continue. */
+export async function readStream(
+  context: Context,
+  request: ApiRequest,
+  queue: QueueRecord,
+  extent: { readonly count: number; readonly shownBytes: number },
+  mayBeText: boolean,
+): Promise<Answer> {
+  const { query } = request;
+  const { vhost, name } = queue;
+  const waitSeconds = Number(query.get('wait_seconds') ?? 0);
+  if (!(waitSeconds >= 0 && waitSeconds <= waitSecondsMax))
+    throw badRequest(`wait_seconds must be a number from 0 to ${waitSecondsMax}`);
+  const hungUp = new AbortController();
+  request.onLost(() => hungUp.abort());
+  const from = await readStart(context, queue, query.get('offset') ?? 'first');
+  const wanted = {
+    queue: name,
+    from,
+    count: extent.count,
+    bytesMax: context.options.bodyBytesMax,
+    propertiesBytesMax: context.options.recordPropertiesBytesMax,
+    waitMilliseconds: waitSeconds * 1000,
+  };
+  const { records, next } = await context.as(request, vhost, (client) => client.readRecords(wanted, hungUp.signal));
+  const describe = ({ offset, time, message }: ReadRecord): Description => ({
+    offset,
+    time,
+    ...describeMessage({ message, redelivered: false }, mayBeText, extent.shownBytes),
+  });
+  const rows = new Rows(async function* () {
+    for (const record of records) yield [describe(record)];
+  });
+  return { status: 200, body: rows, headers: { 'x-next-offset': `${next}` } };
+}
+
+/** `-10` names the last ten offsets. */
+async function readStart({ cluster }: Context, queue: QueueRecord, text: string): Promise<StreamStart> {
+  if (text === 'first' || text === 'last' || text === 'next') return text;
+  const what = `offset is '${text}'`;
+  const place = /^-[1-9]\d{0,14}$/.test(text) ? Number(text) : readPlace(text, what, 'first, last, next');
+  if (typeof place !== 'number' || (place >= 0 && timeHint(place) === null)) return place;
+  const status = await streamStatusOf(cluster, queue);
+  if (status === undefined) throw new BrokerError('unavailable', `stream '${queue.name}' does not answer: try again`);
+  if (place < 0) return Math.max(status.first, status.next + place);
+  // This replica may be behind the one that gave the client its offset, but not by half of all records.
+  checkOffset(place, 2 * status.next, what);
+  return place;
+}
+
+/** Declares a topic in partitions, as RabbitMQ's super streams are. A repeated request adds what is missing. */
+async function declarePartitions(context: Context, request: ApiRequest, vhost: string, name: string): Promise<Answer> {
+  const body = await request.body();
+  const unknown = Object.keys(body).find((field) => !['partitions', 'binding-keys', 'arguments'].includes(field));
+  if (unknown !== undefined)
+    throw badRequest(`there is no field ${unknown}: partitions, binding-keys and arguments are possible`);
+  const partitions = readPartitions(body);
+  const table = { ...prefixed(readArguments(body.arguments ?? {}, 'arguments')), 'x-queue-type': 'stream' };
+  const count = typeof partitions === 'number' ? partitions : partitions.length;
+  const { bodyBytesMax } = context.options;
+  if (count <= topicBounds.partitions && count * JSON.stringify(table).length > bodyBytesMax)
+    throw new BrokerError(
+      'content-too-large',
+      `the arguments of all ${count} partitions have more than ${bodyBytesMax} bytes (http.body.bytes.max): give fewer arguments`,
+    );
+  const change = { kind: 'declare', name, partitions, settings: {}, isOfKafka: false, arguments: table } as const;
+  return declared(await changeTopic(context, request, vhost, change));
+}
+
+/** RabbitMQ's own page sends `max-age` for `x-max-age`. */
+const prefixed = (table: Arguments): Arguments =>
+  Object.fromEntries(Object.entries(table).map(([name, value]) => [/^x-/.test(name) ? name : `x-${name}`, value]));

@@ -1,0 +1,72 @@
+// A stream and its readers, as the management API describes them. Pure.
+
+import type { StreamStatus } from '../../../../cluster/index.ts';
+import { behind, behindAtMost } from '../../../broker/consumer-groups/lags.ts';
+import type { StreamGroup } from '../../../broker/consumer-groups/questions.ts';
+import { behindOf, type ReaderSum, recordsFrom } from '../../../broker/reader-sums.ts';
+import type { Description } from '../../http-kit/values.ts';
+
+/** Fields of a stream in lists. Times are milliseconds since 1970; null: the stream has no records. */
+export function describeStream(status: StreamStatus | undefined, readers: ReaderSum | undefined): Description {
+  if (status === undefined) return { state: 'down' };
+  const { first, next, bytes, firstTime, lastTime } = status;
+  const records = next - first;
+  return {
+    state: 'running',
+    messages: records,
+    messages_ready: records,
+    messages_unacknowledged: 0,
+    message_bytes: bytes,
+    consumers: readers?.count ?? 0,
+    first_offset: first,
+    next_offset: next,
+    first_time: firstTime,
+    last_time: lastTime,
+    behind: behindOf(status, readers),
+  };
+}
+
+/**
+ * The readers of a stream, the slowest one first: its consumers, and the readers with a name that are not connected now. `consumers`: as in lists of
+ * consumers.
+ */
+export function describeReaders(status: StreamStatus, consumers: readonly Description[]): readonly Description[] {
+  const reader = (name: unknown, place: unknown, more: Description): Description => ({
+    name,
+    next_offset: place ?? null,
+    behind: typeof place === 'number' ? recordsFrom(place, status) : null,
+    ...more,
+  });
+  const connected = consumers.map(
+    ({ consumer_tag: tag, channel_details: channel, next_offset: place, ack_rate: rate }) => {
+      const {
+        connection_name: connection,
+        number,
+        user_provided_name: client = null,
+        user,
+        node,
+      } = channel as Description;
+      return reader(tag, place, { connection, channel: number, client, user, node, ack_rate: rate ?? null });
+    },
+  );
+  const tags = new Set(consumers.map(({ consumer_tag: tag }) => tag));
+  const away = Object.entries(status.places).flatMap(([name, place]) =>
+    tags.has(name) ? [] : [reader(name, place, { connection: null })],
+  );
+  return [...connected, ...away].sort(slowestFirst);
+}
+
+/** The consumer groups of Kafka's clients in a stream, the slowest one first. */
+export const describeGroups = (groups: readonly StreamGroup[]): readonly Description[] =>
+  groups
+    .map(({ name, state, members, place }) => ({
+      name,
+      state,
+      members,
+      next_offset: place.offset,
+      behind: behind(place),
+      behind_max: behindAtMost(place),
+    }))
+    .sort(slowestFirst);
+
+const slowestFirst = (a: Description, b: Description): number => Number(b.behind ?? -1) - Number(a.behind ?? -1);

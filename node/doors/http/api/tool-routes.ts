@@ -1,0 +1,85 @@
+// Routes that exist only because tools for RabbitMQ call them: feature flags, extensions, counts of logins.
+
+import { isInForce, type Novelty, notYetInForce } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { figuresByNode } from '../../../observe/statistics/nodes.ts';
+import { done, ok, type Route, route } from '../../http-kit/routes.ts';
+import { badRequest } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+
+/** Features that become available once every node runs a release that has them, by their names in `since`. */
+const features = {
+  modulusHash: 'exchanges of the type x-modulus-hash',
+  consistentHash: 'exchanges of the type x-consistent-hash',
+  longExpirations: 'expirations of 50 days and longer',
+  tenants: 'virtual hosts, users, permissions, policies and parameters',
+  workFeatures: 'deduplication, delayed messages and groups in queues',
+  exchangeDelays: 'exchanges of the type x-delayed-message keep their messages until these are due',
+  borrowedProducers: 'more than 1,024 idempotent producers of Kafka on a partition',
+} as const satisfies Partial<Record<Novelty, string>>;
+type Feature = keyof typeof features;
+
+/** Lists that tools request, and that are always empty in Warren. */
+const emptyLists = [
+  ['shovels', 'Warren has no shovels'],
+  ['shovels/:vhost', 'likewise'],
+  ['federation-links', 'Warren has no federation'],
+  ['federation-links/:vhost', 'likewise'],
+  ['deprecated-features', 'Warren deprecates nothing'],
+  ['deprecated-features/used', 'likewise'],
+] as const;
+
+/** Converts a name to RabbitMQ's style: `modulusHash` to `modulus_hash`. */
+const flagOf = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+
+export function toolRoutes({ cluster, statistics }: Context): Route[] {
+  const isOn = (feature: Feature) => isInForce(feature, cluster.metadata.machineVersion);
+  const names = Object.keys(features) as Feature[];
+  return [
+    route('GET', 'feature-flags', 'what a new version brings once every node runs it: `enabled` or `disabled`', () =>
+      ok(
+        names.map((name) => ({
+          name: flagOf(name),
+          desc: features[name],
+          doc_url: '',
+          state: isOn(name) ? 'enabled' : 'disabled',
+          stability: 'stable',
+          provided_by: 'warren',
+        })),
+      ),
+    ),
+    route(
+      'PUT',
+      'feature-flags/:name/enable',
+      'nothing to do: flags are enabled by themselves',
+      (_, { name: flag }) => {
+        const feature = names.find((name) => flagOf(name) === flag);
+        if (feature === undefined) throw new BrokerError('not-found', `no feature flag '${flag}'`);
+        if (!isOn(feature)) throw badRequest(notYetInForce(feature, flag, cluster.metadata));
+        return done;
+      },
+    ),
+    ...emptyLists.map(([path, about]) => route('GET', path, `an empty list: ${about}`, () => ok([]))),
+    route('GET', 'extensions', 'an empty list: the web UI has no plugins', () => ok([])),
+    route('POST', 'rebalance/queues', 'nothing to do: leaders are spread by themselves', () => done),
+    route(
+      'GET',
+      'auth/attempts/:node',
+      'logins by protocol since the start of a node, and how many failed',
+      async (_, { node }) => {
+        const found = [...figuresByNode(cluster.status(), await statistics.figures()).values()].find(
+          ({ name }) => name === node || `rabbit@${name}` === node,
+        );
+        if (found?.logins === undefined) throw new BrokerError('not-found', `no node '${node}' answers`);
+        return ok(
+          Object.entries(found.logins).map(([protocol, { succeeded, failed }]) => ({
+            protocol,
+            auth_attempts: succeeded + failed,
+            auth_attempts_failed: failed,
+            auth_attempts_succeeded: succeeded,
+          })),
+        );
+      },
+    ),
+  ];
+}

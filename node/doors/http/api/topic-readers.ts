@@ -1,0 +1,87 @@
+// The readers of a topic, by any protocol: consumer groups, named readers and other consumers, each with its lag over all partitions.
+
+import type { StreamStatus, TopicState } from '../../../../cluster/index.ts';
+import { type PartitionLag, type TopicLag, topicLagOf } from '../../../broker/consumer-groups/lags.ts';
+import type { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
+import { readerSums } from '../../../broker/reader-sums.ts';
+import type { Description } from '../../http-kit/values.ts';
+import { consumersOfTopic } from './client-routes.ts';
+import type { Context } from './context.ts';
+
+export interface TopicReader extends Description {
+  readonly protocol: 'kafka' | 'amqp';
+  /** The name of a group or a named reader. Other consumers count by their connection, and have its name. */
+  readonly name: string;
+  readonly lag_max: number | null;
+}
+
+/** Returns the readers, the slowest one first. `statuses`: one for each partition. `isComplete` false: a node that may know more groups is silent. */
+export async function readersOf(
+  context: Context,
+  questions: GroupQuestions,
+  topic: TopicState,
+  statuses: readonly (StreamStatus | undefined)[],
+): Promise<{ readonly readers: TopicReader[]; readonly isComplete: boolean }> {
+  const { groups, isComplete } = await questions.ofTopic(topic, context.options.snapshotMilliseconds);
+  const readers = [
+    ...groups.map(({ name, state, members, lag }): TopicReader => {
+      return { protocol: 'kafka', name, state, members, ...describeLag(lag) };
+    }),
+    ...(await amqpReaders(context, topic, statuses)),
+  ];
+  readers.sort((a, b) => (b.lag_max ?? -1) - (a.lag_max ?? -1) || (a.name < b.name ? -1 : 1));
+  return { readers, isComplete };
+}
+
+const describeLag = (known: TopicLag | null) => ({
+  partitions: known?.partitions ?? null,
+  lag: known?.lag ?? null,
+  lag_max: known?.lagMax ?? null,
+  furthest: known?.furthest ?? null,
+});
+
+interface AmqpReader {
+  /** The channel of one of its consumers; null: it is not connected. */
+  channel: Description | null;
+  readonly places: PartitionLag[];
+}
+
+async function amqpReaders(
+  context: Context,
+  topic: TopicState,
+  statuses: readonly (StreamStatus | undefined)[],
+): Promise<TopicReader[]> {
+  const { cluster, turns } = context;
+  const sums = await readerSums(
+    cluster,
+    topic.partitions.map(({ stream }) => stream.uid),
+  );
+  const consumers = sums.size === 0 ? [] : await consumersOfTopic(context, topic.vhost, topic.name);
+  const byStream = new Map<unknown, Description[]>(topic.partitions.map(({ stream }) => [stream.name, []]));
+  for (const consumer of consumers) byStream.get((consumer.queue as Description).name)?.push(consumer);
+  const readers = new Map<string, AmqpReader>();
+  for (const [at, { number: partition, stream }] of topic.partitions.entries()) {
+    if (turns.isOver) await turns.next();
+    const status = statuses[at];
+    const ends = status === undefined ? { end: null } : { first: status.first, end: status.next };
+    const add = (name: string, offset: number | null, channel: Description | null) => {
+      const reader = readers.get(name) ?? { channel, places: [] };
+      reader.channel ??= channel;
+      reader.places.push({ topic: topic.name, partition, stream: stream.name, offset, ...ends });
+      readers.set(name, reader);
+    };
+    const names = new Set(sums.get(stream.uid)?.names);
+    for (const { consumer_tag: tag, channel_details: details, next_offset: offset } of byStream.get(stream.name)!) {
+      const channel = details as Description;
+      add(`${names.has(`${tag}`) ? tag : channel.connection_name}`, (offset as number | undefined) ?? null, channel);
+    }
+    for (const [name, offset] of Object.entries(status?.places ?? {})) if (!names.has(name)) add(name, offset, null);
+  }
+  const rows: TopicReader[] = [];
+  for (const [name, { channel, places }] of readers) {
+    if (turns.isOver) await turns.next();
+    const { connection_name: connection = null, user_provided_name: client = null } = channel ?? {};
+    rows.push({ protocol: 'amqp', name, connection, client, ...describeLag(topicLagOf(places)) });
+  }
+  return rows;
+}

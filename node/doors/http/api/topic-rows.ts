@@ -1,0 +1,161 @@
+// Topics as the management API describes them: rows of lists, and one topic with its streams, readers and history. All work happens in turns.
+
+import type { QueueRecord, StreamStatus, TopicState } from '../../../../cluster/index.ts';
+import type { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
+import { retentionOfAll, settingsShown } from '../../../broker/topics/settings.ts';
+import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
+import { ratesOf, type TopicLine } from '../../../observe/statistics/topic-histories.ts';
+import { described, type Key, type Kind } from '../../http-kit/lists.ts';
+import { badRequest, type Description } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+import { describeRetention, queueKind, streamStatusOf } from './objects.ts';
+import { readersOf, type TopicReader } from './topic-readers.ts';
+
+type Statuses = readonly (StreamStatus | undefined)[];
+
+/** Streams whose state is asked for together: other nodes may have to answer. */
+const streamsAtOnce = 100;
+
+export function topicKind(context: Context): Kind<TopicState> {
+  const { cluster, statistics, turns } = context;
+  const { metadata } = cluster;
+  /** A sorted list may be some seconds old, and its rows must not be. */
+  const present = (topic: TopicState): TopicState => {
+    const found = metadata.topics.find(topic.vhost, topic.name);
+    return found?.isPartitioned === topic.isPartitioned ? found : topic;
+  };
+  return {
+    nameOf: ({ name }) => name,
+    isThere: (topic) => present(topic).partitions.some(({ stream }) => metadata.queueByUid(stream.uid) !== undefined),
+    describe: (topic) => describeDeclared(present(topic)),
+    more: {
+      fields: new Set(['retention', ...Object.keys(sampled)]),
+      async describe(listed) {
+        const topics = listed.map(present);
+        await statistics.objects();
+        const statuses = await statusesOf(context, topics);
+        const rows: Description[] = [];
+        let at = 0;
+        for (const topic of topics) {
+          if (turns.isOver) await turns.next();
+          rows.push(describeTopic(context, topic, statuses.slice(at, (at += topic.partitions.length))));
+        }
+        return rows;
+      },
+    },
+    async keysOf(column) {
+      const field = column.join('.');
+      if (field === 'name' || field === 'vhost') return (topic): Key => topic[field];
+      if (!Object.hasOwn(sampled, field)) return null;
+      await statistics.objects();
+      return (topic) => sumOf(statistics, topic, field as keyof typeof sampled);
+    },
+  };
+}
+
+export async function showTopic(
+  context: Context,
+  groups: GroupQuestions,
+  topic: TopicState,
+  query: URLSearchParams,
+): Promise<Description> {
+  const { cluster, statistics, turns } = context;
+  const { settings, partitions } = topic;
+  const from = readCount(query, 'streams_from') ?? 0;
+  const wanted = partitions.filter(({ number }) => number >= from).slice(0, readCount(query, 'streams_count'));
+  const replicas = cluster.metadata.replicas(partitions[0]!.stream.shard).length;
+  const shown = settingsShown(settings, retentionOfAll(cluster.metadata, partitions), replicas);
+  await statistics.objects();
+  const statuses = await statusesOf(context, [topic]);
+  const streams: Description[] = [];
+  const records = wanted.map(({ stream }) => stream);
+  for await (const rows of described(records, queueKind(cluster, statistics), null, turns))
+    for (const row of rows) streams.push({ ...row, partition: wanted[streams.length]!.number });
+  const found = query.get('readers') === 'true' ? await readersOf(context, groups, topic, statuses) : null;
+  const times = statuses.flatMap((status) => (status && status.next > status.first ? (status.firstTime ?? []) : []));
+  return {
+    ...describeTopic(context, topic, statuses),
+    first_time: times.length === 0 ? null : times.reduce((a, b) => Math.min(a, b)),
+    effective_settings: Object.fromEntries(shown.map(({ name, value }) => [name, value])),
+    streams,
+    ...(found === null ? {} : { readers: found.readers, readers_complete: found.isComplete }),
+    ...(query.get('history') === 'true' ? { history: await historyOf(context, topic, found?.readers, query) } : {}),
+  };
+}
+
+const describeDeclared = ({ name, vhost, partitions, isPartitioned, settings }: TopicState): Description => ({
+  name,
+  vhost,
+  partitions: partitions.length,
+  plain: !isPartitioned,
+  settings,
+});
+
+/** `records` and `bytes` are null while the state of a stream is unknown. */
+function describeTopic({ cluster, statistics }: Context, topic: TopicState, statuses: Statuses): Description {
+  const sum = (measure: (status: StreamStatus) => number) =>
+    statuses.includes(undefined) ? null : statuses.reduce((total, status) => total + measure(status!), 0);
+  const rate = (field: keyof typeof sampled) => Math.round(sumOf(statistics, topic, field) * 100) / 100;
+  return {
+    ...describeDeclared(topic),
+    retention: describeRetention(retentionOfAll(cluster.metadata, topic.partitions)),
+    records: sum(({ first, next }) => next - first),
+    bytes: sum(({ bytes }) => bytes),
+    publish_rate: rate('publish_rate'),
+    read_rate: rate('read_rate'),
+  };
+}
+
+/** Figures of a stream from the last sample. They sort lists of any length without a question for each stream. */
+const sampled = {
+  records: (statistics, stream) => statistics.depth(stream)?.ready ?? 0,
+  bytes: (statistics, stream) => statistics.depth(stream)?.bytes ?? 0,
+  publish_rate: (statistics, { uid }) => ratesOf(statistics.queue(uid).rates).publish,
+  read_rate: (statistics, { uid }) => ratesOf(statistics.queue(uid).rates).read,
+} satisfies Record<string, (statistics: ClusterStatistics, stream: QueueRecord) => number>;
+
+const sumOf = (statistics: ClusterStatistics, { partitions }: TopicState, field: keyof typeof sampled): number =>
+  partitions.reduce((sum, { stream }) => sum + sampled[field](statistics, stream), 0);
+
+/** Returns the states of all partitions in order. A shard that does not answer is not asked again, so its timeout counts once. */
+async function statusesOf({ cluster, turns }: Context, topics: readonly TopicState[]): Promise<Statuses> {
+  const partitions = ([] as TopicState['partitions']).concat(...topics.map((topic) => topic.partitions));
+  const statuses: (StreamStatus | undefined)[] = [];
+  const silent = new Set<number>();
+  const statusOf = async ({ stream }: (typeof partitions)[number]) => {
+    const status = silent.has(stream.shard) ? undefined : await streamStatusOf(cluster, stream);
+    if (status === undefined && cluster.leaderOf(stream.shard) === 0) silent.add(stream.shard);
+    return status;
+  };
+  for (let at = 0; at < partitions.length; at += streamsAtOnce) {
+    if (turns.isOver) await turns.next();
+    statuses.push(...(await Promise.all(partitions.slice(at, at + streamsAtOnce).map(statusOf))));
+  }
+  return statuses;
+}
+
+/** The lag is that of the reader that the query names, or else of the slowest one. */
+async function historyOf(
+  { statistics }: Context,
+  { vhost, name: topic }: TopicState,
+  readers: readonly TopicReader[] = [],
+  query: URLSearchParams,
+): Promise<Description> {
+  const isNamed = ({ protocol, name }: TopicReader) => `${protocol}:${name}` === query.get('reader');
+  const reader = readers.find(isNamed) ?? readers[0];
+  const lines: TopicLine[] = [
+    { kind: 'publish', vhost, topic },
+    { kind: 'read', vhost, topic },
+  ];
+  if (reader !== undefined) lines.push({ kind: 'lag', vhost, topic, protocol: reader.protocol, name: reader.name });
+  const [published, read, lag = []] = await statistics.topicHistories(lines);
+  const named = reader === undefined ? null : `${reader.protocol}:${reader.name}`;
+  return { publish_rate: published, read_rate: read, reader: named, lag_max: lag };
+}
+
+function readCount(query: URLSearchParams, name: string): number | undefined {
+  const text = query.get(name);
+  if (text === null) return undefined;
+  if (!/^\d{1,9}$/.test(text)) throw badRequest(`${name} must be a whole number from 0`);
+  return Number(text);
+}

@@ -1,0 +1,221 @@
+// Definitions: the topology as one document, as RabbitMQ exports and imports it. Writes exports, and reads the items of imports (`import.ts` applies
+// them).
+
+import {
+  type BindingRecord,
+  type Cluster,
+  type ExchangeRecord,
+  holdParameters,
+  type MetadataView,
+  type QueueRecord,
+  settingsComponent,
+  type TopicState,
+  type VhostRecord,
+} from '../../../../cluster/index.ts';
+import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
+import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../../broker/api.ts';
+import { keepsGroups } from '../../../broker/consumer-groups/store.ts';
+import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../../broker/names.ts';
+import type { BodyLimits } from '../../http-kit/body.ts';
+import { described, Rows } from '../../http-kit/lists.ts';
+import { badRequest, type Description, readArguments, shortText, Unsupported } from '../../http-kit/values.ts';
+import { describeUser } from '../api/access-routes.ts';
+import { bindingDefinition, exchangeDefinition, queueDefinition } from '../api/objects.ts';
+import { describeParameter, describePolicy } from '../api/policy-routes.ts';
+import {
+  needsDefinition,
+  removedBindings,
+  routesOnly,
+  topicDefinitions,
+  topicsIn,
+  withSettings,
+  withTrueMark,
+} from '../api/topic-definitions.ts';
+
+export type Given = { readonly [name: string]: unknown };
+
+/** A checked item of an import. `what`: names it in errors. */
+export interface Item<T> {
+  readonly vhost: string;
+  readonly what: string;
+  readonly wanted: T;
+}
+
+export const keyOf = (vhost: string, name: string): string => `${vhost}\0${name}`;
+
+type InVhost = { readonly vhost: string };
+type Parameter = InVhost & { readonly component: string; readonly name: string; readonly value: unknown };
+
+/** This parameter names the definitions file that a cluster took last (`file.ts`). It says nothing to other clusters. */
+export const importedFileParameter = 'definitions_file_sha256';
+
+/** Exports all durable objects of one virtual host or of all, without messages. */
+export async function exportDefinitions(
+  { metadata }: Cluster,
+  vhost: string | null,
+  { valueBytesMax }: Pick<BodyLimits, 'valueBytesMax'>,
+  turns: Turns,
+): Promise<Description> {
+  const { access, parameters, policies } = metadata;
+  const rowsOf = async <T>(records: Iterable<T>, define: (record: T) => Description, lasts: (record: T) => boolean) => {
+    const found = await collect(records, lasts, turns);
+    return new Rows(() => described(found, { nameOf: () => null, describe: define }, null, turns));
+  };
+  /** Definitions of one vhost do not name it, so that another one can take them. */
+  const inVhost = async <T extends InVhost>(
+    records: Iterable<T>,
+    define: (record: T) => Description,
+    lasts: (record: T) => boolean = () => true,
+  ) => {
+    const place = (record: T): Description => {
+      const { vhost: _, ...rest } = define(record);
+      return vhost === null ? { vhost: record.vhost, ...rest } : rest;
+    };
+    return rowsOf(records, place, (one) => (vhost === null || one.vhost === vhost) && lasts(one));
+  };
+  const everything = () => true;
+  const tenants = async () => ({
+    users: await rowsOf(access.users(), describeUser, everything),
+    vhosts: await rowsOf(metadata.vhostRecords(), vhostDefinition, everything),
+    permissions: await rowsOf(access.permissions(), (one) => ({ ...one }), everything),
+    topic_permissions: await rowsOf(access.topicPermissions(), (one) => ({ ...one }), everything),
+    global_parameters: await rowsOf(
+      parameters.parameters(null),
+      describeParameter,
+      ({ name }) => name !== importedFileParameter && !holdParameters.includes(name),
+    ),
+  });
+  const scope = vhost ?? undefined;
+  const topicKey = (one: TopicState) => `${one.isPartitioned} ${nameKey(one)}`;
+  const all = await latest(topicsIn(metadata, vhost === null ? [...metadata.vhosts()] : [vhost]), topicKey, turns);
+  const topics = await collect(all, needsDefinition, turns);
+  const ofStreams = new Map<number, TopicState>();
+  for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
+  const defineQueue = (queue: QueueRecord) => queueDefinition(withSettings(queue, ofStreams.get(queue.uid)));
+  // A topic needs its exchange, even if that is not durable.
+  const ofTopics = new Set(all.flatMap((one) => (one.isPartitioned ? keyOf(one.vhost, one.name) : [])));
+  // Sections are read in different turns, and a binding needs both its ends in the file.
+  const ends = { queue: new Set<string>(), exchange: new Set<string>() };
+  const takesQueue = (queue: QueueRecord) => {
+    if (isExported(queue)) ends.queue.add(keyOf(queue.vhost, queue.name));
+    return isExported(queue);
+  };
+  const takesExchange = ({ vhost: of, name, durable, predeclared }: ExchangeRecord) => {
+    if (!durable && !ofTopics.has(keyOf(of, name))) return false;
+    ends.exchange.add(keyOf(of, name));
+    return !predeclared;
+  };
+  const takesBinding = ({ vhost: of, source, destination: { kind, name } }: BindingRecord) =>
+    ends.exchange.has(keyOf(of, source)) && ends[kind].has(keyOf(of, name));
+  const bindings = async () => [
+    ...(await collect(metadata.bindings(), takesBinding, turns)),
+    ...(await flatMapInTurns(topics, (one) => removedBindings(metadata, one), turns)).filter(takesBinding),
+  ];
+  const defineBinding = (one: BindingRecord) => ({
+    ...bindingDefinition(one),
+    ...('unbound' in one ? { unbound: true } : {}),
+    ...(routesOnly(metadata, one) ? { routes_only: true } : {}),
+  });
+  // A file with indents is up to three times as long.
+  const defineTopic = (one: TopicState) =>
+    topicDefinitions(metadata, one, valueBytesMax / 4).map((entry) => ({ vhost: one.vhost, ...entry }));
+  return {
+    ...(vhost === null ? await tenants() : {}),
+    parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
+    policies: await inVhost(policies.policies(false, scope), describePolicy),
+    queues: await inVhost(await latest(metadata.queues(), nameKey, turns), defineQueue, takesQueue),
+    exchanges: await inVhost(
+      await latest(metadata.exchanges(), nameKey, turns),
+      (one) => exchangeDefinition(withTrueMark(metadata, one)),
+      takesExchange,
+    ),
+    bindings: await inVhost(await bindings(), defineBinding),
+    // Other brokers and older releases remark on a section that they do not know.
+    ...(topics.length === 0
+      ? {}
+      : { topics: await inVhost(await flatMapInTurns(topics, defineTopic, turns), (one) => one) }),
+  };
+}
+
+const nameKey = ({ vhost, name }: InVhost & { readonly name: string }): string => keyOf(vhost, name);
+
+/** A list that is read in turns has a name twice if a client deletes it and makes it again. Returns the last record of each key. */
+async function latest<T>(records: Iterable<T>, keyOfRecord: (record: T) => string, turns: Turns): Promise<T[]> {
+  const found = new Map<string, T>();
+  for (const record of records) {
+    if (turns.isOver) await turns.next();
+    found.set(keyOfRecord(record), record);
+  }
+  return [...found.values()];
+}
+
+/** Each cluster makes its own streams for consumer groups, and takes no others. */
+const isExported = (queue: QueueRecord): boolean => queue.home === null && !keepsGroups(queue);
+
+/** Yields parameters, also the limits of virtual hosts and the operator policies, which are parameters in RabbitMQ. */
+function* parametersIn(metadata: MetadataView, vhost: string | undefined): Generator<Parameter> {
+  for (const { name, limits: value } of metadata.vhostRecords())
+    if ((vhost === undefined || name === vhost) && Object.keys(value).length > 0)
+      yield { vhost: name, component: 'vhost-limits', name: 'limits', value };
+  for (const policy of metadata.policies.policies(true, vhost)) {
+    const { vhost: _, name, ...value } = describePolicy(policy);
+    yield { vhost: policy.vhost, component: 'operator_policy', name: policy.name, value };
+  }
+  for (const { vhost: home, ...one } of metadata.parameters.parameters(vhost))
+    if (one.component !== settingsComponent) yield { vhost: home!, ...one };
+}
+
+/** Writes the fields twice: RabbitMQ reads the default queue type only from `metadata`, and its older releases read the others only beside it. */
+function vhostDefinition({ name, description, tags, defaultQueueType }: VhostRecord): Description {
+  const fields = { description, tags, ...(defaultQueueType === null ? {} : { default_queue_type: defaultQueueType }) };
+  return { name, ...fields, metadata: fields };
+}
+
+/** An omitted flag is false, as in RabbitMQ. Some tools write flags as text. Any other value might mean true, so it is refused. */
+export function flagOf(value: unknown, what: string): boolean {
+  if (value === true || value === 'true') return true;
+  if (value === undefined || value === null || value === false || value === 'false') return false;
+  throw badRequest(`${what} must be true or false`);
+}
+
+export function readQueue(name: unknown, given: Given, what: string): QueueDeclaration {
+  const declaration = {
+    name: withoutLineBreaks(shortText(name, `${what}.name`)),
+    durable: flagOf(given.durable, `${what}.durable`),
+    exclusive: false,
+    autoDelete: flagOf(given.auto_delete, `${what}.auto_delete`),
+    arguments: readArguments(given.arguments, `${what}.arguments`),
+  };
+  if (declaration.name === '') throw badRequest(`${what}.name is empty`);
+  return declaration;
+}
+
+export function readExchange(name: unknown, given: Given, what: string): ExchangeDeclaration {
+  const type = given.type ?? 'direct';
+  if (typeof type !== 'string') throw badRequest(`${what}.type must be text`);
+  if (!isExchangeType(type))
+    throw new Unsupported(`unknown exchange type '${type}': it must be one of ${exchangeTypes.join(', ')}`);
+  return {
+    name: withoutLineBreaks(shortText(name, `${what}.name`)),
+    type,
+    durable: flagOf(given.durable, `${what}.durable`),
+    autoDelete: flagOf(given.auto_delete, `${what}.auto_delete`),
+    internal: flagOf(given.internal, `${what}.internal`),
+    arguments: readArguments(given.arguments, `${what}.arguments`),
+  };
+}
+
+/** `given`: the binding's routing key and arguments. */
+export function readBinding(
+  source: unknown,
+  { kind, name }: { readonly kind: 'queue' | 'exchange'; readonly name: unknown },
+  given: Given,
+  what: string,
+): Binding {
+  return {
+    source: withoutLineBreaks(shortText(source, `${what}.source`)),
+    destination: { kind, name: withoutLineBreaks(shortText(name, `${what}.destination`)) },
+    routingKey: shortText(given.routing_key ?? '', `${what}.routing_key`),
+    arguments: readArguments(given.arguments, `${what}.arguments`),
+  };
+}

@@ -1,0 +1,123 @@
+// Finds the streams that an import would take a policy from, so that they fall back to a shorter default or declared limit. The file need not name that
+// limit, and can even give another one that an existing stream cannot get. So such a file is refused, as is one that changes limits of
+// existing streams while a setting for them is left out.
+
+import {
+  followedSettings,
+  type MetadataView,
+  PolicyFinder,
+  type PolicyRecord,
+  partitionName,
+  retentionOf,
+  type TopicState,
+  withChanges,
+} from '../../../../cluster/index.ts';
+import { flatMapInTurns, type Turns } from '../../../base/turns.ts';
+import { keyOf } from './definitions.ts';
+import { changingRetention, type Planned } from './import-order.ts';
+import type { LeftOutSetting } from './import-topics.ts';
+
+/** Returns one problem for each such topic. */
+export async function fallbackProblems(
+  metadata: MetadataView,
+  plan: Planned,
+  incomplete: readonly LeftOutSetting[],
+  turns: Turns,
+): Promise<string[]> {
+  const vhosts = changingRetention(metadata, plan);
+  const problems = await leftOutProblems(metadata, plan, incomplete, vhosts, turns);
+  // Without records a policy only shortens.
+  if (!metadata.topics.hasRecords) return problems;
+  const settings = new Map(
+    plan.settings.flatMap(({ vhost, wanted }) =>
+      wanted.kind === 'configure' ? [[`${wanted.isPlain}\0${vhost}\0${wanted.name}`, wanted.changes] as const] : [],
+    ),
+  );
+  for (const vhost of vhosts) {
+    let finders: Finders | undefined;
+    for (const topic of metadata.topics.all(vhost)) {
+      finders ??= [new PolicyFinder(metadata.policies, vhost), finderOf(plan, vhost, metadata.policies)];
+      const changes = settings.get(`${!topic.isPartitioned}\0${vhost}\0${topic.name}`) ?? {};
+      const problem = await fallbackOf({ ...topic, settings: withChanges(topic.settings, changes) }, finders, turns);
+      if (problem !== null) problems.push(`${problem}, which can delete records. ${adviceFor(metadata, topic)}`);
+    }
+  }
+  return problems;
+}
+
+/** `vhosts`: those whose policies change. */
+async function leftOutProblems(
+  metadata: MetadataView,
+  plan: Planned,
+  incomplete: readonly LeftOutSetting[],
+  vhosts: ReadonlySet<string>,
+  turns: Turns,
+): Promise<string[]> {
+  if (incomplete.length === 0) return [];
+  const { topics } = metadata;
+  const uidOf = (vhost: string, stream: string) => metadata.queue(vhost, stream)?.uid ?? 0;
+  /** The topics that an existing stream joins, or that exist and get other settings of limits; and those streams. */
+  const changed = new Set<string>();
+  for (const { item } of plan.partitions.joining) {
+    if (turns.isOver) await turns.next();
+    if (uidOf(item.vhost, item.wanted.destination.name) > 0)
+      for (const name of [item.wanted.source, item.wanted.destination.name]) changed.add(keyOf(item.vhost, name));
+  }
+  for (const { vhost, wanted } of plan.settings) {
+    if (turns.isOver) await turns.next();
+    if (wanted.kind !== 'configure') continue;
+    const { name, isPlain, changes } = wanted;
+    const present = isPlain
+      ? (topics.withId(uidOf(vhost, name)) ?? topics.find(vhost, name))
+      : topics.inPartitions(vhost, name);
+    if (present && followedSettings.some((key) => key in changes && changes[key] !== present.settings[key]))
+      for (const one of [name, ...present.partitions.map(({ stream }) => stream.name)]) changed.add(keyOf(vhost, one));
+  }
+  const problemOf = ({ vhost, what, wanted: { name, setting, exempts } }: LeftOutSetting) => {
+    const isStream = (stream: string) => topics.retention(uidOf(vhost, stream)) !== undefined;
+    const exists = topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
+    if (!changed.has(keyOf(vhost, name)) && !(exempts && exists && vhosts.has(vhost))) return [];
+    return `${what}: the setting ${setting} of '${name}' cannot be taken, as it is unreadable, or that name is a partition or no topic. Without it the rest of the file can delete records: correct or remove it`;
+  };
+  return flatMapInTurns(incomplete, problemOf, turns);
+}
+
+/** The command for topics does not reach one that another of its name hides. */
+const adviceFor = ({ topics }: MetadataView, { vhost, name, id }: TopicState): string =>
+  topics.find(vhost, name)?.id === id
+    ? `Give topic '${name}' in vhost '${vhost}' the setting that you want first (warren topics change)`
+    : `Give it a policy of its own in vhost '${vhost}' first (warren policies set)`;
+
+type Finders = readonly [before: PolicyFinder, after: PolicyFinder];
+
+/** Finds among the policies of the file, and those of `present` that it does not replace. */
+export function finderOf(
+  { changes }: Pick<Planned, 'changes'>,
+  vhost: string,
+  present?: MetadataView['policies'],
+): PolicyFinder {
+  const policies = (isOperator: boolean) => {
+    const merged = new Map<string, PolicyRecord>(
+      Array.from(present?.policies(isOperator, vhost) ?? [], (one) => [one.name, one]),
+    );
+    for (const { command } of changes)
+      if (command.kind === 'setPolicy' && command.vhost === vhost && command.isOperator === isOperator)
+        merged.set(command.name, { ...command, version: 0 });
+    return merged.values();
+  };
+  return new PolicyFinder({ versionOf: () => 0, policies }, vhost);
+}
+
+/** `topic` has the settings that the import leaves it with. */
+async function fallbackOf(topic: TopicState, finders: Finders, turns: Turns): Promise<string | null> {
+  for (const { stream } of topic.partitions) {
+    if (turns.isOver) await turns.next();
+    const [before, after] = finders.map((finder) => finder.find('streams', stream.name).policy);
+    const kept = retentionOf(topic, stream.arguments, { ...before?.definition, ...after?.definition });
+    const { age, bytes } = retentionOf(topic, stream.arguments, after?.definition);
+    if (age >= kept.age && bytes >= kept.bytes) continue;
+    const limit = age < kept.age ? `retention.ms=${age}` : `retention.bytes=${bytes}`;
+    return `stream '${stream.name}' would fall back from policy '${before!.name}' to ${limit}`;
+  }
+  return null;
+}

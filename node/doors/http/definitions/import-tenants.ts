@@ -1,0 +1,173 @@
+// Imports the virtual hosts, users, permissions, policies and parameters of definitions: reads and checks them, and turns them into commands, ordered
+// so that each finds what it needs. Existing objects are changed, none is deleted.
+
+import {
+  holdParameters,
+  type MetadataView,
+  type ParameterCommand,
+  type TenantCommand,
+  tenantCommandProblem,
+  userLimits,
+  vhostLimits,
+} from '../../../../cluster/index.ts';
+import { badRequest, isObject, patternText, shortText, Unsupported } from '../../http-kit/values.ts';
+import { readPermission, readUser } from '../api/access-routes.ts';
+import type { ManagementOptions } from '../api/context.ts';
+import { readLimits } from '../api/limits.ts';
+import { unknownSettings } from '../api/policy-definitions.ts';
+import { parameterProblem, readPolicy } from '../api/policy-routes.ts';
+import { defaultTypeIn, queueTypes, readVhost } from '../api/vhost-routes.ts';
+import { type Given, importedFileParameter } from './definitions.ts';
+
+/** Parameters that describe a cluster. They are not imported into another one. */
+const ownParameters: readonly unknown[] = [
+  'internal_cluster_id',
+  'cluster_name',
+  importedFileParameter,
+  ...holdParameters,
+];
+
+export interface TenantChange {
+  readonly what: string;
+  readonly command: TenantCommand;
+}
+
+type Options = Pick<ManagementOptions, 'passwords' | 'patternSizeMax'>;
+
+type Reader = (this: TenantPlan, item: Given, what: string) => TenantCommand[] | Promise<TenantCommand[]>;
+
+export class TenantPlan {
+  readonly changes: TenantChange[] = [];
+  /** Number of items in each section that has any. */
+  readonly counts: Record<string, number> = {};
+  readonly #metadata: MetadataView;
+  readonly #options: Options;
+  /** The virtual host to import into. Null: all virtual hosts. */
+  readonly #vhost: string | null;
+  readonly #vhosts = new Set<string>();
+  readonly #users = new Set<string>();
+  readonly #leaveOut: (problem: string) => void;
+
+  /** Calls `leaveOut` for each part of an item that Warren does not support, when it imports the item without that part. */
+  constructor(metadata: MetadataView, options: Options, vhost: string | null, leaveOut: (problem: string) => void) {
+    this.#metadata = metadata;
+    this.#options = options;
+    this.#vhost = vhost;
+    this.#leaveOut = leaveOut;
+  }
+
+  /** The readers of sections, in the order in which these must be read. */
+  static readonly readers: Readonly<Record<string, Reader>> = {
+    vhosts: TenantPlan.prototype.readVhost,
+    users: TenantPlan.prototype.readUser,
+    permissions: TenantPlan.prototype.readPermission,
+    topic_permissions: TenantPlan.prototype.readTopicPermission,
+    policies: TenantPlan.prototype.readPolicy,
+    parameters: TenantPlan.prototype.readParameter,
+    global_parameters: TenantPlan.prototype.readGlobalParameter,
+  };
+
+  /** Returns the virtual host of an item. Throws if it neither exists nor is imported. */
+  vhostOf(item: Given, what: string): string {
+    const vhost = this.#vhost ?? shortText(item.vhost, `${what}.vhost`);
+    if (!this.#vhosts.has(vhost) && !this.#metadata.vhostExists(vhost))
+      throw badRequest(`there is no vhost '${vhost}'`);
+    return vhost;
+  }
+
+  async read(kind: string, item: Given, what: string): Promise<void> {
+    for (const command of await TenantPlan.readers[kind]!.call(this, item, what)) {
+      const problem = tenantCommandProblem(command);
+      if (problem !== null) throw badRequest(`${what}: ${problem}`);
+      this.changes.push({ what, command });
+    }
+    this.counts[kind] = (this.counts[kind] ?? 0) + 1;
+  }
+
+  readVhost(item: Given, what: string): TenantCommand[] {
+    const name = shortText(item.name, `${what}.name`);
+    this.#vhosts.add(name);
+    const type = defaultTypeIn(item) ?? null;
+    const types = queueTypes(this.#metadata);
+    const isKnown = type === null || types.includes(type);
+    if (!isKnown) this.#leaveOut(`${what}: default_queue_type cannot be ${type}`);
+    const vhost = readVhost(name, isKnown ? item : { ...item, default_queue_type: 'undefined' }, types);
+    return [vhost, ...this.#limits(name, item.limits, what)];
+  }
+
+  #limits(vhost: string, value: unknown, what: string): TenantCommand[] {
+    const limits = readLimits(this.#metadata, vhostLimits, value, `${what}.limits`);
+    return limits.map((limit) => ({ kind: 'setVhostLimit', vhost, ...limit }));
+  }
+
+  async readUser(item: Given, what: string): Promise<TenantCommand[]> {
+    const name = shortText(item.name, `${what}.name`);
+    this.#users.add(name);
+    const { password, tags } = await readUser(item, what, this.#options.passwords);
+    // A user without a password and a hash in the file keeps its present password.
+    const isNamed = item.password !== undefined || item.password_hash !== undefined;
+    const user: TenantCommand = { kind: 'setUser', name, tags, ...(isNamed ? { password } : {}) };
+    const limits = readLimits(this.#metadata, userLimits, item.limits, `${what}.limits`);
+    return [user, ...limits.map((limit): TenantCommand => ({ kind: 'setUserLimit', user: name, ...limit }))];
+  }
+
+  readPermission(item: Given, what: string): TenantCommand[] {
+    return [{ kind: 'setPermission', ...this.#who(item, what), ...readPermission(item, what, this.#options) }];
+  }
+
+  readTopicPermission(item: Given, what: string): TenantCommand[] {
+    const exchange = shortText(item.exchange, `${what}.exchange`);
+    const write = patternText(item.write, `${what}.write`, this.#options);
+    const read = patternText(item.read, `${what}.read`, this.#options);
+    return [{ kind: 'setTopicPermission', ...this.#who(item, what), exchange, write, read }];
+  }
+
+  readPolicy(item: Given, what: string): TenantCommand[] {
+    const name = shortText(item.name, `${what}.name`);
+    return [{ kind: 'setPolicy', vhost: this.vhostOf(item, what), name, ...this.#policy(item, false, what) }];
+  }
+
+  /** Reads a policy without the settings that Warren does not support: beside those of a federation it may have a dead-letter exchange. */
+  #policy(item: Given, isOperator: boolean, what: string): ReturnType<typeof readPolicy> {
+    const definition = isObject(item.definition) ? item.definition : {};
+    const unknown = unknownSettings(definition);
+    if (unknown.length === 0) return readPolicy(item, isOperator, what, this.#options);
+    const problem = `${what}.definition: Warren has no ${unknown.join(', ')}`;
+    const known = Object.entries(definition).filter(([name]) => !unknown.includes(name));
+    if (known.length === 0) throw new Unsupported(problem);
+    this.#leaveOut(problem);
+    return readPolicy({ ...item, definition: Object.fromEntries(known) }, isOperator, what, this.#options);
+  }
+
+  /** Some parameters are separate objects in Warren. */
+  readParameter(item: Given, what: string): TenantCommand[] {
+    const vhost = this.vhostOf(item, what);
+    const component = shortText(item.component, `${what}.component`);
+    const name = shortText(item.name, `${what}.name`);
+    if (component === 'vhost-limits') return this.#limits(vhost, item.value, what);
+    if (component === 'operator_policy') {
+      if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
+      return [{ kind: 'setPolicy', vhost, name, ...this.#policy(item.value, true, `${what}.value`) }];
+    }
+    const problem = parameterProblem(component);
+    if (problem !== null) throw new Unsupported(problem);
+    return [this.#parameter(vhost, component, name, item, what)];
+  }
+
+  readGlobalParameter(item: Given, what: string): TenantCommand[] {
+    if (ownParameters.includes(item.name)) return [];
+    return [this.#parameter(null, '', shortText(item.name, `${what}.name`), item, what)];
+  }
+
+  #parameter(vhost: string | null, component: string, name: string, item: Given, what: string): ParameterCommand {
+    if (item.value === undefined) throw badRequest(`${what}.value is missing`);
+    return { kind: 'setParameter', vhost, component, name, value: item.value as never };
+  }
+
+  #who(item: Given, what: string): { readonly user: string; readonly vhost: string } {
+    const user = shortText(item.user, `${what}.user`);
+    if (!this.#users.has(user) && this.#metadata.access.user(user) === undefined)
+      throw badRequest(`there is no user '${user}'`);
+    return { user, vhost: this.vhostOf(item, what) };
+  }
+}

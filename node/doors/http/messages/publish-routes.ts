@@ -1,0 +1,100 @@
+// Publishes to queues by HTTP. A request is answered when its messages are on the disks of a majority.
+//
+// State owned: the number of bytes that bodies of running requests take.
+
+import { isInForce, type MetadataView, notYetInForce } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import type { SharedClients } from '../../../broker/shared-clients.ts';
+import { wishesIn } from '../../../message/extras.ts';
+import type { MessageProperties } from '../../../message/fields.ts';
+import { BodyMemory, parseItems } from '../../http-kit/body.ts';
+import type { ApiRequest } from '../../http-kit/requests.ts';
+import { ok, type Route, route } from '../../http-kit/routes.ts';
+import { badRequest, checkHeaders, type Description } from '../../http-kit/values.ts';
+import type { Context } from '../api/context.ts';
+import { type Incoming, propertiesIn, readIncoming } from './incoming.ts';
+import { idOf } from './message-id.ts';
+import { answerAll } from './outcomes.ts';
+import { queueName } from './queue-name.ts';
+
+export interface PublishLimits {
+  /** The most bytes that the bodies of all running requests may take. */
+  readonly publishBytesMax: number;
+  /** The most messages in one request. */
+  readonly batchMessagesMax: number;
+  /** Largest body of a message that `warren migrate` brings from another broker. */
+  readonly messageBytesMax: number;
+  /** The most bytes that one batch of such messages has beside their bodies. */
+  readonly restoredPropertiesBytesMax: number;
+  /** Longest header with the properties of a message that is received raw. */
+  readonly rawPropertiesBytesMax: number;
+}
+
+export function publishRoutes(context: Context, clients: SharedClients, limits: PublishLimits): Route[] {
+  const memory = new BodyMemory(limits.publishBytesMax);
+  return [
+    route(
+      'POST',
+      'queues/:vhost/:queue/messages',
+      'publishes the body as a message; with `?batch=true` the list `messages`. [More](http-messages.md)',
+      async (request, { vhost, queue }) => {
+        const body = await request.bytes(memory);
+        try {
+          const send = (message: Incoming) => publish(context, clients, request, vhost, queue, message);
+          if (request.query.get('batch') !== 'true')
+            return ok(await send({ properties: propertiesIn(request.header), body }));
+          return await answerAll('messages', await readBatch(context, body, limits), send, context.turns);
+        } finally {
+          memory.free(body.length);
+        }
+      },
+    ),
+  ];
+}
+
+async function readBatch(context: Context, body: Buffer, { batchMessagesMax }: PublishLimits): Promise<Incoming[]> {
+  const { options, turns } = context;
+  const checkCount = (count: number) => {
+    if (count > batchMessagesMax)
+      throw new BrokerError(
+        'content-too-large',
+        `messages has more than ${batchMessagesMax} items (http.batch.messages.max): send several requests`,
+      );
+  };
+  const items = await parseItems(body, 'messages', checkCount, options, turns);
+  if (items.length === 0) throw badRequest('messages is empty');
+  const messages: Incoming[] = [];
+  for (const [i, item] of items.entries()) {
+    if (turns.isOver) await turns.next();
+    const message = readIncoming(item, `messages[${i}]`);
+    checkHeaders(message.properties, options.headerValuesMax);
+    messages.push(message);
+  }
+  return messages;
+}
+
+/** Resolves when the message is on the disks of a majority. Returns its id; a repeated publish gets the id of the first one. */
+async function publish(
+  context: Context,
+  clients: SharedClients,
+  { principal }: ApiRequest,
+  vhost: string,
+  path: string,
+  { properties, body }: Incoming,
+): Promise<Description> {
+  const queue = queueName(context, vhost, path);
+  const refusal = delayRefusal(context.cluster.metadata, properties);
+  if (refusal !== null) throw refusal;
+  const message = { routingKey: queue, properties, body };
+  const { isRouted, place } = await clients.publish(principal, vhost, message);
+  if (!isRouted) throw new BrokerError('not-found', `no queue '${queue}' in vhost '${vhost}'`);
+  return place === null ? { id: null, repeat: false } : { id: idOf(place), repeat: place.isRepeat };
+}
+
+/** Returns the error for a delay that the queue would not keep, or null. */
+function delayRefusal(metadata: MetadataView, { headers }: MessageProperties): BrokerError | null {
+  const wishes = headers === undefined ? null : wishesIn(headers);
+  if (wishes === null || wishes instanceof BrokerError) return wishes;
+  if (wishes.delay === 0 || isInForce('workFeatures', metadata.machineVersion)) return wishes.delayProblem;
+  return new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a delay', metadata));
+}

@@ -1,0 +1,11 @@
+// Finds the name of a queue from a path.
+
+import { withoutLineBreaks } from '../../../broker/names.ts';
+import type { Context } from '../api/context.ts';
+
+/** The queue need not exist. Throws if there is no such vhost. */
+export function queueName(context: Context, vhost: string, path: string): string {
+  const { metadata } = context.cluster;
+  // Line breaks are removed from declared names.
+  return metadata.queue(context.vhost(vhost), path) === undefined ? withoutLineBreaks(path) : path;
+}

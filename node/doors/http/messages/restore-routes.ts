@@ -1,0 +1,112 @@
+// Stores messages that `warren migrate` brings from another broker, unchanged. Each request is one transaction: its batch is stored in order, and as a whole
+// or not at all. But a large batch, or one for a queue that is not durable, is offered message by message, and a full queue can refuse any of them.
+//
+// State owned: the number of bytes that bodies of running requests take.
+
+import type { Cluster, QueueRecord } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import type { PublishRequest } from '../../../broker/api.ts';
+import { takesWhole } from '../../../broker/publish/whole-commits.ts';
+import type { SharedClients } from '../../../broker/shared-clients.ts';
+import { alarmed, shardUnavailable } from '../../../broker/unavailable.ts';
+import { hasMoreBesideBodies, readMoved } from '../../../message/moved.ts';
+import { BodyMemory } from '../../http-kit/body.ts';
+import { ok, type Route, route } from '../../http-kit/routes.ts';
+import { badRequest, shortText } from '../../http-kit/values.ts';
+import type { Context } from '../api/context.ts';
+import { statusOf } from '../api/objects.ts';
+import type { PublishLimits } from './publish-routes.ts';
+
+export function restoreRoutes(context: Context, clients: SharedClients, limits: PublishLimits): Route[] {
+  const { messageBytesMax, restoredPropertiesBytesMax } = limits;
+  const bytesMax = messageBytesMax + restoredPropertiesBytesMax;
+  const memory = new BodyMemory(bytesMax);
+  return [
+    route(
+      'POST',
+      'queues/:vhost/:queue/restore',
+      'stores messages of another broker as they were there, in order; `batch` names them, so that a repeated request stores nothing twice; with `series` they are numbered from `first` on, and may come again in other batches. `whole=true`: 413 if a full queue could take a part of them. For [`warren migrate`](rabbitmq.md)',
+      async ({ principal, query, bytes }, { vhost, queue }) => {
+        const batch = shortText(query.get('batch') ?? '', 'batch');
+        if (batch === '') throw badRequest('batch is missing: a name for these messages');
+        const series = shortText(query.get('series') ?? batch, 'series');
+        const first = query.get('first') ?? '0';
+        if (!/^\d{1,15}$/.test(first)) throw badRequest('first must be a whole number: that of the first message');
+        const record = context.queue(vhost, queue);
+        const { name, uid } = record;
+        const { alarm } = context.cluster;
+        if (alarm !== null) throw alarmed(alarm);
+        const body = await bytes(memory, bytesMax);
+        try {
+          checkProperties(body, restoredPropertiesBytesMax);
+          const messages = readMoved(body, series, Number(first));
+          if (messages === null) throw badRequest('the body is no batch of messages');
+          const publishes = messages.map(({ key, properties, body: content, traits }) => ({
+            publication: { exchange: '', routingKey: name, key, mandatory: false, route: null },
+            properties,
+            body: [content],
+            bodyBytes: content.length,
+            traits,
+          }));
+          if (query.get('whole') === 'true') await checkWhole(context.cluster, record, publishes);
+          // The other broker checked permissions when the messages were published, so they are not checked again.
+          await clients
+            .use({ ...principal, uid: null, isImporting: true }, vhost, name, (client) =>
+              client.ask<void>((channel, reply) => channel.commit(publishes, [], reply)),
+            )
+            .catch((error: unknown) => later(error, context.cluster, record));
+          // A commit drops messages that have no queue, and the caller would then delete their only copies.
+          if (context.queue(vhost, name).uid !== uid)
+            throw new BrokerError('not-found', `queue '${name}' in vhost '${vhost}' was deleted meanwhile`);
+          return ok({ stored: messages.length });
+        } finally {
+          memory.free(body.length);
+        }
+      },
+    ),
+  ];
+}
+
+/** Throws if the parts of a batch other than bodies exceed `bytesMax`. They cost far more work than bodies, and each message has some. */
+function checkProperties(batch: Buffer, bytesMax: number): void {
+  if (hasMoreBesideBodies(batch, bytesMax))
+    throw new BrokerError(
+      'content-too-large',
+      `the messages have more than ${bytesMax} bytes beside their bodies (http.restore.properties.bytes.max): send smaller batches`,
+    );
+}
+
+/** Throws if the queue could refuse only some of these messages, or would refuse one and make it a dead letter. */
+async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: readonly PublishRequest[]): Promise<void> {
+  const [first, second] = publishes;
+  if (first === undefined || takesWhole(cluster, queue.shard, publishes, [])) return;
+  const terms = cluster.metadata.effectiveArguments(queue.uid) ?? queue.arguments;
+  const { 'x-overflow': overflow = 'drop-head', 'x-max-length': lengthMax, 'x-max-length-bytes': bytesMax } = terms;
+  const isLimited = overflow !== 'drop-head' && (lengthMax ?? bytesMax) !== undefined;
+  if (second !== undefined) {
+    const status = isLimited ? undefined : await statusOf(cluster, queue);
+    if (status === undefined || status.isShortOfIds)
+      throw new BrokerError('content-too-large', 'the queue could take only a part of this batch: send smaller ones');
+  } else if (isLimited && overflow === 'reject-publish-dlx') {
+    const status = await statusOf(cluster, queue);
+    if (status === undefined) throw shardUnavailable(queue.shard);
+    // Unacknowledged messages count, because they may return meanwhile.
+    const messages = status.ready + status.unsettled + (status.delayed ?? 0);
+    if (messages >= Number(lengthMax ?? Infinity) || status.bytes + first.bodyBytes > Number(bytesMax ?? Infinity))
+      throw noRoom(queue, false);
+  }
+}
+
+/** Changes the error for a refused message to one that says to try again later. */
+async function later(error: unknown, cluster: Cluster, queue: QueueRecord): Promise<never> {
+  if (!(error instanceof BrokerError) || error.code !== 'precondition-failed') throw error;
+  throw noRoom(queue, (await statusOf(cluster, queue))?.isShortOfIds === true);
+}
+
+const noRoom = ({ name }: QueueRecord, isShortOfIds: boolean) =>
+  new BrokerError(
+    'too-many-requests',
+    isShortOfIds
+      ? `queue '${name}' has taken as many messages as it can within its deduplication window: wait until that has passed`
+      : `queue '${name}' is full, or too small for the next message: consume it, or raise its limit`,
+  );

@@ -1,0 +1,233 @@
+// The routes of the HTTP port outside of the management API: health, metrics, the nodes, and two changes of nodes. All answer in JSON except the metrics.
+//
+// Stateless: reads the status for each request. Requests have no bodies. `access/operations.ts` says who may use a route.
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Author, NodeEvent } from '../../access/changes.ts';
+import { type Access, accessOf } from '../../access/operations.ts';
+import { type Health, healthOf, readinessOf, rebuildCommand, type StatusView } from '../../observe/health.ts';
+import { healthOfNode } from '../../observe/node-health.ts';
+import type { Finding } from '../../observe/statistics/counts.ts';
+import { clientAddress } from '../http-kit/client-address.ts';
+import { answerOf } from '../http-kit/error-answers.ts';
+import { checkTag } from '../http-kit/roles.ts';
+import type { PatternLimits } from '../http-kit/values.ts';
+import { answerMetrics, metricsProblem } from './metrics-answers.ts';
+import type { HttpSources } from './sources.ts';
+
+interface Asked {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly path: string;
+  readonly query: string;
+  readonly sources: HttpSources;
+  readonly limits: PatternLimits;
+  readonly access: Access;
+  /** The method, and the path as the table of routes has it. */
+  readonly route: string;
+}
+
+interface PlainRoute {
+  readonly method: 'GET' | 'POST';
+  /** The path. A part such as `:node` matches any number. */
+  readonly path: string;
+  readonly pattern: RegExp;
+  /** Description for the manual, in Markdown. */
+  readonly about: string;
+  readonly access: Access;
+  readonly handle: (asked: Asked, number: number) => void | Promise<void>;
+}
+
+const plain = (
+  method: PlainRoute['method'],
+  path: string,
+  about: string,
+  handle: PlainRoute['handle'],
+): PlainRoute => ({
+  method,
+  path,
+  pattern: new RegExp(`^${path.replace(/:[a-z]+/, '([0-9]{1,10})')}$`),
+  about,
+  access: accessOf(`${method} ${path}`, 'http'),
+  handle,
+});
+
+export const plainRoutes: readonly PlainRoute[] = [
+  plain(
+    'GET',
+    '/health',
+    '200 if the node and its shards serve clients, else 503; the reasons, and `findings`: since when, why, and what to do',
+    ({ request, response, sources }) => {
+      const own = healthOf(sources.phase(), sources.status(), sources.formingWith(), addressOf(request));
+      const health = healthOfNode(own, sources.others());
+      const findings = sources.findings();
+      replyHealth(response, findings.length === 0 ? health : { ...health, findings });
+    },
+  ),
+  plain(
+    'GET',
+    '/health/live',
+    '200 as long as the process works, also without a majority: for liveness probes',
+    ({ response }) => replyHealth(response, { status: 'ok', reasons: [] }),
+  ),
+  plain(
+    'GET',
+    '/health/ready',
+    '200 if clients can come to this node, else 503: for readiness probes and load balancers',
+    ({ response, sources }) =>
+      replyHealth(
+        response,
+        healthOfNode(
+          readinessOf(sources.phase(), sources.status(), sources.formingWith()),
+          sources.others(),
+          'readiness',
+        ),
+      ),
+  ),
+  plain('GET', '/cluster', 'nodes, groups, leaders, disk space, replicas on the move', async (asked) => {
+    const { request, response, sources } = asked;
+    const status = await sources.view();
+    if (status === null) reply(response, 503, healthOf(sources.phase(), null, sources.formingWith()));
+    else reply(response, 200, withCommands(status, addressOf(request)));
+  }),
+  plain(
+    'GET',
+    '/metrics',
+    'metrics in the text format of Prometheus, with the series of RabbitMQ beside our own',
+    measure,
+  ),
+  plain('GET', '/metrics/per-object', 'the same with series for each queue and exchange', measure),
+  plain(
+    'GET',
+    '/metrics/detailed',
+    'series of queues and exchanges by `family`, `vhost` and `queue`, which is a name or a regular expression; each may be given several times',
+    measure,
+  ),
+  plain(
+    'POST',
+    '/groups/:group/rebuild',
+    "rebuilds this node's replica of a group from the other nodes",
+    (asked, group) => change(asked, () => asked.sources.rebuild(group), 'rebuildReplica', { group }, 'rebuilding'),
+  ),
+  plain(
+    'POST',
+    '/cluster/nodes/:node/leave',
+    'moves everything off a node, and then ends it; `?force=true`: also if every message then has a single copy',
+    (asked, node) => {
+      const isForced = new URLSearchParams(asked.query).get('force') === 'true';
+      return change(asked, () => asked.sources.leave(node, isForced), 'removeNode', { node }, 'leaving');
+    },
+  ),
+];
+const readPaths = plainRoutes.filter(({ method }) => method === 'GET').map(({ path }) => path);
+
+/** Rejects only with errors of Warren itself. `path`: without its query. */
+export async function answerPlain(
+  request: IncomingMessage,
+  response: ServerResponse,
+  path: string,
+  query: string,
+  sources: HttpSources,
+  limits: PatternLimits,
+): Promise<void> {
+  const route = plainRoutes.find(({ pattern }) => pattern.test(path));
+  if (route === undefined) return reply(response, 404, { error: 'not-found', paths: readPaths });
+  const method = request.method === 'HEAD' ? 'GET' : request.method;
+  if (method !== route.method) {
+    response.setHeader('allow', route.method === 'GET' ? 'GET, HEAD' : route.method);
+    return reply(response, 405, { error: 'method-not-allowed' });
+  }
+  const asked = {
+    request,
+    response,
+    path,
+    query,
+    sources,
+    limits,
+    access: route.access,
+    route: `${route.method} ${route.path}`,
+  };
+  await route.handle(asked, Number(route.pattern.exec(path)![1]));
+}
+
+/** Runs a change for a user who may ask for it, and records who did. `run`: returns the reason of a refusal, or null. */
+async function change(
+  asked: Asked,
+  run: () => Promise<string | null>,
+  event: NodeEvent,
+  details: { readonly [name: string]: number },
+  status: string,
+): Promise<void> {
+  const { request, response, sources, access } = asked;
+  const known = sources.access();
+  if (known === null) return replyStarting(response);
+  let by: Author | null = null;
+  try {
+    // The replica to rebuild may be the one with the users. So the users that this node knew last are good enough here.
+    const isStaleEnough = event === 'rebuildReplica';
+    const { principal } = await known.authentication.identify(request, access, isStaleEnough);
+    by = { principal, remoteAddress: clientAddress(request) };
+    checkTag(principal, access);
+    const problem = otherCluster(asked) ?? (await run());
+    if (problem !== null) return reply(response, 409, { error: 'refused', reason: problem });
+    known.changes.record(by, event, details);
+    reply(response, 202, { ...details, status });
+  } catch (error) {
+    if (by !== null) known.changes.refused(by, asked.route, error);
+    const answer = answerOf(error);
+    for (const [name, value] of Object.entries(answer.headers ?? {})) response.setHeader(name, value);
+    reply(response, answer.status, answer.body);
+  }
+}
+
+/** Refuses a request that names another cluster: the address may belong to a different cluster than the client expects. */
+function otherCluster({ query, sources }: Asked): string | null {
+  const wanted = new URLSearchParams(query).get('cluster');
+  const known = sources.status()?.clusterId;
+  return wanted === null || wanted === known ? null : `this node belongs to cluster '${known}', not to '${wanted}'`;
+}
+
+async function measure({ request, response, path, query, sources, limits }: Asked): Promise<void> {
+  const measures = sources.measures();
+  if (measures === null) return reply(response, 503, { error: 'starting' });
+  const own = healthOf(sources.phase(), sources.status(), sources.formingWith());
+  const { status } = healthOfNode(own, sources.others());
+  const metrics = { path, query: new URLSearchParams(query) };
+  const problem = metricsProblem(metrics, limits.patternSizeMax);
+  if (problem !== null) return void response.writeHead(400, { 'content-type': 'text/plain' }).end(`${problem}\n`);
+  const others = () => sources.metricsOfOthers(path, query);
+  await answerMetrics(request, response, metrics, measures, status === 'ok', others, sources.process());
+}
+
+/** The address at which this request arrived, for people to copy. */
+function addressOf({ socket: { localAddress = '', localPort } }: IncomingMessage): string {
+  return `${localAddress.includes(':') ? `[${localAddress}]` : localAddress}:${localPort}`;
+}
+
+/** Adds the command that rebuilds each halted replica. */
+function withCommands(status: StatusView, http: string): StatusView {
+  const groups = status.groups.map((group) =>
+    typeof group.halted === 'string' ? { ...group, command: rebuildCommand(group.name, http) } : group,
+  );
+  return { ...status, groups };
+}
+
+const replyHealth = (response: ServerResponse, health: Health & { readonly findings?: readonly Finding[] }): void =>
+  reply(response, health.status === 'ok' ? 200 : 503, health);
+
+/** Answers while the node starts. The request had no effect, so clients may repeat it. */
+export function replyStarting(response: ServerResponse): void {
+  response.setHeader('retry-after', '1');
+  reply(response, 503, { error: 'starting', reason: 'this node serves no clients yet' });
+}
+
+export function reply(response: ServerResponse, code: number, value: unknown): void {
+  const bytes = Buffer.from(`${JSON.stringify(value)}\n`);
+  response.writeHead(code, {
+    'content-type': 'application/json',
+    'content-length': bytes.length,
+    'cache-control': 'no-store',
+  });
+  // Node.js omits the body of an answer to HEAD.
+  response.end(bytes);
+}

@@ -1,0 +1,12 @@
+// All doors of a node. The port check and everything else that concerns each of them walks this list: a new protocol adds its line here.
+
+import type { Settings } from '../settings/index.ts';
+import { amqpDoor } from './amqp/door.ts';
+import type { Door, DoorPort } from './door.ts';
+import { httpDoor } from './http/door.ts';
+import { kafkaDoor } from './kafka/door.ts';
+
+export const doors: readonly Door[] = [amqpDoor, kafkaDoor, httpDoor];
+
+/** The ports of all doors, closed ones included. */
+export const doorPorts = (settings: Settings): DoorPort[] => doors.flatMap((door) => door.ports(settings));

@@ -1,0 +1,118 @@
+// All operations of the door. ApiVersions tells clients this table, and a request outside of it and of `lacking.ts` ends the connection.
+
+import type { HandlerOf } from './client.ts';
+import * as refuse from './refusals.ts';
+import { answerCreateAcls, answerDeleteAcls, answerDescribeAcls } from './requests/acls.ts';
+import {
+  answerAlterConfigs,
+  answerDescribeConfigs,
+  answerDescribeLogDirs,
+  answerIncrementalAlterConfigs,
+} from './requests/configs.ts';
+import { answerCreatePartitions, answerCreateTopics, answerDeleteTopics } from './requests/creating.ts';
+import { answerFetch } from './requests/fetching.ts';
+import { answerOffsetCommit, answerOffsetDelete, answerOffsetFetch } from './requests/group-offsets.ts';
+import {
+  answerCoordinator,
+  answerDeleteGroups,
+  answerDescribeGroups,
+  answerHeartbeat,
+  answerJoinGroup,
+  answerLeaveGroup,
+  answerListGroups,
+  answerSyncGroup,
+} from './requests/groups.ts';
+import { answerCluster, answerMetadata } from './requests/metadata.ts';
+import { answerDeleteRecords, answerListOffsets } from './requests/offsets.ts';
+import { answerInitProducerId, answerProduce } from './requests/producing.ts';
+import { answerAlterReassignments, answerElectLeaders, answerListReassignments } from './requests/replicas.ts';
+import { createAcls, deleteAcls } from './schemas/acls.ts';
+import type { Api } from './schemas/api.ts';
+import { describeCluster, findCoordinator, metadata } from './schemas/connecting.ts';
+import {
+  deleteGroups,
+  describeGroups,
+  heartbeat,
+  joinGroup,
+  leaveGroup,
+  listGroups,
+  offsetCommit,
+  offsetDelete,
+  offsetFetch,
+  syncGroup,
+} from './schemas/groups.ts';
+import { deleteRecords, fetchRecords, initProducerId, listOffsets, produce } from './schemas/records.ts';
+import { alterPartitionReassignments, electLeaders, listPartitionReassignments } from './schemas/replicas.ts';
+import {
+  alterConfigs,
+  createPartitions,
+  createTopics,
+  deleteTopics,
+  describeAcls,
+  describeConfigs,
+  describeLogDirs,
+  incrementalAlterConfigs,
+} from './schemas/topics.ts';
+
+/** An operation, its handler, and its answer if the handler fails. */
+export interface Served<Q = never, A = unknown> {
+  readonly api: Api<Q, A>;
+  readonly handle: HandlerOf<Api<Q, A>>;
+  readonly refuse: refuse.RefuserOf<Api<Q, A>>;
+}
+
+const served = <Q, A>(api: Api<Q, A>, handle: HandlerOf<Api<Q, A>>, refuser: refuse.RefuserOf<Api<Q, A>>): Served =>
+  ({ api, handle, refuse: refuser }) as unknown as Served;
+
+/** Requests of clients that have logged in, by Kafka's names. */
+export const operations = {
+  Produce: served(produce, answerProduce, refuse.produce),
+  Fetch: served(fetchRecords, answerFetch, refuse.fetchRecords),
+  ListOffsets: served(listOffsets, answerListOffsets, refuse.listOffsets),
+  Metadata: served(metadata, answerMetadata, refuse.metadata),
+  OffsetCommit: served(offsetCommit, answerOffsetCommit, refuse.offsetCommit),
+  OffsetFetch: served(offsetFetch, answerOffsetFetch, refuse.offsetFetch),
+  FindCoordinator: served(findCoordinator, answerCoordinator, refuse.findCoordinator),
+  JoinGroup: served(joinGroup, answerJoinGroup, refuse.joinGroup),
+  Heartbeat: served(heartbeat, answerHeartbeat, refuse.heartbeat),
+  LeaveGroup: served(leaveGroup, answerLeaveGroup, refuse.leaveGroup),
+  SyncGroup: served(syncGroup, answerSyncGroup, refuse.syncGroup),
+  DescribeGroups: served(describeGroups, answerDescribeGroups, refuse.describeGroups),
+  ListGroups: served(listGroups, answerListGroups, refuse.listGroups),
+  CreateTopics: served(createTopics, answerCreateTopics, refuse.createTopics),
+  DeleteTopics: served(deleteTopics, answerDeleteTopics, refuse.deleteTopics),
+  DeleteRecords: served(deleteRecords, answerDeleteRecords, refuse.deleteRecords),
+  InitProducerId: served(initProducerId, answerInitProducerId, refuse.initProducerId),
+  DescribeAcls: served(describeAcls, answerDescribeAcls, refuse.describeAcls),
+  CreateAcls: served(createAcls, answerCreateAcls, refuse.createAcls),
+  DeleteAcls: served(deleteAcls, answerDeleteAcls, refuse.deleteAcls),
+  DescribeConfigs: served(describeConfigs, answerDescribeConfigs, refuse.configs),
+  AlterConfigs: served(alterConfigs, answerAlterConfigs, refuse.configs),
+  DescribeLogDirs: served(describeLogDirs, answerDescribeLogDirs, refuse.describeLogDirs),
+  CreatePartitions: served(createPartitions, answerCreatePartitions, refuse.createPartitions),
+  DeleteGroups: served(deleteGroups, answerDeleteGroups, refuse.deleteGroups),
+  OffsetDelete: served(offsetDelete, answerOffsetDelete, refuse.offsetDelete),
+  IncrementalAlterConfigs: served(incrementalAlterConfigs, answerIncrementalAlterConfigs, refuse.configs),
+  ElectLeaders: served(electLeaders, answerElectLeaders, refuse.electLeaders),
+  AlterPartitionReassignments: served(alterPartitionReassignments, answerAlterReassignments, refuse.alterReassignments),
+  ListPartitionReassignments: served(listPartitionReassignments, answerListReassignments, refuse.listReassignments),
+  DescribeCluster: served(describeCluster, answerCluster, refuse.describeCluster),
+} as const;
+
+export const operationsByKey: ReadonlyMap<number, Served> = new Map(
+  Object.values(operations).map((operation) => [operation.api.key, operation]),
+);
+
+/**
+ * The last versions of release 0.2, by key, where this release has later ones. Only these are announced until an upgrade is finished: topics have no ids before,
+ * and some clients send every node what one node has announced. Clients that do not ask get the later versions all the same.
+ */
+export const earlierLastVersions: ReadonlyMap<number, number> = new Map([
+  [produce.key, 9],
+  [fetchRecords.key, 12],
+  [metadata.key, 9],
+  [joinGroup.key, 7],
+  [leaveGroup.key, 4],
+  [listGroups.key, 4],
+  [initProducerId.key, 4],
+]);

@@ -1,0 +1,313 @@
+// The consumer groups that this node coordinates: those of the slots that it leads.
+//
+//   request ──► slot of the group's name ──► led here? ──► the group in memory, or else as the last coordinator has stored it
+//
+// State owned: groups in memory. They count for one term of the slot's leader: after that, another node may have changed them.
+
+import type { Clock, Timer } from '../../../../cluster/index.ts';
+import type {
+  CommittedOffsets,
+  GroupCommand,
+  GroupOffsets,
+  GroupOutcome,
+  GroupSlot,
+  GroupStore,
+  LiveGroup,
+  LiveGroups,
+  StoredGroup,
+  ToldOffsets,
+} from '../../../broker/consumer-groups/api.ts';
+import { cutText } from '../../../message/table.ts';
+import { ErrorCode } from '../errors.ts';
+import type { GroupLimits, SavedGroup } from './api.ts';
+import { readAssignment } from './assignment.ts';
+import { Group } from './group.ts';
+
+const tickMilliseconds = 200;
+/** The id of a member begins with so much of its client's name. */
+const clientBytesMax = 255;
+/** An empty group is forgotten after this time, with its offsets; as in Kafka. */
+const emptyMilliseconds = 7 * 24 * 3600 * 1000;
+const sweepMilliseconds = 10 * 60_000;
+const newGroup: SavedGroup = { generation: 0, members: null, protocolType: '' };
+
+export interface CoordinatorContext {
+  readonly store: GroupStore;
+  readonly clock: Clock;
+  readonly limits: GroupLimits;
+  /** Returns a text that no other node and no other call returns. */
+  unique(): string;
+  /** Reports an exception outside of a request. */
+  failed(error: unknown, group: string): void;
+}
+
+interface Held {
+  readonly name: string;
+  readonly slot: GroupSlot;
+  readonly term: number;
+  readonly group: Group;
+  /** The version that is stored once all commands of this node are done. */
+  version: number;
+  /** This node has saved the group, so that earlier coordinators can store no offsets any more. */
+  isClaimed: boolean;
+  /** Saves the group as this node found it: in the middle of a rebalance the members in memory have no assignments. */
+  claim(): void;
+  /** Commands without an outcome: until then, what is stored is older than the group in memory. */
+  pending: number;
+}
+
+/** A group as its coordinator and its offsets are found. */
+export interface Found {
+  readonly slot: GroupSlot;
+  readonly group: Group;
+  /** As it is stored. Undefined: nothing is. */
+  readonly stored: StoredGroup | undefined;
+}
+
+export class Coordinator implements LiveGroups {
+  readonly #context: CoordinatorContext;
+  /** By virtual host and name. */
+  readonly #groups = new Map<string, Held>();
+  #timer: Timer | null = null;
+  #nextSweep = 0;
+
+  constructor(context: CoordinatorContext) {
+    this.#context = context;
+  }
+
+  /** The node that coordinates a group; 0: none at the moment. `no-room`: the virtual host may not have so many queues. */
+  async coordinatorOf(vhost: string, name: string): Promise<number | 'no-room'> {
+    const slot = await this.#slotOf(vhost, name);
+    if (slot === 'no-room') return slot;
+    return slot === null ? 0 : this.#context.store.coordinatorOf(slot);
+  }
+
+  #slotOf(vhost: string, name: string): Promise<GroupSlot | 'no-room' | null> {
+    return new Promise((resolve) => this.#context.store.slotOf(vhost, name, resolve));
+  }
+
+  /** Returns the error if this node does not coordinate the group. `isFresh`: nothing that was stored before may be missing. */
+  async find(vhost: string, name: string, isFresh = false): Promise<Found | ErrorCode> {
+    const { store } = this.#context;
+    if (name === '') return ErrorCode.invalidGroupId;
+    const slot = await this.#slotOf(vhost, name);
+    if (slot === null || slot === 'no-room') return ErrorCode.coordinatorNotAvailable;
+    if (store.termOf(slot) === 0) return ErrorCode.notCoordinator;
+    if (isFresh && !(await new Promise<boolean>((resolve) => store.whenUpToDate(slot, resolve))))
+      return ErrorCode.coordinatorNotAvailable;
+    const term = store.termOf(slot);
+    if (term === 0) return ErrorCode.notCoordinator;
+    const key = keyOf(vhost, name);
+    const held = this.#groups.get(key);
+    const stored = store.groupsOf(slot)?.get(name);
+    if (held?.term === term) return { slot, group: held.group, stored };
+    held?.group.dissolve();
+    const group = this.#open(slot, term, name, stored);
+    this.#timer ??= this.#context.clock.after(tickMilliseconds, () => this.#tick());
+    return { slot, group, stored };
+  }
+
+  #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Group {
+    const { store, clock, limits, unique } = this.#context;
+    const send = async ({ generation, members, protocolType }: SavedGroup): Promise<ErrorCode> => {
+      const { version } = held;
+      const command = {
+        kind: 'save',
+        name,
+        version,
+        next: store.nextVersion(version, term),
+        generation,
+        members,
+        ...(store.keepsDetails ? { protocolType } : {}),
+      } as const;
+      if (this.#isTooLarge(command)) return ErrorCode.messageTooLarge;
+      held.version = command.next;
+      held.isClaimed = true;
+      held.pending++;
+      return new Promise((resolve) =>
+        store.change(slot, command, (outcome) => {
+          held.pending--;
+          if (outcome !== 'stored') this.#forget(slot.vhost, name, term);
+          resolve(outcome === 'stored' ? ErrorCode.none : ErrorCode.notCoordinator);
+        }),
+      );
+    };
+    const save = (saved: SavedGroup) =>
+      this.#contained<ErrorCode>(slot.vhost, name, send(saved), ErrorCode.notCoordinator);
+    const newId = (client: string) => `${cutText(client, clientBytesMax)}-${unique()}`;
+    const context = { limits, save, now: () => clock.now(), newId };
+    const found = { ...(stored ?? newGroup) };
+    const group = new Group(context, found);
+    const claim = () => void save(found);
+    const held: Held = { name, slot, term, group, version: stored?.version ?? 0, isClaimed: false, claim, pending: 0 };
+    this.#groups.set(keyOf(slot.vhost, name), held);
+    return group;
+  }
+
+  /** False: offsets must not be negative, and have no epochs. */
+  get keepsDetails(): boolean {
+    return this.#context.store.keepsDetails;
+  }
+
+  /** Asks the node that coordinates a group for its offsets. Null: none answers within this time. */
+  async askOffsets(vhost: string, name: string, milliseconds: number): Promise<GroupOffsets | ErrorCode | null> {
+    const slot = await this.#slotOf(vhost, name);
+    if (slot === 'no-room') return ErrorCode.coordinatorNotAvailable;
+    if (slot === null) return null;
+    const { store } = this.#context;
+    const offsets = await new Promise<ToldOffsets>((resolve) => store.askOffsets(slot, name, milliseconds, resolve));
+    return offsets === 'ask-coordinator' ? ErrorCode.notCoordinator : offsets;
+  }
+
+  /** Stores offsets for a group that was just found. */
+  commit({ slot, group }: Found, name: string, offsets: CommittedOffsets): Promise<GroupOutcome> {
+    const held = this.#groups.get(keyOf(slot.vhost, name));
+    if (held?.group !== group) return Promise.resolve('outdated');
+    // Both are stored in this order, or neither is.
+    if (!held.isClaimed) held.claim();
+    const command = { kind: 'commit', name, version: held.version, offsets } as const;
+    return !held.isClaimed || this.#isTooLarge(command) ? Promise.resolve('too-large') : this.#change(slot, command);
+  }
+
+  /** Drops offsets, or with `streams` null the whole group, which must be empty. */
+  async drop({ slot, group, stored }: Found, name: string, streams: readonly number[] | null): Promise<GroupOutcome> {
+    const held = this.#groups.get(keyOf(slot.vhost, name));
+    if (held?.group !== group) return 'outdated';
+    // Otherwise a late commit of an earlier coordinator could bring the offsets back.
+    const mustClaim = streams !== null && stored !== undefined;
+    if (mustClaim && !held.isClaimed) held.claim();
+    if (mustClaim && !held.isClaimed) return 'too-large';
+    const { version } = held;
+    const unchangedSince = Number.MAX_SAFE_INTEGER;
+    const outcome = await this.#change(slot, { kind: 'drop', name, version, streams, unchangedSince });
+    if (streams === null) this.#groups.delete(keyOf(slot.vhost, name));
+    return outcome;
+  }
+
+  #isTooLarge(command: GroupCommand): boolean {
+    return Buffer.byteLength(JSON.stringify(command)) > this.#context.limits.bytesMax;
+  }
+
+  #change(slot: GroupSlot, command: GroupCommand): Promise<GroupOutcome> {
+    return new Promise((resolve) => this.#context.store.change(slot, command, resolve));
+  }
+
+  /** The group in memory is not what is stored, or may be half-changed: the next request loads it again. */
+  reload(vhost: string, name: string): void {
+    const held = this.#groups.get(keyOf(vhost, name));
+    this.#groups.delete(keyOf(vhost, name));
+    held?.group.dissolve();
+  }
+
+  #forget(vhost: string, name: string, term: number): void {
+    if (this.#groups.get(keyOf(vhost, name))?.term === term) this.reload(vhost, name);
+  }
+
+  #failed(vhost: string, name: string, error: unknown): void {
+    this.#context.failed(error, name);
+    this.reload(vhost, name);
+  }
+
+  /** For work outside of requests: an exception gives `substitute`. */
+  #contained<T>(vhost: string, name: string, work: Promise<T>, substitute: NoInfer<T>): Promise<T> {
+    return work.catch((error: unknown) => {
+      this.#failed(vhost, name, error);
+      return substitute;
+    });
+  }
+
+  #tick(): void {
+    const { store, clock } = this.#context;
+    for (const [key, { name, slot, term, group, pending }] of this.#groups) {
+      const isCurrent = store.termOf(slot) === term;
+      try {
+        if (isCurrent) group.tick();
+        else group.dissolve();
+      } catch (error) {
+        this.#failed(slot.vhost, name, error);
+      }
+      if (!isCurrent || (group.isIdle && pending === 0)) this.#groups.delete(key);
+    }
+    if (clock.now() >= this.#nextSweep) this.#sweep();
+    this.#timer = this.#groups.size === 0 ? null : clock.after(tickMilliseconds, () => this.#tick());
+  }
+
+  /** Forgets groups that have been empty for long, in the slots with groups in memory. */
+  #sweep(): void {
+    const { store, clock } = this.#context;
+    this.#nextSweep = clock.now() + sweepMilliseconds;
+    const unchangedSince = store.now() - emptyMilliseconds;
+    const vhosts = new Set(Array.from(this.#groups.values(), ({ slot }) => slot.vhost));
+    for (const vhost of vhosts)
+      for (const [slot, name, { version, members, changedAt }] of this.#stored(vhost))
+        if (members === null && changedAt <= unchangedSince)
+          store.change(slot, { kind: 'drop', name, version, streams: null, unchangedSince }, () => {});
+  }
+
+  describe(vhost: string, name: string, reply: (group: LiveGroup | null) => void): void {
+    const described = this.find(vhost, name).then((found) =>
+      typeof found === 'number' ? null : liveGroup(found.group),
+    );
+    void this.#contained(vhost, name, described, null).then(reply);
+  }
+
+  readOffsets(vhost: string, name: string, reply: (offsets: ToldOffsets) => void): void {
+    const read = this.find(vhost, name, true).then((found) => {
+      if (typeof found === 'number') return null;
+      const offsets = offsetsOf(found);
+      // An answer to another node is encoded at once, which would hold up other clients.
+      let length = 0;
+      for (const { note } of offsets.values()) length += note.length;
+      return length > this.#context.limits.bytesMax ? 'ask-coordinator' : offsets;
+    });
+    void this.#contained(vhost, name, read, null).then(reply);
+  }
+
+  setOffsets(vhost: string, name: string, offsets: CommittedOffsets, reply: (outcome: GroupOutcome) => void): void {
+    const changed = this.#changeEmpty(vhost, name, (found) => this.commit(found, name, offsets));
+    void this.#contained(vhost, name, changed, 'unknown').then(reply);
+  }
+
+  remove(vhost: string, name: string, reply: (outcome: GroupOutcome) => void): void {
+    const changed = this.#changeEmpty(vhost, name, (found) => this.drop(found, name, null));
+    void this.#contained(vhost, name, changed, 'unknown').then(reply);
+  }
+
+  async #changeEmpty(
+    vhost: string,
+    name: string,
+    change: (found: Found) => Promise<GroupOutcome>,
+  ): Promise<GroupOutcome> {
+    const found = await this.find(vhost, name, true);
+    if (typeof found === 'number') return 'outdated';
+    return found.group.phase === 'Empty' ? change(found) : 'in-use';
+  }
+
+  /** The names of all groups of a virtual host that this node coordinates. */
+  names(vhost: string): ReadonlySet<string> {
+    const names = new Set<string>();
+    for (const [, name] of this.#stored(vhost)) names.add(name);
+    for (const [key, { slot }] of this.#groups) if (slot.vhost === vhost) names.add(key.slice(vhost.length + 1));
+    return names;
+  }
+
+  *#stored(vhost: string): Generator<readonly [slot: GroupSlot, name: string, group: StoredGroup]> {
+    const { store } = this.#context;
+    for (const slot of store.slots(vhost)) {
+      if (store.termOf(slot) === 0) continue;
+      for (const [name, group] of store.groupsOf(slot)?.entries() ?? []) yield [slot, name, group];
+    }
+  }
+}
+
+export const offsetsOf = ({ stored }: Found): GroupOffsets => stored?.offsets ?? new Map();
+
+const liveGroup = (group: Group): LiveGroup => ({
+  state: group.phase,
+  members: group.members().map(({ member, clientId, host, assignment }) => ({
+    ...{ id: member, client: clientId, host: host.replace('/', '') },
+    partitions: readAssignment(assignment),
+  })),
+});
+
+const keyOf = (vhost: string, name: string): string => `${vhost}\n${name}`;

@@ -1,0 +1,40 @@
+// The nodes as clients are told of them: each with the address for this client.
+
+import { isLoopbackHost, placeOf } from '../../../base/hosts.ts';
+import type { TopicPartition } from '../../../broker/topics/api.ts';
+import type { KafkaClient } from '../client.ts';
+
+export interface Broker {
+  readonly node: number;
+  readonly host: string;
+  readonly port: number;
+  readonly rack: string | null;
+}
+
+/** The nodes that have the client's door, by number. This node is always among them. */
+export function brokersFor(client: KafkaClient): Broker[] {
+  const { topics, door, options, dialledHost } = client;
+  const own = placeOf(options.addresses[door]!);
+  const host = own.host === '' ? dialledHost : own.host;
+  const isRemote = !client.isLocal && !isLoopbackHost(host);
+  const brokers: Broker[] = [];
+  let rack: string | null = null;
+  for (const { node, zone, doors } of topics.nodes()) {
+    const rackOfNode = zone === '' ? null : zone;
+    const address = doors[door];
+    if (node === topics.node) rack = rackOfNode;
+    else if (address !== undefined) {
+      const place = placeOf(address);
+      if (isRemote && isLoopbackHost(place.host)) client.reportUnreachable(node, address);
+      brokers.push({ node, ...place, rack: rackOfNode });
+    }
+  }
+  brokers.push({ node: topics.node, host, port: own.port, rack });
+  return brokers.sort((a, b) => a.node - b.node);
+}
+
+/** The node that clients should ask for a partition. Nodes without this door cannot be named, and any node passes requests on. */
+export const leaderAmong = (brokers: readonly Broker[], { leader, inSync }: TopicPartition, self: number): number => {
+  const has = (wanted: number) => brokers.some(({ node }) => node === wanted);
+  return has(leader) ? leader : (inSync.find(has) ?? self);
+};

@@ -1,0 +1,180 @@
+// Makes, enlarges and deletes topics.
+
+import { BrokerError } from '../../../base/errors.ts';
+import { topicNameProblem } from '../../../base/topic-names.ts';
+import type { NewTopic, TopicChange, TopicChanged, TopicSettings } from '../../../broker/topics/api.ts';
+import type { HandlerOf, KafkaClient } from '../client.ts';
+import { codeOf, ErrorCode } from '../errors.ts';
+import { noPause } from '../schemas/api.ts';
+import type { createPartitions, createTopics, deleteTopics } from '../schemas/topics.ts';
+import { encodeTopicId, resolveTopicId } from '../topic-ids.ts';
+import { repeatsIn } from './lists.ts';
+import { byName, describeSettings } from './settings.ts';
+
+/** An error for one topic of a request. */
+class TopicError extends Error {
+  readonly code: ErrorCode;
+  constructor(code: ErrorCode, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** Error and text for the client. Rethrows bugs. */
+function refusal(error: unknown): { readonly error: ErrorCode; readonly message: string } {
+  if (error instanceof TopicError) return { error: error.code, message: error.message };
+  if (!(error instanceof BrokerError)) throw error;
+  return { error: codeOf(error), message: error.detail };
+}
+
+const accepted = { error: ErrorCode.none, message: null } as const;
+
+/** Error and text of a change. */
+export const attempt = (change: () => Promise<unknown>) => change().then(() => accepted, refusal);
+
+export const changeTopic = (client: KafkaClient, change: TopicChange): Promise<TopicChanged> =>
+  client.ask((channel, reply) => channel.changeTopic(change, reply));
+
+/** The change that makes a topic with this node's default retention. */
+export function newTopic({ options, topics }: KafkaClient, name: string, partitions: number, settings: TopicSettings) {
+  const change = { kind: 'create', name, partitions, settings, isOfKafka: true } as const;
+  const defaults = { 'retention.ms': `${options.retentionMilliseconds}` };
+  if (topics.hasRecords) return { ...change, defaults };
+  // Only a setting outlasts the conversion to records.
+  const usual = topics.newSettings({ settings: {} }).find((setting) => setting.name === 'retention.ms');
+  const isUsual = defaults['retention.ms'] === usual?.value;
+  return isUsual ? change : { ...change, settings: { ...defaults, ...settings } };
+}
+
+/** Returns a function that counts the partitions which one request creates, and answers false for those beyond the limit. */
+export function limitPartitions({ options, topics }: KafkaClient): (partitions: number) => boolean {
+  let left = options.requestPartitionsMax;
+  return (partitions) => {
+    // The broker refuses these numbers.
+    if (partitions < 1 || partitions > topics.partitionsMax) return true;
+    if (partitions > left) return false;
+    left -= partitions;
+    return true;
+  };
+}
+
+const tooManyPartitions = ({ options }: KafkaClient) =>
+  new TopicError(
+    ErrorCode.policyViolation,
+    `one request may create ${options.requestPartitionsMax} partitions: send several, or raise kafka.request.partitions.max`,
+  );
+const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
+
+export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, isTrial }) => {
+  const { options } = client;
+  const nodes = client.topics.countNodes();
+  const repeated = repeatsIn(topics);
+  const mayAdd = limitPartitions(client);
+  const create = async (wanted: (typeof topics)[number]) => {
+    const { name, replicas, assignments, settings } = wanted;
+    // The cluster places partitions itself, so assignments only say how many there are.
+    const partitions = assignments.length || (wanted.partitions === -1 ? options.partitions : wanted.partitions);
+    const problem = topicNameProblem(name);
+    if (problem !== null) throw new TopicError(ErrorCode.invalidTopic, problem);
+    if (repeated.has(name)) throw namedTwice(name);
+    const given = settings.flatMap(({ name: key, value }) => (value === null ? [] : [[key, value.trim()] as const]));
+    const change = newTopic(client, name, partitions, byName(given));
+    const existing = client.topics.find(name, 'configure');
+    if (!(existing instanceof BrokerError))
+      throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' exists`);
+    if (existing.code !== 'not-found') throw existing;
+    if (assignments.length > 0 && (wanted.partitions !== -1 || replicas !== -1))
+      throw new TopicError(ErrorCode.invalidRequest, 'with assignments, partitions and replicas must be -1');
+    const numbers = assignments.map(({ partition }) => partition).sort((a, b) => a - b);
+    if (numbers.some((number, at) => number !== at))
+      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the assigned partitions must count up from 0');
+    if (replicas === 0 || replicas < -1 || replicas > nodes)
+      throw new TopicError(
+        ErrorCode.invalidReplicationFactor,
+        `${replicas} replicas need as many nodes; there are ${nodes}`,
+      );
+    if (!mayAdd(partitions)) throw tooManyPartitions(client);
+    await changeTopic(client, { ...change, isTrial });
+    return change;
+  };
+  const made = client.turns.map(topics, async (wanted) => {
+    const { name } = wanted;
+    try {
+      const change = await create(wanted);
+      return { name, ...(await client.turns.run(() => describeMade(client, change))) };
+    } catch (error) {
+      return { name, ...refusal(error), partitions: -1, replicas: -1, settings: null };
+    }
+  });
+  return { pause: noPause, topics: await made };
+};
+
+/** After a trial there is no topic. */
+function describeMade({ topics }: KafkaClient, wanted: NewTopic & { readonly partitions: number }) {
+  const topic = topics.find(wanted.name, 'see');
+  const isThere = !(topic instanceof BrokerError);
+  return {
+    ...accepted,
+    id: isThere ? encodeTopicId(topics.clusterId, topic.id) : undefined,
+    partitions: wanted.partitions,
+    replicas: isThere ? topic.partitions[0]!.replicas.length : topics.replicas,
+    settings: describeSettings(isThere ? topics.settings(topic) : topics.newSettings(wanted)),
+  };
+}
+
+export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, names }) => {
+  const wanted: typeof topics = [...topics, ...names.map((name) => ({ name }))];
+  const answers = client.turns.map(wanted, ({ name, id }) => {
+    if (name === null && id !== undefined) return deleteById(client, id);
+    if (name !== null && id === undefined) return deleteByName(client, name);
+    return { name, id, error: ErrorCode.invalidRequest, message: 'give either the name or the id of a topic' };
+  });
+  return { pause: noPause, topics: await answers };
+};
+
+interface Deleted {
+  readonly name: string | null;
+  readonly id: string | undefined;
+  readonly error: ErrorCode;
+  readonly message: string | null;
+}
+
+async function deleteByName(client: KafkaClient, name: string): Promise<Deleted> {
+  const topic = client.topics.find(name, 'see');
+  const id = topic instanceof BrokerError ? undefined : encodeTopicId(client.topics.clusterId, topic.id);
+  return { name, id, ...(await attempt(() => changeTopic(client, { kind: 'delete', name }))) };
+}
+
+async function deleteById(client: KafkaClient, id: string): Promise<Deleted> {
+  const unknown = { name: null, id, error: ErrorCode.unknownTopicId, message: 'no topic has this id' };
+  const named = resolveTopicId(client.topics, id);
+  if (named === null) return unknown;
+  const isSeen = !(client.topics.find(named.name, 'see') instanceof BrokerError);
+  const outcome = await attempt(() => changeTopic(client, { kind: 'delete', ...named }));
+  if (outcome.error === ErrorCode.unknownTopicOrPartition) return unknown;
+  // The text of a refusal has the name too.
+  return isSeen ? { name: named.name, id, ...outcome } : { name: null, id, error: outcome.error, message: null };
+}
+
+export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async (client, { topics, isTrial }) => {
+  const repeated = repeatsIn(topics);
+  const mayAdd = limitPartitions(client);
+  const enlarge = async ({ name, count, assignments }: (typeof topics)[number]) => {
+    if (repeated.has(name)) throw namedTwice(name);
+    const topic = client.topics.find(name, 'configure');
+    if (topic instanceof BrokerError) throw topic;
+    const [added, assigned] = [count - topic.partitions.length, assignments?.length ?? 0];
+    if (added > 0 && assigned > 0 && assigned !== added)
+      throw new TopicError(
+        ErrorCode.invalidReplicaAssignment,
+        `${added} new partitions need as many assignments, and not ${assigned}`,
+      );
+    if (!mayAdd(added)) throw tooManyPartitions(client);
+    await changeTopic(client, { kind: 'grow', name, count, isTrial });
+  };
+  const answers = client.turns.map(topics, async (wanted) => ({
+    name: wanted.name,
+    ...(await attempt(() => enlarge(wanted))),
+  }));
+  return { pause: noPause, topics: await answers };
+};

@@ -1,0 +1,75 @@
+// Turns the records of one partition into the batches of an answer to Fetch, as far as they fit. PURE.
+
+import type { TopicRecord } from '../../../broker/topics/api.ts';
+import { type KafkaRecord, writeBatch, writePlace } from '../../../message/kafka-batch/batch.ts';
+import { recordOf } from '../../../message/kafka-batch/mapping.ts';
+import { addedBytesMax } from '../../../message/kafka-batch/sizes.ts';
+
+export interface PackedRecords {
+  readonly pieces: readonly Buffer[];
+  readonly bytes: number;
+  /** Records in the pieces. */
+  readonly count: number;
+  /** Bytes of the first batch or message that did not fit; 0: all did. */
+  readonly nextBytes: number;
+}
+
+/** First offset, length and epoch. */
+const placeBytes = 16;
+/** The highest offset of a record, counted from that of its batch. */
+const placeMax = 2 ** 31 - 1;
+
+/**
+ * Batches of Kafka's producers stay as they came, but for their place. Messages of other clients are joined into batches. `needsOne`: the first batch or message
+ * is taken even if it is larger than `bytesMax`.
+ */
+export function packRecords(records: readonly TopicRecord[], bytesMax: number, needsOne: boolean): PackedRecords {
+  const pieces: Buffer[] = [];
+  let [bytes, count, nextBytes] = [0, 0, 0];
+  const fits = (more: number): boolean => {
+    if (bytes + more <= bytesMax || (needsOne && count === 0)) return true;
+    nextBytes = more;
+    return false;
+  };
+  const add = (added: readonly Buffer[]) => {
+    for (const piece of added) pieces.push(piece);
+    bytes += bytesOf(added);
+  };
+  for (let at = 0; at < records.length && nextBytes === 0; ) {
+    const first = records[at]!;
+    if (first.isBatch) {
+      const batch = piecesOfBatch(first);
+      if (!fits(bytesOf(batch))) break;
+      add(batch);
+      count += first.count;
+      at++;
+      continue;
+    }
+    const singles: KafkaRecord[] = [];
+    // Compaction leaves gaps.
+    const places: number[] = [];
+    for (let batchBytes = 0; at < records.length && !records[at]!.isBatch; at++, count++) {
+      const { offset, message, time } = records[at]!;
+      if (offset - first.offset > placeMax) break;
+      const record = recordOf(message, time);
+      batchBytes += addedBytesMax(record, singles.length === 0);
+      if (!fits(batchBytes)) break;
+      singles.push(record);
+      places.push(offset - first.offset);
+    }
+    if (singles.length > 0) add([writeBatch(singles, first.offset, places)]);
+  }
+  return { pieces, bytes, count, nextBytes };
+}
+
+function piecesOfBatch({ offset, message }: TopicRecord): Buffer[] {
+  const { payload, propertiesStart, bodyStart, bodyEnd, before } = message;
+  const rest = propertiesStart + placeBytes;
+  const place = Buffer.from(payload.subarray(propertiesStart, rest));
+  writePlace(place, 0, offset);
+  return before.length === 0
+    ? [place, payload.subarray(rest, bodyEnd)]
+    : [place, payload.subarray(rest, bodyStart), ...before, payload.subarray(bodyStart, bodyEnd)];
+}
+
+const bytesOf = (pieces: readonly Buffer[]): number => pieces.reduce((sum, { length }) => sum + length, 0);

@@ -1,0 +1,236 @@
+// Sends records to consumers, and waits for new ones if there are too few.
+//
+//   each partition in its turn: read ──► enough bytes in all, or an error ──► answer
+//                                └─► too few: wait for new records of any partition, read that one again, until the client's time is over
+//
+// An answer keeps to the client's limits, for each partition and in all. Only its first batch may be larger, or the consumer would stand still.
+//
+// State owned: that of one request.
+
+import { BrokerError } from '../../../base/errors.ts';
+import {
+  isLost,
+  type PartitionState,
+  type ReadAnswer,
+  type Topic,
+  type TopicPartition,
+  type TopicRecord,
+} from '../../../broker/topics/api.ts';
+import type { HandlerOf, KafkaClient } from '../client.ts';
+import { codeOf, ErrorCode } from '../errors.ts';
+import { noPause } from '../schemas/api.ts';
+import { fetchByIdSince, type fetchRecords } from '../schemas/records.ts';
+import type { ValueOf } from '../wire/types.ts';
+import { catchingUp } from './catching-up.ts';
+import { packRecords } from './fetched-records.ts';
+import { mapTopics, mapTopicsById } from './lists.ts';
+
+type Request = ValueOf<(typeof fetchRecords)['request']>;
+type Answer = ValueOf<(typeof fetchRecords)['answer']>;
+type PartitionAnswer = Answer['topics'][number]['partitions'][number];
+type PartitionRequest = Request['topics'][number]['partitions'][number];
+
+/** Longest wait that a client may ask for. */
+const waitMillisecondsMax = 60_000;
+/** The client's offsets are the same after records of aborted transactions were left out: there are none. */
+const committed = 1;
+/** Epochs of requests that name all their partitions: they want no session or a new one, whatever the id. This node has no sessions. */
+const fullEpochs = [-1, 0];
+
+export const answerFetch: HandlerOf<typeof fetchRecords> = async (client, request, version) => {
+  const isFull = request.session === 0 || fullEpochs.includes(request.sessionEpoch);
+  const error = isFull ? ErrorCode.none : ErrorCode.fetchSessionNotFound;
+  if (error !== ErrorCode.none) return { pause: noPause, error, session: 0, topics: [] };
+  const fetching = new Fetching(client, request);
+  return { pause: noPause, error, session: 0, topics: await fetching.run(version >= fetchByIdSince) };
+};
+
+interface Wanted {
+  readonly request: PartitionRequest;
+  readonly place: TopicPartition;
+  answer: PartitionAnswer;
+  /** What the partition takes of the request's limit. Records that were read and did not fit count too, so that the limit also bounds the reading. */
+  bytes: number;
+  /** Records in the answer. */
+  count: number;
+}
+
+class Fetching {
+  readonly #client: KafkaClient;
+  readonly #request: Request;
+  readonly #bytesMax: number;
+  readonly #wanted: Wanted[] = [];
+  readonly #whenUpToDate: (group: number) => Promise<boolean>;
+  #bytes = 0;
+  #hasError = false;
+  #isOver = false;
+  #giveUp: () => void = () => {};
+
+  constructor(client: KafkaClient, request: Request) {
+    this.#client = client;
+    this.#request = request;
+    this.#whenUpToDate = catchingUp(client);
+    this.#bytesMax = Math.max(1, Math.min(request.bytesMax, client.options.fetchBytesMax));
+  }
+
+  async run(isById: boolean): Promise<Answer['topics']> {
+    const stopListening = this.#client.onGone(() => {
+      this.#isOver = true;
+      this.#giveUp();
+    });
+    try {
+      const topics = await this.#findPartitions(isById);
+      for (const wanted of this.#wanted) if (!this.#isOver) await this.#read(wanted);
+      if (!this.#isEnough) await this.#wait();
+      return topics.map(({ name, id, topic, partitions }) => ({
+        name,
+        id,
+        partitions: this.#answersOf(topic, partitions),
+      }));
+    } finally {
+      stopListening();
+    }
+  }
+
+  #findPartitions(isById: boolean) {
+    const find = ({ name, id, partitions }: Request['topics'][number], topic: Topic | BrokerError | null) => {
+      return {
+        name,
+        id,
+        topic,
+        partitions: partitions.map((request) => {
+          const place = topic instanceof BrokerError ? undefined : topic?.partitions[request.partition];
+          if (place !== undefined) {
+            const wanted = {
+              request,
+              place,
+              answer: this.#empty(request.partition, ErrorCode.none),
+              bytes: 0,
+              count: 0,
+            };
+            this.#wanted.push(wanted);
+            return wanted;
+          }
+          this.#hasError = true;
+          const missing = topic === null ? ErrorCode.unknownTopicId : ErrorCode.unknownTopicOrPartition;
+          const code = topic instanceof BrokerError ? codeOf(topic) : missing;
+          return { answer: this.#empty(request.partition, code) };
+        }),
+      };
+    };
+    const { topics } = this.#request;
+    return isById ? mapTopicsById(this.#client, topics, 'read', find) : mapTopics(this.#client, topics, 'read', find);
+  }
+
+  #answersOf(
+    topic: Topic | BrokerError | null,
+    asked: readonly (Wanted | Pick<Wanted, 'answer'>)[],
+  ): PartitionAnswer[] {
+    const { topics } = this.#client;
+    const filled = asked.filter((one): one is Wanted => 'count' in one && one.count > 0);
+    // The user may have lost the right while the request waited.
+    const refused =
+      topic === null || topic instanceof BrokerError || filled.length === 0 ? null : topics.readRefusal(topic);
+    if (refused !== null) return asked.map(({ answer }) => this.#empty(answer.partition, codeOf(refused)));
+    for (const { place, count } of filled) topics.delivered(place, count);
+    return asked.map(({ answer }) => answer);
+  }
+
+  get #isEnough(): boolean {
+    return this.#hasError || this.#isOver || this.#bytes >= Math.min(this.#request.bytesMin, this.#bytesMax);
+  }
+
+  #empty(partition: number, error: ErrorCode, { first, next }: Pick<PartitionState, 'first' | 'next'> = unknown) {
+    const aborted = this.#request.isolation === committed ? [] : null;
+    return { partition, error, next, lastStable: next, first, aborted, preferredReplica: -1, records: [] };
+  }
+
+  async #read(wanted: Wanted): Promise<void> {
+    const { request, place } = wanted;
+    const found = await new Promise<ReadAnswer>((resolve) => {
+      if (wanted.count === 0 && this.#bytes >= this.#bytesMax) return resolve([]);
+      const giveUp = this.#client.topics.read(place, request.offset, Math.max(1, this.#bytesLeftFor(wanted)), resolve);
+      this.#giveUp = () => {
+        giveUp();
+        resolve([]);
+      };
+    });
+    // Read the state afterwards: the end must not lie before the records.
+    const state = await this.#stateFor(wanted);
+    const problem = this.#problemOf(wanted, found, state);
+    this.#hasError ||= problem !== ErrorCode.none;
+    const sent = problem === ErrorCode.none ? (found as readonly TopicRecord[]) : [];
+    const bytesMax = this.#bytesLeftFor(wanted);
+    // A partition that is read again keeps the first batch that it has.
+    const { pieces, bytes, count, nextBytes } = packRecords(sent, bytesMax, this.#bytes === 0 || wanted.count > 0);
+    // A read that is half full may end before a batch that would not fit: waiting adds nothing then.
+    const last = sent.at(-1);
+    const isFull = last !== undefined && last.offset + last.count < state!.next && 2 * bytes >= bytesMax;
+    const taken = count === 0 ? nextBytes : Math.max(bytes, isFull ? bytesMax : Math.min(bytes + nextBytes, bytesMax));
+    this.#bytes += taken - wanted.bytes;
+    wanted.bytes = taken;
+    wanted.count = count;
+    wanted.answer = { ...this.#empty(request.partition, problem, state ?? unknown), records: pieces };
+  }
+
+  #bytesLeftFor({ request, bytes }: Wanted): number {
+    return Math.min(request.bytesMax, this.#bytesMax - this.#bytes + bytes);
+  }
+
+  /** Null: the partition is gone, or this node cannot tell where it ends. */
+  async #stateFor(wanted: Wanted): Promise<PartitionState | null> {
+    const { topics } = this.#client;
+    const ask = () => new Promise<PartitionState | null>((resolve) => topics.state(wanted.place, resolve));
+    const state = await ask();
+    if (state === null || wanted.request.offset <= state.next) return state;
+    // Any node may be behind, even one that is named as the leader. A client that hears `offsetOutOfRange` gives up its place.
+    return (await this.#whenUpToDate(wanted.place.group)) ? ask() : null;
+  }
+
+  #problemOf(wanted: Wanted, found: ReadAnswer, state: PartitionState | null): ErrorCode {
+    if (found === null || state === null) return ErrorCode.notLeader;
+    // Clients stop at this error. With `offsetOutOfRange` they would jump to the first or the next record.
+    if (isLost(found)) return ErrorCode.corruptMessage;
+    const isOutside = wanted.request.offset < state.first || wanted.request.offset > state.next;
+    return isOutside ? ErrorCode.offsetOutOfRange : ErrorCode.none;
+  }
+
+  #wait(): Promise<void> {
+    const { topics } = this.#client;
+    return new Promise((resolve, reject) => {
+      const stops = new Map<Wanted, () => void>();
+      const end = () => {
+        this.#isOver = true;
+        timer.cancel();
+        for (const stop of stops.values()) stop();
+        resolve();
+      };
+      const milliseconds = Math.max(0, Math.min(this.#request.waitMilliseconds, waitMillisecondsMax));
+      const timer = this.#client.after(milliseconds, end);
+      this.#giveUp = end;
+      const listen = (wanted: Wanted) => {
+        const from = Math.max(wanted.request.offset, wanted.answer.next);
+        stops.set(
+          wanted,
+          topics.wait(wanted.place, from, () => void readAgain(wanted).catch(fail)),
+        );
+      };
+      const readAgain = async (wanted: Wanted) => {
+        stops.delete(wanted);
+        if (this.#isOver) return;
+        await this.#read(wanted);
+        this.#giveUp = end;
+        if (this.#isOver) return;
+        if (this.#isEnough) end();
+        else listen(wanted);
+      };
+      const fail = (error: unknown) => {
+        reject(error);
+        end();
+      };
+      for (const wanted of this.#wanted) listen(wanted);
+    });
+  }
+}
+
+const unknown = { first: -1, next: -1 };

@@ -1,0 +1,159 @@
+// Stores, tells and deletes the offsets of consumer groups. Only the coordinator changes them, but any node tells them.
+
+import { BrokerError } from '../../../base/errors.ts';
+import type { CommittedOffsets, GroupOffsets } from '../../../broker/consumer-groups/api.ts';
+import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
+import { codeOf, ErrorCode } from '../errors.ts';
+import { ofConsumers } from '../groups/assignment.ts';
+import { offsetsOf } from '../groups/coordinator.ts';
+import { noPause } from '../schemas/api.ts';
+import type { offsetCommit, offsetDelete, offsetFetch } from '../schemas/groups.ts';
+import { awaitNextLook, errorOf, groupFor } from './groups.ts';
+import { mapTopics } from './lists.ts';
+
+const noteLengthMax = 4096;
+
+export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = async (client, request) => {
+  const { group: name, generation, topics } = request;
+  // Other requests must not change the group between the check of the member and its commit.
+  const named = await mapTopics(client, topics, 'read', (_, topic) =>
+    topic instanceof BrokerError ? codeOf(topic) : topic,
+  );
+  const found = await groupFor(client, name);
+  const problem = typeof found === 'number' ? found : found.group.commitProblem(request, generation);
+  const { keepsDetails } = client.coordinator;
+  const offsets: CommittedOffsets[number][] = [];
+  const answers = topics.map((asked, at) => {
+    const topic = named[at]!;
+    const partitions = asked.partitions.map(({ partition, offset, epoch, note: given }) => {
+      const place = typeof topic === 'number' ? undefined : topic.partitions[partition];
+      const note = given ?? '';
+      let error: ErrorCode = problem;
+      if (typeof topic === 'number') error = topic;
+      else if (place === undefined || (offset < 0 && !keepsDetails)) error = ErrorCode.unknownTopicOrPartition;
+      else if (!Number.isSafeInteger(offset)) error = ErrorCode.offsetOutOfRange;
+      else if (note.length > noteLengthMax) error = ErrorCode.offsetMetadataTooLarge;
+      else if (problem === ErrorCode.none)
+        offsets.push(keepsDetails ? [place.uid, offset, note, epoch] : [place.uid, offset, note]);
+      return { partition, error };
+    });
+    return { name: asked.name, partitions };
+  });
+  if (typeof found === 'number' || offsets.length === 0) return { pause: noPause, topics: answers };
+  const error = errorOf[await client.coordinator.commit(found, name, offsets)];
+  const whole = (one: { readonly partition: number; readonly error: ErrorCode }) =>
+    one.error === ErrorCode.none ? { ...one, error } : one;
+  return {
+    pause: noPause,
+    topics: answers.map((topic) => ({ ...topic, partitions: topic.partitions.map(whole) })),
+  };
+};
+
+export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, request, version) => {
+  const asked = version < 8 ? [{ group: request.group, topics: request.topics }] : request.groups;
+  const groups = await client.turns.map(asked, async ({ group, topics }): Promise<FetchedGroup> => {
+    const found = await groupFor(client, group, true);
+    return { group, topics, offsets: typeof found === 'number' ? found : offsetsOf(found) };
+  });
+  await askCoordinators(client, groups);
+  const answers = await client.turns.map(groups, (group) => describeOffsets(client, group));
+  return {
+    pause: noPause,
+    topics: answers[0]?.topics ?? [],
+    error: answers[0]?.error ?? ErrorCode.none,
+    groups: answers,
+  };
+};
+
+interface FetchedGroup {
+  readonly group: string;
+  /** Null: all. */
+  readonly topics: readonly { readonly name: string; readonly partitions: readonly number[] }[] | null;
+  offsets: GroupOffsets | ErrorCode;
+}
+
+/**
+ * Fills in the offsets of groups that this node does not coordinate: librdkafka does not ask again after an error that names the coordinator, and its consumer
+ * stands still. A request has one question in flight, so that a long list leaves room for the questions of others.
+ */
+async function askCoordinators(client: KafkaClient, groups: readonly FetchedGroup[]): Promise<void> {
+  const { coordinatorMilliseconds: milliseconds } = client.options;
+  let isLate = false;
+  const giveUp = () => {
+    isLate = true;
+  };
+  const [timer, stopListening] = [client.after(milliseconds, giveUp), client.onGone(giveUp)];
+  try {
+    for (const one of groups) {
+      if (one.offsets !== ErrorCode.notCoordinator && one.offsets !== ErrorCode.coordinatorNotAvailable) continue;
+      const ask = () => client.coordinator.askOffsets(client.vhost, one.group, milliseconds);
+      let offsets = await ask();
+      for (; offsets === null && !isLate; offsets = await ask()) await awaitNextLook(client);
+      // All clients ask again on a new connection.
+      if (offsets === null)
+        throw new EndConnection(
+          'a request for offsets that no coordinator has answered within kafka.coordinator.milliseconds',
+        );
+      one.offsets = offsets;
+      // The rest of a long list keeps its errors.
+      if (isLate) return;
+    }
+  } finally {
+    timer.cancel();
+    stopListening();
+  }
+}
+
+async function describeOffsets(client: KafkaClient, { group, topics, offsets }: FetchedGroup) {
+  const [error, stored] = typeof offsets === 'number' ? [offsets, null] : [ErrorCode.none, offsets];
+  const committed = (uid: number | undefined, partition: number) => {
+    const { offset = -1, epoch = -1, note = '' } = (uid === undefined ? undefined : stored?.get(uid)) ?? {};
+    return { partition, offset, epoch, note, error };
+  };
+  if (topics !== null) {
+    const named = await mapTopics(client, topics, 'see', ({ name, partitions }, topic) => {
+      const places = topic instanceof BrokerError ? [] : topic.partitions;
+      return { name, partitions: partitions.map((number) => committed(places[number]?.uid, number)) };
+    });
+    return { group, error, topics: named };
+  }
+  const all = new Map<string, ReturnType<typeof committed>[]>();
+  for (const uid of stored?.keys() ?? []) {
+    const place = client.topics.placeOf(uid);
+    if (place === null) continue;
+    const partitions = all.get(place.topic) ?? [];
+    partitions.push(committed(uid, place.partition));
+    all.set(place.topic, partitions);
+  }
+  return { group, error, topics: Array.from(all, ([name, partitions]) => ({ name, partitions })) };
+}
+
+export const answerOffsetDelete: HandlerOf<typeof offsetDelete> = async (client, { group: name, topics }) => {
+  const named = await mapTopics(client, topics, 'read', (_, topic) =>
+    topic instanceof BrokerError ? codeOf(topic) : topic,
+  );
+  const refuse = (error: ErrorCode) => ({ error, pause: noPause, topics: [] });
+  const found = await groupFor(client, name, true);
+  if (typeof found === 'number') return refuse(found);
+  const { group, stored } = found;
+  if (stored === undefined && group.isIdle) return refuse(ErrorCode.groupIdNotFound);
+  if (group.phase !== 'Empty' && group.protocolType !== ofConsumers) return refuse(ErrorCode.nonEmptyGroup);
+  const subscribed = group.subscribedTopics();
+  const streams = new Set<number>();
+  const answers = topics.map((asked, at) => {
+    const topic = named[at]!;
+    const partitions = asked.partitions.map((partition) => {
+      if (typeof topic === 'number') return { partition, error: topic };
+      const place = topic.partitions[partition];
+      if (place === undefined) return { partition, error: ErrorCode.unknownTopicOrPartition };
+      if (subscribed === null || subscribed.has(asked.name))
+        return { partition, error: ErrorCode.groupSubscribedToTopic };
+      streams.add(place.uid);
+      return { partition, error: ErrorCode.none };
+    });
+    return { name: asked.name, partitions };
+  });
+  const hasNothing = stored === undefined || streams.size === 0;
+  const error = hasNothing ? ErrorCode.none : errorOf[await client.coordinator.drop(found, name, [...streams])];
+  return error === ErrorCode.none ? { error, pause: noPause, topics: answers } : refuse(error);
+};

@@ -1,0 +1,114 @@
+// Tells clients which nodes and topics there are, and makes missing topics if they may.
+
+import { BrokerError } from '../../../base/errors.ts';
+import { topicNameProblem } from '../../../base/topic-names.ts';
+import type { Topic } from '../../../broker/topics/api.ts';
+import type { HandlerOf, KafkaClient } from '../client.ts';
+import { codeOf, ErrorCode } from '../errors.ts';
+import { noPause, operationsUnknown } from '../schemas/api.ts';
+import { type describeCluster, type metadata, metadataByIdSince, ofBrokers } from '../schemas/connecting.ts';
+import { encodeTopicId } from '../topic-ids.ts';
+import { type Broker, brokersFor, leaderAmong } from './brokers.ts';
+import { attempt, changeTopic, limitPartitions, newTopic } from './creating.ts';
+import { findById } from './lists.ts';
+import { clusterOperations, topicOperations } from './operations.ts';
+
+export const answerMetadata: HandlerOf<typeof metadata> = async (client, request, version) => {
+  const { topics, options } = client;
+  // An empty list means all topics in version 0, and none in later ones.
+  const isForAll = request.topics === null || (version === 0 && request.topics.length === 0);
+  const mayCreate = request.mayCreate && options.createsTopics;
+  const mayAdd = limitPartitions(client);
+  const find = async (name: string): Promise<Topic | ErrorCode> => {
+    let topic = topics.find(name, 'see');
+    const isMissing = topic instanceof BrokerError && topic.code === 'not-found';
+    if (isMissing && topicNameProblem(name) !== null) return ErrorCode.invalidTopic;
+    if (isMissing && mayCreate) {
+      // The client asks again, and that request creates the topic.
+      if (!mayAdd(Math.min(options.partitions, options.requestPartitionsMax))) return ErrorCode.leaderNotAvailable;
+      const change = newTopic(client, name, options.partitions, {});
+      const { error } = await attempt(() => changeTopic(client, change));
+      // Asking again would not help.
+      if (error === ErrorCode.invalidTopic) return error;
+      topic = topics.find(name, 'see');
+    }
+    return topic instanceof BrokerError ? codeOf(topic) : topic;
+  };
+  const findAsked = ({ id, name }: Asked): Topic | ErrorCode | Promise<Topic | ErrorCode> => {
+    if (id === undefined) return find(name ?? '');
+    if (version < metadataByIdSince) return ErrorCode.invalidRequest;
+    const topic = findById(topics, id, 'see') ?? ErrorCode.unknownTopicId;
+    return topic instanceof BrokerError ? codeOf(topic) : topic;
+  };
+  const asked = isForAll ? [] : request.topics!;
+  const found = isForAll ? topics.all() : await client.turns.map(asked, findAsked);
+  const operations = request.asksTopicOperations
+    ? await client.turns.map(found, (topic) =>
+        typeof topic === 'number' ? operationsUnknown : topicOperations(topics, topic),
+      )
+    : [];
+  const brokers = brokersFor(client);
+  return {
+    pause: noPause,
+    brokers,
+    clusterId: topics.clusterId,
+    controller: brokers[0]!.node,
+    topics: found.map((topic, at) =>
+      typeof topic === 'number'
+        ? missing(asked[at]!, topic, version)
+        : describe(client, topic, brokers, operations[at]),
+    ),
+    operations: request.asksClusterOperations ? clusterOperations : operationsUnknown,
+  };
+};
+
+interface Asked {
+  readonly id?: string | undefined;
+  readonly name: string | null;
+}
+
+const missing = ({ id, name }: Asked, error: ErrorCode, version: number) => ({
+  error,
+  name: id !== undefined && version >= metadataByIdSince ? null : (name ?? ''),
+  id,
+  isInternal: false,
+  partitions: [],
+  operations: operationsUnknown,
+});
+
+const describe = (
+  { topics }: KafkaClient,
+  { id, name, partitions }: Topic,
+  brokers: readonly Broker[],
+  operations = operationsUnknown,
+) => ({
+  error: ErrorCode.none,
+  name,
+  id: encodeTopicId(topics.clusterId, id),
+  isInternal: false,
+  partitions: partitions.map((partition) => ({
+    error: ErrorCode.none,
+    partition: partition.number,
+    leader: leaderAmong(brokers, partition, topics.node),
+    // Not the term of the group, which may fall when a topic is made anew: Java ignores metadata with a lower epoch.
+    epoch: 0,
+    replicas: partition.replicas,
+    inSync: partition.inSync,
+    offline: partition.replicas.filter((node) => !partition.inSync.includes(node)),
+  })),
+  operations,
+});
+
+export const answerCluster: HandlerOf<typeof describeCluster> = (client, { asksOperations }) => {
+  const brokers = brokersFor(client);
+  return {
+    pause: noPause,
+    error: ErrorCode.none,
+    message: null,
+    endpoints: ofBrokers,
+    clusterId: client.topics.clusterId,
+    controller: brokers[0]!.node,
+    brokers: brokers.map((broker) => ({ ...broker, isFenced: false })),
+    operations: asksOperations ? clusterOperations : operationsUnknown,
+  };
+};

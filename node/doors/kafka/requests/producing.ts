@@ -1,0 +1,154 @@
+// Stores what producers send: one batch for each partition, confirmed when it is on the disks of a majority.
+
+import { BrokerError } from '../../../base/errors.ts';
+import type { Appended, Topic, TopicPartition } from '../../../broker/topics/api.ts';
+import { type BatchProblem, findBatchFault, recordsIn, writeAppendTime } from '../../../message/kafka-batch/batch.ts';
+import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
+import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
+import type { Refusal } from '../refusals.ts';
+import { noPause } from '../schemas/api.ts';
+import { type initProducerId, type produce, produceSince } from '../schemas/records.ts';
+import { mapTopics } from './lists.ts';
+
+interface Stored {
+  readonly offset: number;
+  /** -1: the records keep their own times. */
+  readonly appendTime: number;
+}
+/** `record`: the number of the record that is the reason. */
+type Refused = Refusal & { readonly record?: number | null };
+
+const problems: Readonly<Record<BatchProblem, Refusal>> = {
+  corrupt: { error: ErrorCode.corruptMessage, message: 'the batch does not match its checksum' },
+  'old-format': {
+    error: ErrorCode.unsupportedForMessageFormat,
+    message: 'the records have the format of Kafka before 0.11: use a newer client',
+  },
+  invalid: { error: ErrorCode.invalidRecord, message: 'the batch contradicts itself' },
+  transactional: { error: ErrorCode.transactionalIdAuthorizationFailed, message: noTransactions },
+  packing: {
+    error: ErrorCode.invalidRecord,
+    message: 'the records cannot be unpacked with the codec that their batch names',
+  },
+  'too-large': {
+    error: ErrorCode.messageTooLarge,
+    message: 'the batch is too large to unpack: send smaller batches, or raise kafka.unpacked.bytes.max',
+  },
+  'too-many': {
+    error: ErrorCode.messageTooLarge,
+    message: 'the batch has too many records or headers: send smaller batches, or raise kafka.batch.records.max',
+  },
+  headers: {
+    error: ErrorCode.invalidRecord,
+    message: 'a record has too many headers: send fewer, or raise kafka.record.headers.max',
+  },
+  records: { error: ErrorCode.invalidRecord, message: 'the records are damaged, or not as many as their batch says' },
+  places: { error: ErrorCode.invalidRecord, message: 'the offsets of the records must count up from 0' },
+  time: {
+    error: ErrorCode.invalidTimestamp,
+    message: 'the time of a record is beyond 2^53: it must be in milliseconds since 1970',
+  },
+  untimely: {
+    error: ErrorCode.invalidTimestamp,
+    message:
+      "the time of a record is too far from the node's: see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms",
+  },
+  keyless: { error: ErrorCode.invalidRecord, message: 'the topic is compacted, so each record needs a key' },
+};
+
+const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> = {
+  'out-of-order': {
+    error: ErrorCode.outOfOrderSequence,
+    message: 'earlier records of this producer are missing',
+  },
+  'old-epoch': { error: ErrorCode.invalidProducerEpoch, message: 'the producer has begun again since' },
+  'too-many-producers': {
+    error: ErrorCode.notEnoughReplicas,
+    message: 'too many idempotent producers have written in the last 15 minutes: use each producer for longer',
+  },
+  'no-room': { error: ErrorCode.notEnoughReplicas, message: 'a disk of the cluster is nearly full' },
+  'no-majority': {
+    error: ErrorCode.notEnoughReplicas,
+    message: 'the partition has no majority of its replicas at the moment',
+  },
+  unknown: { error: ErrorCode.requestTimedOut, message: 'no majority has confirmed the batch in time' },
+  refused: { error: ErrorCode.invalidRecord, message: 'the batch was refused' },
+  gone: { error: ErrorCode.unknownTopicOrPartition, message: 'the partition was deleted' },
+};
+
+/** An error about a topic quotes the name that the client gave, and the answer repeats it for each partition. */
+const messageLengthMax = 500;
+
+export const answerProduce: HandlerOf<typeof produce> = async (client, request, version) => {
+  const { transactionalId, acks, topics } = request;
+  const refusal: Refusal | null =
+    version < produceSince
+      ? { error: ErrorCode.unsupportedVersion, message: 'this version of the request is too old' }
+      : transactionalId !== null
+        ? problems.transactional
+        : acks < -1 || acks > 1
+          ? { error: ErrorCode.invalidRequiredAcks, message: `acks must be all, 0 or 1, and not ${acks}` }
+          : null;
+  const answers = await mapTopics(client, topics, 'write', async ({ name, partitions }, topic) => {
+    const stored = client.turns.map(partitions, async ({ partition, records }) => {
+      const outcome: Refused | Stored = refusal ?? (await store(client, topic, partition, records));
+      const isStored = 'offset' in outcome;
+      const record = isStored ? null : (outcome.record ?? null);
+      return {
+        partition,
+        error: isStored ? ErrorCode.none : outcome.error,
+        offset: isStored ? outcome.offset : -1,
+        appendTime: isStored ? outcome.appendTime : -1,
+        first: -1,
+        recordErrors: isStored || record === null ? [] : [{ record, message: outcome.message }],
+        message: isStored ? null : outcome.message,
+      };
+    });
+    return { name, partitions: await stored };
+  });
+  // The session pauses as long: that slows clients that ignore the field.
+  if (acks !== 0) return { topics: answers, pause: client.topics.waitMilliseconds };
+  // The client hears nothing else, so the end of its connection must tell it.
+  const failed = answers.flatMap(({ partitions }) => partitions).find(({ error }) => error !== ErrorCode.none);
+  if (failed !== undefined) throw new EndConnection(`records without acknowledgement were refused: ${failed.message}`);
+  return null;
+};
+
+/** Batches are stored in the order of the calls. */
+function store(
+  client: KafkaClient,
+  topic: Topic | BrokerError,
+  number: number,
+  records: Buffer | null,
+): Promise<Refusal | Stored> | Refused {
+  if (topic instanceof BrokerError) return { error: codeOf(topic), message: topic.detail.slice(0, messageLengthMax) };
+  const partition = topic.partitions[number];
+  if (partition === undefined)
+    return { error: ErrorCode.unknownTopicOrPartition, message: `topic '${topic.name}' has no partition ${number}` };
+  if (records === null) return { error: ErrorCode.invalidRecord, message: 'there are no records' };
+  const { bytesMax, needsKeys, hasAppendTime, beforeMax, afterMax } = client.topics.batchRules(topic);
+  if (records.length > bytesMax)
+    return {
+      error: ErrorCode.messageTooLarge,
+      message: `a batch of topic '${topic.name}' may have ${bytesMax} bytes at most (max.message.bytes)`,
+    };
+  const checksTimes = !hasAppendTime && Number.isFinite(Math.min(beforeMax, afterMax));
+  const now = hasAppendTime || checksTimes ? Math.floor(client.wall()) : -1;
+  const times = checksTimes ? ([now - beforeMax, now + afterMax] as const) : null;
+  const fault = findBatchFault(records, client.options, { needsKeys, times });
+  if (fault !== null) return { ...problems[fault.problem], record: fault.record };
+  if (hasAppendTime) writeAppendTime(records, now);
+  return append(client, partition, records, hasAppendTime ? now : -1);
+}
+
+const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffer, appendTime: number) =>
+  new Promise<Refusal | Stored>((resolve) =>
+    topics.append(partition, batch, recordsIn(batch), (outcome) =>
+      resolve(outcome.kind === 'stored' ? { offset: outcome.offset, appendTime } : outcomes[outcome.kind]),
+    ),
+  );
+
+export const answerInitProducerId: HandlerOf<typeof initProducerId> = ({ topics }, { transactionalId }) =>
+  transactionalId === null
+    ? { pause: noPause, error: ErrorCode.none, producer: topics.newProducer(), epoch: 0 }
+    : { pause: noPause, error: ErrorCode.transactionalIdAuthorizationFailed, producer: -1n, epoch: -1 };

@@ -1,0 +1,447 @@
+// One client's socket: reads bytes, writes once per turn, handles timeouts, heartbeats, and backpressure in both directions. The protocol is behind
+// `protocol.ts`.
+//
+// State owned: the socket, timers, the reasons why reading is paused, the bytes that wait for the socket, and whether the socket takes any.
+// Invariants: at most one flush is scheduled. Buffers given to the socket are never changed. Deliveries wait while `socketBufferBytesMax` is reached;
+// reading pauses only when as many replies wait beyond that (a slow consumer's acks are always read, or it could never continue). A peer whose socket
+// is not read does not count as silent. The protocol's code runs within the connection's compartment (`bulkhead/`).
+
+import type { CertifiedName, Clock, Connection as Socket, Timer } from '../../../cluster/index.ts';
+import { type Bulkhead, Compartment, internalError } from '../../base/bulkhead.ts';
+import { type BrokerError, refusedLogin } from '../../base/errors.ts';
+import type { BrokerApi } from '../../broker/api.ts';
+import { GuardedBroker } from '../../broker/guarded-broker.ts';
+import type { Counters } from './counters.ts';
+import type {
+  ClientLife,
+  ConnectionFacts,
+  ListenerLog,
+  ListenerOptions,
+  OpenProtocol,
+  PauseReason,
+  ProtocolConnection,
+  SocketHost,
+} from './protocol.ts';
+
+/** What a client's socket needs of its listener. */
+export interface ClientSocketHost {
+  readonly protocol: string;
+  readonly options: ListenerOptions;
+  readonly broker: BrokerApi;
+  readonly bulkhead: Bulkhead;
+  readonly clock: Clock;
+  readonly log: ListenerLog;
+  readonly counters: Counters;
+  readonly open: OpenProtocol;
+  ended(client: ClientSocket): void;
+}
+
+/** How a client connected. */
+export interface Arrival {
+  /** Increases with each client of the listener. */
+  readonly number: number;
+  readonly hasTls: boolean;
+}
+
+/** A running connection, for management tools. */
+export interface ClientFacts extends ConnectionFacts, Arrival {
+  /** The client's certificate; null: none. */
+  readonly certificate: CertifiedName | null;
+  /** `address:port`. */
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+  /** Milliseconds since 1970. */
+  readonly connectedAt: number;
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+  readonly channelCount: number;
+  /** The connection's publishers are paused. */
+  readonly isHeld: boolean;
+}
+
+/** Ticks per heartbeat interval. A heartbeat is sent at each tick, because a client may disconnect after one interval of silence. */
+const ticksPerInterval = 2;
+const missedIntervalsMax = 2;
+/** Checks of a socket with waiting bytes, within its send timeout. */
+const looksPerTimeout = 4;
+
+export class ClientSocket implements SocketHost {
+  readonly arrival: Arrival;
+  readonly #connectedAt: number;
+  #receivedBytes = 0;
+  #sentBytes = 0;
+  readonly #host: ClientSocketHost;
+  readonly #socket: Socket;
+  readonly #compartment: Compartment;
+  readonly #guarded: GuardedBroker;
+  readonly #connection: ProtocolConnection;
+  /** Until running: the handshake timeout. From closing on: the timeout for the client's answer, or for its close of the socket. */
+  #deadline: Timer | null = null;
+  #handshakeMilliseconds = 0;
+  #handshakeSince = 0;
+  #heartbeat: Timer | null = null;
+  #tickMilliseconds = 0;
+  #silentTicks = 0;
+  #hasReceived = false;
+  #hasSent = false;
+  #tickProgress = 0;
+
+  /** Runs while bytes wait for the socket. */
+  #sending: Timer | null = null;
+  #progress = 0;
+  /** Successive checks at which the socket had taken none of the waiting bytes. */
+  #idleLooks = 0;
+
+  readonly #paused = new Set<PauseReason>();
+  #flushScheduled = false;
+  /** Deliveries or methods may have had to wait since the last `drained`. */
+  #wasFull = false;
+  /** Reply bytes given to the socket since it last drained. */
+  #replyBytes = 0;
+  #socketOpen = true;
+  /** The client has its answer and should close the socket. */
+  #isLeft = false;
+  /** True once the connection was counted as open. */
+  #isOpened = false;
+
+  constructor(socket: Socket, host: ClientSocketHost, arrival: Arrival) {
+    this.arrival = arrival;
+    this.#connectedAt = host.clock.wall();
+    this.#host = host;
+    this.#socket = socket;
+    const abortSoon = () => host.clock.soon(() => this.#abort());
+    this.#compartment = new Compartment(
+      host.bulkhead,
+      host.protocol,
+      { remoteAddress: socket.remoteAddress },
+      abortSoon,
+    );
+    this.#guarded = new GuardedBroker(host.broker, this.#compartment);
+    this.#connection = host.open(this);
+    this.#connection.output.room = host.options.socketBufferBytesMax;
+    this.restartHandshake();
+    socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
+    socket.onDrain = () => this.attempt(() => this.#drained());
+    socket.onClose = (error) => this.#closed(error);
+  }
+
+  get broker(): BrokerApi {
+    return this.#guarded.api;
+  }
+  get remoteAddress(): string {
+    return this.#socket.remoteAddress;
+  }
+  get localAddress(): string {
+    return this.#socket.localAddress;
+  }
+  get hasTls(): boolean {
+    return this.arrival.hasTls;
+  }
+  get certificate(): CertifiedName | null {
+    return this.#socket.certificate ?? null;
+  }
+  get channelCount(): number {
+    return this.#connection.channelCount;
+  }
+  /** The connection's publishers are paused. */
+  get isHeld(): boolean {
+    return this.#paused.has('broker');
+  }
+
+  /** Describes the client. Null: the client has not logged in yet, or the connection is ending. */
+  facts(): ClientFacts | null {
+    const facts = this.#connection.facts();
+    if (facts === null) return null;
+    const { arrival, certificate, remoteAddress, localAddress, channelCount, isHeld } = this;
+    const addresses = { certificate, remoteAddress, localAddress };
+    const figures = { connectedAt: this.#connectedAt, receivedBytes: this.#receivedBytes, sentBytes: this.#sentBytes };
+    return { ...facts, ...arrival, ...addresses, ...figures, channelCount, isHeld };
+  }
+
+  /** Asks the client to disconnect; the socket is closed within `closeMilliseconds`. */
+  close(error: BrokerError): void {
+    const { life } = this.#connection;
+    this.attempt(() => {
+      this.#connection.shutdown(error);
+      // The client has closed the connection and got its answer: close the socket.
+      if (life !== 'closed') return;
+      this.#flush();
+      this.#endSocket();
+    });
+  }
+
+  /** Closes the socket without a goodbye. */
+  destroy(): void {
+    this.attempt(() => this.#connection.lost(null));
+    this.#endSocket();
+  }
+
+  // ---- exceptions
+
+  attempt(task: () => void): void {
+    this.#compartment.run(task);
+  }
+
+  requestFailed(error: unknown): void {
+    this.#compartment.report(error);
+  }
+
+  /** Ends a connection whose code has thrown. Its waiting output is dropped: a frame may be half written, and a confirm wrong without the ones before. */
+  #abort(): void {
+    const error = internalError();
+    try {
+      const bytes = this.#socketOpen ? this.#connection.lastWords(error) : null;
+      if (bytes !== null) this.#socket.write([bytes]);
+      this.#connection.lost(error);
+    } catch (further) {
+      this.#compartment.report(further);
+    }
+    this.#guarded.closeSessions();
+    this.#endSocket();
+  }
+
+  // ---- in
+
+  #received(chunk: Buffer): void {
+    this.#hasReceived = true;
+    this.#host.counters.receivedBytes += chunk.length;
+    this.#receivedBytes += chunk.length;
+    this.#connection.push(chunk);
+  }
+
+  setPaused(reason: PauseReason, paused: boolean): void {
+    const before = this.#paused.size;
+    if (paused) this.#paused.add(reason);
+    else this.#paused.delete(reason);
+    // While closing, the client's answer must be read, whatever else waits.
+    const { life } = this.#connection;
+    if (!this.#socketOpen || life === 'closing' || life === 'closed') return;
+    if (before === 0 && this.#paused.size > 0) this.#socket.pause();
+    else if (before > 0 && this.#paused.size === 0) this.#socket.resume();
+  }
+
+  get isRead(): boolean {
+    return this.#paused.size === 0;
+  }
+
+  after(milliseconds: number, task: () => void): Timer {
+    return this.#host.clock.after(milliseconds, () => this.attempt(task));
+  }
+
+  warn(details: object, message: string): void {
+    this.#host.log.warn({ remoteAddress: this.remoteAddress, ...details }, message);
+  }
+
+  rest(milliseconds: number): void {
+    this.setPaused('rest', true);
+    this.#host.clock.after(milliseconds, () => this.setPaused('rest', false));
+  }
+
+  // ---- out
+
+  get isStuffed(): boolean {
+    const { output } = this.#connection;
+    return this.#replyBytes + output.bytes - output.deliveryBytes > this.#host.options.socketBufferBytesMax;
+  }
+
+  wake(): void {
+    if (this.#flushScheduled) return;
+    this.#flushScheduled = true;
+    this.#host.clock.soon(() => this.attempt(() => this.#flush()));
+  }
+
+  #flush(): void {
+    this.#flushScheduled = false;
+    if (!this.#socketOpen) return;
+    const { output } = this.#connection;
+    this.#connection.flush();
+    if (this.#compartment.hasFailed) return;
+    if (output.bytes > 0) {
+      if (!output.hasRoom || this.isStuffed) this.#wasFull = true;
+      const replyBytes = output.bytes - output.deliveryBytes;
+      this.#hasSent = true;
+      this.#host.counters.sentBytes += output.bytes;
+      this.#sentBytes += output.bytes;
+      const drained = this.#socket.write(output.take());
+      this.#replyBytes = drained ? 0 : this.#replyBytes + replyBytes;
+      // The socket reports that it has drained only after a write that returned false.
+      this.#measureRoom(drained ? 0 : this.#socket.bufferedBytes);
+      if (this.#sending === null && this.#socket.bufferedBytes > 0) this.#watchSending();
+    }
+    if (this.#connection.life !== 'closed') return;
+    if (this.#connection.wasAnswered) this.#awaitClientClose();
+    else this.#endSocket();
+  }
+
+  #drained(): void {
+    this.#replyBytes = 0;
+    this.#measureRoom(this.#socket.bufferedBytes);
+  }
+
+  #measureRoom(bufferedBytes: number): void {
+    const { output } = this.#connection;
+    output.room = this.#host.options.socketBufferBytesMax - bufferedBytes;
+    if (output.room <= 0) this.#wasFull = true;
+    const stuffed = this.isStuffed;
+    this.setPaused('replies', stuffed);
+    if (stuffed || !this.#wasFull || output.room <= 0) return;
+    this.#wasFull = false;
+    this.#connection.drained();
+  }
+
+  // ---- time
+
+  pauseHandshake(): void {
+    this.#cancelDeadline();
+    this.#handshakeMilliseconds -= this.#host.clock.now() - this.#handshakeSince;
+  }
+
+  resumeHandshake(): void {
+    this.#handshakeSince = this.#host.clock.now();
+    this.#deadline = this.after(Math.max(0, this.#handshakeMilliseconds), () => this.#handshakeTimedOut());
+  }
+
+  restartHandshake(): void {
+    this.#cancelDeadline();
+    this.#handshakeMilliseconds = this.#host.options.handshakeMilliseconds;
+    this.resumeHandshake();
+  }
+
+  #handshakeTimedOut(): void {
+    if (this.#connection.handshakeTimedOut?.() === true) return;
+    // A connection that has closed has logged its own reason.
+    if (this.#connection.life !== 'closed')
+      this.#host.log.warn(
+        { remoteAddress: this.remoteAddress, life: this.#connection.stage },
+        'handshake took too long',
+      );
+    this.destroy();
+  }
+
+  #closeTimedOut(): void {
+    this.#connection.answerClose();
+    if (this.#connection.life !== 'closed') this.destroy();
+  }
+
+  startHeartbeats(seconds: number): void {
+    if (seconds === 0) return;
+    this.#tickMilliseconds = (seconds * 1000) / ticksPerInterval;
+    this.#scheduleTick();
+  }
+
+  #scheduleTick(): void {
+    this.#heartbeat = this.after(this.#tickMilliseconds, () => this.#tick());
+  }
+
+  #tick(): void {
+    this.#silentTicks = this.#hasReceived || this.#isUnread() ? 0 : this.#silentTicks + 1;
+    this.#hasReceived = false;
+    if (this.#silentTicks >= ticksPerInterval * missedIntervalsMax) {
+      this.#host.log.warn({ remoteAddress: this.remoteAddress }, 'missed heartbeats from client');
+      this.destroy();
+      return;
+    }
+    if (!this.#hasSent) this.#connection.output.release();
+    this.#connection.heartbeat();
+    this.#hasSent = false;
+    this.#scheduleTick();
+  }
+
+  /** Whether the client's bytes are not being read. If that is because the client must read replies first, it has to read some between two ticks. */
+  #isUnread(): boolean {
+    if (!this.#paused.has('replies')) return this.#paused.size > 0;
+    const before = this.#tickProgress;
+    this.#tickProgress = this.#socket.progress;
+    return this.#tickProgress !== before;
+  }
+
+  /** A client that reads nothing, and has no heartbeats or keeps sending, would hold its messages and waiting bytes forever. */
+  #watchSending(): void {
+    const { sendTimeoutMilliseconds: timeout } = this.#host.options;
+    if (timeout === 0) return;
+    this.#progress = this.#socket.progress;
+    this.#sending = this.#host.clock.after(timeout / looksPerTimeout, () => this.#checkSending());
+  }
+
+  /** Counts checks instead of time: a node that was paused itself has not checked meanwhile. */
+  #checkSending(): void {
+    this.#sending = null;
+    const { bufferedBytes, progress } = this.#socket;
+    this.#idleLooks = bufferedBytes > 0 && progress === this.#progress ? this.#idleLooks + 1 : 0;
+    if (bufferedBytes === 0) return;
+    if (this.#idleLooks < looksPerTimeout) return this.#watchSending();
+    const { sendTimeoutMilliseconds: milliseconds } = this.#host.options;
+    this.#host.log.warn(
+      { remoteAddress: this.remoteAddress, milliseconds, bufferedBytes },
+      'client reads no data and is disconnected',
+    );
+    this.destroy();
+  }
+
+  // ---- the end
+
+  lifeChanged(life: ClientLife, error: BrokerError | null): void {
+    const { log, counters } = this.#host;
+    if (life === 'running') counters.connectionsOpened++;
+    else if (this.#isOpened) counters.connectionsClosed++;
+    this.#isOpened = life === 'running';
+    if (error?.code === 'login-refused') counters.loginsRefused++;
+    if (error?.code === 'login-refused')
+      log.warn(refusedLogin(this.#connection.user, this.remoteAddress, error), 'login refused');
+    else if (error !== null)
+      log.info({ remoteAddress: this.remoteAddress, code: error.code, error: error.message }, 'connection closes');
+    switch (life) {
+      case 'running':
+        this.#cancelDeadline();
+        log.debug({ remoteAddress: this.remoteAddress, user: this.#connection.user }, 'connection opened');
+        return;
+      case 'closing':
+        this.#cancelDeadline();
+        this.#deadline = this.after(this.#host.options.closeMilliseconds, () => this.#closeTimedOut());
+        if (this.#paused.size > 0) this.#socket.resume();
+        return;
+      case 'closed':
+        // Write the waiting bytes first.
+        this.wake();
+        return;
+      default:
+    }
+  }
+
+  #cancelDeadline(): void {
+    this.#deadline?.cancel();
+    this.#deadline = null;
+  }
+
+  #closed(error: Error | null): void {
+    if (error !== null)
+      this.#host.log.debug({ remoteAddress: this.remoteAddress, error: error.message }, 'socket failed');
+    this.#socketOpen = false;
+    this.#stopTimers();
+    this.attempt(() => this.#connection.lost(null));
+    this.#host.ended(this);
+  }
+
+  /**
+   * The side that closed the connection closes the socket: many clients report a lost connection if the socket's end comes together with the answer.
+   */
+  #awaitClientClose(): void {
+    if (this.#isLeft) return;
+    this.#isLeft = true;
+    this.#stopTimers();
+    this.#deadline = this.#host.clock.after(this.#host.options.closeMilliseconds, () => this.#endSocket());
+  }
+
+  #stopTimers(): void {
+    this.#cancelDeadline();
+    this.#heartbeat?.cancel();
+    this.#sending?.cancel();
+  }
+
+  #endSocket(): void {
+    if (!this.#socketOpen) return;
+    this.#socketOpen = false;
+    this.#stopTimers();
+    this.#socket.close();
+  }
+}

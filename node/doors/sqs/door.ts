@@ -1,0 +1,199 @@
+// Amazon SQS: AWS's SDKs and tools work with a node as their endpoint.
+//
+//   request ──► sender ──► protocol ──► right on the queue ──► operation ──► the broker, as the user of the access key
+//
+// `senders.ts` finds the user, before the body is read; `rights.ts` says what that user needs for each operation.
+//
+// State owned: memory for request bodies.
+
+import { randomUUID } from 'node:crypto';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { KeySealer } from '../../access/access-keys.ts';
+import type { Entrance } from '../../access/entrance.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { Turns } from '../../base/turns.ts';
+import type { Principal } from '../../broker/api.ts';
+import type { SharedClients } from '../../broker/shared-clients.ts';
+import { notesComponent, type QueueName } from '../../broker/topology/redrive-policy.ts';
+import type { Context } from '../http/api/context.ts';
+import { BodyMemory, receive } from '../http-kit/body.ts';
+import { clientAddress } from '../http-kit/client-address.ts';
+import { writePieces } from '../http-kit/writing.ts';
+import { Attempts } from './attempts.ts';
+import type { Caller, SqsContext } from './context.ts';
+import { SqsError, toSqsError } from './errors.ts';
+import { FirstReceives } from './first-receives.ts';
+import { messageOperations } from './message-operations.ts';
+import { moveOperations } from './move-operations.ts';
+import { originOf } from './origin.ts';
+import {
+  type Answer,
+  type Call,
+  type CallLimits,
+  type Input,
+  type Output,
+  type RawRequest,
+  readCall,
+  writeAnyError,
+} from './protocol.ts';
+import { queueOperations } from './queue-operations.ts';
+import { Queues } from './queues.ts';
+import { needs, QueueRights } from './rights.ts';
+import { type Claim, Senders } from './senders.ts';
+
+/** JSON may triple a body of a megabyte. */
+const bodyBytesMax = 4 * 1024 * 1024;
+const usualVhost = '/';
+
+export interface SqsOptions {
+  /** Bytes of request bodies in memory, of all requests together. */
+  readonly bodiesBytesMax: number;
+  /** Values in the JSON of one request. */
+  readonly valuesMax: number;
+}
+
+export const operations = { ...queueOperations, ...messageOperations, ...moveOperations };
+
+export class SqsDoor {
+  readonly #context: Context;
+  readonly #senders: Senders;
+  readonly #memory: BodyMemory;
+  readonly #limits: CallLimits;
+  readonly #work: SqsContext;
+
+  constructor(
+    context: Context,
+    clients: SharedClients,
+    entrance: Entrance,
+    sealer: KeySealer,
+    options: SqsOptions,
+    wall: () => number,
+  ) {
+    this.#context = context;
+    this.#senders = new Senders(context, entrance, sealer, wall);
+    this.#memory = new BodyMemory(options.bodiesBytesMax);
+    this.#limits = { ...context.options, valuesMax: options.valuesMax };
+    this.#work = {
+      cluster: context.cluster,
+      clients,
+      queues: new Queues(context.cluster),
+      rights: new QueueRights(context.cluster),
+      attempts: new Attempts(context.cluster, wall),
+      firstReceives: new FirstReceives(context.cluster, wall),
+      turns: context.turns,
+      wall,
+      as: ({ principal, remoteAddress }, vhost, act) => context.as({ principal, remoteAddress }, vhost, act),
+      note: ({ principal, remoteAddress }, { vhost, name }, value) => {
+        const parameter = { vhost, component: notesComponent, name, value: value as never };
+        return context.change({ principal, remoteAddress }, { kind: 'setParameter', ...parameter });
+      },
+    };
+  }
+
+  /** Rejects only with errors of Warren itself. */
+  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const requestId = randomUUID();
+    const header = (name: string) => {
+      const value = request.headers[name];
+      return Array.isArray(value) ? value.join(',') : value;
+    };
+    const head: RawRequest = {
+      method: request.method ?? 'GET',
+      url: request.url ?? '/',
+      header,
+      body: Buffer.alloc(0),
+    };
+    let answer: Answer;
+    let call: Call | null = null;
+    try {
+      const claim = await this.#senders.claim(head, request).catch((error) => dropBody(request, error));
+      const body = await receive(request, bodyBytesMax, this.#memory);
+      try {
+        const raw = { ...head, body };
+        await this.#senders.prove(claim, raw);
+        call = readCall(raw, this.#limits);
+        answer = call.write(await this.#run(call, claim, request, response), requestId);
+      } finally {
+        this.#memory.free(body.length);
+      }
+    } catch (error) {
+      if (!(error instanceof SqsError || error instanceof BrokerError)) throw error;
+      const known = toSqsError(error);
+      answer = call === null ? writeAnyError(head, known, requestId) : call.writeError(known, requestId);
+    }
+    if (response.destroyed) return;
+    if (!request.complete) response.setHeader('connection', 'close');
+    const { status, headers, body } = answer;
+    if (typeof body === 'string') {
+      response.writeHead(status, { ...headers, 'content-length': Buffer.byteLength(body) });
+      response.end(body);
+    } else {
+      response.writeHead(status, headers);
+      await writePieces(response, inTurns(body, this.#work.turns));
+    }
+  }
+
+  async #run(
+    { operation, input, isXml }: Call,
+    { principal, region }: Claim,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<Output> {
+    const act = Object.hasOwn(operations, operation) ? operations[operation] : undefined;
+    if (act === undefined)
+      throw new SqsError('UnknownOperationException', `The operation ${operation} is not known or not available here.`);
+    const hangUp = new AbortController();
+    const closed = () => hangUp.abort();
+    response.once('close', closed);
+    const caller: Caller = {
+      principal,
+      region,
+      remoteAddress: clientAddress(request),
+      origin: originOf(request),
+      vhost: this.#vhostOf(principal),
+      signal: hangUp.signal,
+      isXml,
+    };
+    let queue: QueueName | null = null;
+    try {
+      queue = this.#queueOf(operation, caller, input);
+      const need = needs[operation]?.[1];
+      if (need !== undefined) this.#work.rights.check(principal, need, queue);
+      return await act(this.#work, caller, input, queue);
+    } catch (error) {
+      const target = { vhost: queue?.vhost, object: queue?.name || undefined };
+      this.#context.changes.refused(caller, operation, error, target);
+      throw error;
+    } finally {
+      response.off('close', closed);
+    }
+  }
+
+  /** The queue that the request names. */
+  #queueOf(operation: string, { vhost }: Caller, input: Input): QueueName {
+    const need = needs[operation];
+    if (need === undefined) throw new Error(`node/doors/sqs/rights.ts has no row for ${operation}`);
+    return need === null ? { vhost, name: '' } : this.#work.queues.named(need[0], input, vhost);
+  }
+
+  /** The virtual host for requests that name no queue: '/', or the only one that the user has permissions in. */
+  #vhostOf({ user }: Principal): string {
+    const { access } = this.#context.cluster.metadata;
+    if (access.permission(user, usualVhost) !== undefined) return usualVhost;
+    const [only, another] = access.permissions({ user });
+    return only !== undefined && another === undefined ? only.vhost : usualVhost;
+  }
+}
+
+async function* inTurns(pieces: Iterable<string>, turns: Turns): AsyncGenerator<string> {
+  for (const piece of pieces) {
+    if (turns.isOver) await turns.next();
+    yield piece;
+  }
+}
+
+/** Reads the rest of a refused request without storing it, because most clients read no answer before they have sent everything. */
+async function dropBody(request: IncomingMessage, error: unknown): Promise<never> {
+  await receive(request, 0).catch(() => {});
+  throw error;
+}

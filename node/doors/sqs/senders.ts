@@ -1,0 +1,103 @@
+// Finds the user who sends a request: the owner of the access key that signed it, or `guest` for programs on the node's own machine while that user has its
+// first password.
+//
+//   headers ──► claim: which user, refused at once if there is none ──► body ──► proof: the signature covers the whole request
+//
+// State owned: signing keys; whether the guest can log in.
+
+import type { IncomingMessage } from 'node:http';
+import type { KeySealer } from '../../access/access-keys.ts';
+import type { Entrance } from '../../access/entrance.ts';
+import type { Principal } from '../../broker/api.ts';
+import type { Context } from '../http/api/context.ts';
+import { clientAddress } from '../http-kit/client-address.ts';
+import { SqsError } from './errors.ts';
+import { isLocalProgram } from './local-programs.ts';
+import type { RawRequest } from './protocol.ts';
+import { readSignature, type Signature, signatureProblem } from './signature.ts';
+import { SigningKeys } from './signing-keys.ts';
+
+const usualRegion = 'us-east-1';
+/** Name and password of the user that a cluster begins with. */
+const guest = 'guest';
+
+/** The sender of a request, as its headers say. */
+export interface Claim {
+  readonly principal: Principal;
+  readonly region: string;
+  readonly remoteAddress: string;
+  /** The signature of the request; null: a local program sent it, which needs no proof. */
+  readonly signed: { readonly signature: Signature; readonly key: Buffer } | null;
+}
+
+export class Senders {
+  readonly #context: Pick<Context, 'cluster' | 'broker'>;
+  readonly #entrance: Entrance;
+  readonly #keys: SigningKeys;
+  readonly #wall: () => number;
+  /** The version of the users in which the guest could not log in. */
+  #withoutGuest = -1;
+
+  constructor(context: Pick<Context, 'cluster' | 'broker'>, entrance: Entrance, sealer: KeySealer, wall: () => number) {
+    this.#context = context;
+    this.#entrance = entrance;
+    this.#keys = new SigningKeys(sealer);
+    this.#wall = wall;
+  }
+
+  /** Rejects if the sender of a request is no user. Reads no body. */
+  async claim(head: RawRequest, request: IncomingMessage): Promise<Claim> {
+    const signature = readSignature(head);
+    const remoteAddress = clientAddress(request);
+    const region = signature?.region ?? usualRegion;
+    const user =
+      signature === null ? undefined : this.#context.cluster.metadata.access.userByAccessKey(signature.keyId);
+    if (signature === null || user === undefined) {
+      const isLocal = isLocalProgram(request, signature?.isInQuery === true);
+      const principal = isLocal ? await this.#guest(remoteAddress) : null;
+      if (principal !== null) return { principal, region, remoteAddress, signed: null };
+      throw await this.#refused(signature?.keyId ?? '', remoteAddress, unknownSender(signature));
+    }
+    const principal = { user: user.name, uid: user.uid, tags: user.tags };
+    const key = this.#keys.keyOf(user.accessKeys.find(({ id }) => id === signature.keyId)!, signature.scope);
+    if (key !== null) return { principal, region, remoteAddress, signed: { signature, key } };
+    const text = 'The access key was made with another cluster.secret. Make a new one.';
+    throw await this.#refused(signature.keyId, remoteAddress, new SqsError('UnrecognizedClientException', text));
+  }
+
+  /** Rejects unless the request was signed as its headers claim, and comes from where its user may. */
+  async prove({ principal, remoteAddress, signed }: Claim, raw: RawRequest): Promise<void> {
+    if (signed === null) return;
+    const { signature, key } = signed;
+    const problem = signatureProblem(raw, signature, key, this.#wall());
+    if (problem !== null)
+      throw await this.#refused(signature.keyId, remoteAddress, new SqsError('InvalidSignatureException', problem));
+    const refusal = this.#entrance.welcome(principal, remoteAddress);
+    if (refusal === null) return;
+    throw await this.#refused(signature.keyId, remoteAddress, new SqsError('AccessDeniedException', refusal.detail));
+  }
+
+  /** Returns the error once the client may be told. */
+  async #refused(keyId: string, remoteAddress: string, error: SqsError): Promise<SqsError> {
+    await this.#entrance.failed(keyId, remoteAddress, `Amazon SQS: ${error.message}`);
+    return error;
+  }
+
+  /** The guest, if that user still has its first password. A failure counts until the users change, so that it is no series of failed logins. */
+  async #guest(remoteAddress: string): Promise<Principal | null> {
+    const { version } = this.#context.cluster.metadata.access;
+    if (this.#withoutGuest === version) return null;
+    const principal = await new Promise<Principal | null>((resolve) =>
+      this.#context.broker.login(guest, guest, remoteAddress, (outcome) => resolve(outcome.ok ? outcome.value : null)),
+    );
+    if (principal === null) this.#withoutGuest = version;
+    return principal;
+  }
+}
+
+function unknownSender(signature: Signature | null): SqsError {
+  const wayOut =
+    'Sign it with an access key of a Warren user (POST /api/users/NAME/access-keys). Any key works only for programs on the node itself that call localhost or an IP address, without a proxy, while the user guest has its first password.';
+  if (signature === null) return new SqsError('AccessDeniedException', `The request is not signed. ${wayOut}`);
+  return new SqsError('UnrecognizedClientException', `The access key of the request is not known here. ${wayOut}`);
+}

@@ -1,0 +1,514 @@
+// The door for Kafka's clients on whole nodes, over real sockets: every operation in every version, records in and out, and whatever no client should send.
+
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { operationsByKey } from '../../../../node/doors/kafka/apis.ts';
+import { kafkaDoor } from '../../../../node/doors/kafka/door.ts';
+import { ErrorCode } from '../../../../node/doors/kafka/errors.ts';
+import type { Api } from '../../../../node/doors/kafka/schemas/api.ts';
+import {
+  apiVersions,
+  metadata,
+  saslAuthenticate,
+  saslHandshake,
+} from '../../../../node/doors/kafka/schemas/connecting.ts';
+import {
+  deleteRecords,
+  fetchRecords,
+  initProducerId,
+  listOffsets,
+  produce,
+} from '../../../../node/doors/kafka/schemas/records.ts';
+import {
+  alterConfigs,
+  createPartitions,
+  createTopics,
+  deleteTopics,
+  describeConfigs,
+  incrementalAlterConfigs,
+} from '../../../../node/doors/kafka/schemas/topics.ts';
+import { type KafkaRecord, writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
+import { crc32c } from '../../../../node/message/kafka-batch/crc32c.ts';
+import { readBatch, splitBatches } from '../../../support/batches.ts';
+import { BrokerClient } from '../../../support/broker-client.ts';
+import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../../support/kafka-world.ts';
+
+let world: KafkaWorld;
+beforeAll(async () => {
+  world = await KafkaWorld.start(3, 1);
+}, 60_000);
+afterAll(() => world.close());
+
+const record = (value: string, time = 1_000): KafkaRecord => ({
+  time,
+  key: null,
+  value: Buffer.from(value),
+  headers: [],
+});
+
+const send = async (client: KafkaSpeaker, topic: string, records: Buffer | null, partition = 0, version = 9) => {
+  const topics = [{ name: topic, partitions: [{ partition, records }] }];
+  const answer = await client.ask(produce, version, { transactionalId: null, acks: -1, timeout: 1_000, topics });
+  const { error, offset } = answer!.topics[0]!.partitions[0]!;
+  return [error, offset];
+};
+
+const wanted = { epoch: -1, lastEpoch: -1, first: -1, bytesMax: 1_000_000 };
+const common = {
+  replica: -1,
+  bytesMax: 10_000_000,
+  isolation: 1,
+  session: 0,
+  sessionEpoch: -1,
+  forgotten: [],
+  rack: '',
+};
+const read = async (client: KafkaSpeaker, topic: string, offset: number, waitMilliseconds = 0, bytesMin = 1) => {
+  const topics = [{ name: topic, partitions: [{ partition: 0, offset, ...wanted }] }];
+  const answer = await client.ask(fetchRecords, 12, { ...common, waitMilliseconds, bytesMin, topics });
+  const { error, next, records } = answer!.topics[0]!.partitions[0]!;
+  const values = splitBatches(records).flatMap((batch) => readBatch(batch)!.map(({ value }) => `${value}`));
+  return { error, next, values };
+};
+
+const make = (client: KafkaSpeaker, name: string, given: object = {}) => {
+  const topic = { name, partitions: 1, replicas: -1, assignments: [], settings: [], ...given };
+  return client.ask(createTopics, 7, { topics: [topic], timeout: 1_000, isTrial: false });
+};
+
+describe('every operation', () => {
+  test('is announced with the versions that it has, in each version of the announcement', async () => {
+    const expected = [
+      apiVersions,
+      saslHandshake,
+      saslAuthenticate,
+      ...Array.from(operationsByKey.values(), ({ api }) => api),
+    ]
+      .map(({ key, versions: [first, last] }) => ({ key, first, last }))
+      .sort((a, b) => a.key - b.key);
+    for (const version of [0, 1, 2, 3, 4]) {
+      const client = world.connect();
+      const answer = await client.ask(apiVersions, version, { software: 'test', softwareVersion: '1' });
+      expect(answer).toEqual({ error: 0, apis: expected, pause: 0 });
+    }
+    const later = world.connect();
+    const frame = later.frame();
+    later.send(requestOf({ ...apiVersions, versions: [0, 99] }, 9, { software: '', softwareVersion: '' }, 5));
+    const bytes = (await frame)!;
+    expect([bytes.readInt32BE(0), bytes.readInt16BE(4), bytes.readInt32BE(6)]).toEqual([
+      5,
+      ErrorCode.unsupportedVersion,
+      expected.length,
+    ]);
+  });
+
+  test('answers in every version to a request that asks for nothing', async () => {
+    const client = world.connect();
+    for (const { api } of operationsByKey.values())
+      for (let version = api.versions[0]; version <= api.versions[1]; version++) {
+        const answer = await client.ask(api as Api, version, blank);
+        expect([api.key, version, typeof answer]).toEqual([api.key, version, 'object']);
+        expect(answer, `${api.key} in version ${version}`).not.toBeNull();
+      }
+  });
+
+  test('has a right', () => {
+    const named = Object.values(kafkaDoor.rights).flat();
+    expect(new Set(named).size).toBe(named.length);
+    expect(named.length).toBe(operationsByKey.size + 3);
+  });
+});
+
+/** Every field that a request may have, without a value. */
+const blank = new Proxy({} as Record<string, unknown>, {
+  get: (_, name) => {
+    const lists = ['topics', 'names', 'resources', 'keys', 'forgotten', 'settings', 'groups', 'phases', 'kinds'];
+    if ([...lists, 'protocols', 'members', 'assignments', 'acls', 'filters'].includes(String(name))) return [];
+    if (['transactionalId', 'name', 'principal', 'host', 'instance', 'protocol', 'reason'].includes(String(name)))
+      return null;
+    if (['key', 'rack', 'group', 'member', 'protocolType'].includes(String(name))) return '';
+    return name === 'acks' ? 1 : name === 'producer' ? -1n : 0;
+  },
+});
+
+describe('records', () => {
+  test('get their offsets, and are read from each of them through every node', async () => {
+    const client = world.connect();
+    await make(client, 'letters');
+    expect(await send(client, 'letters', writeBatch([record('a'), record('b'), record('c')], 99))).toEqual([0, 0]);
+    expect(await send(client, 'letters', writeBatch([record('d')], 0), 0, 3)).toEqual([0, 3]);
+    for (const node of [1, 2, 3]) {
+      const reader = world.connect(node);
+      expect(await read(reader, 'letters', 0, 5_000, 100)).toEqual({ error: 0, next: 4, values: ['a', 'b', 'c', 'd'] });
+      // A batch is sent whole: clients pass over what they have.
+      expect((await read(reader, 'letters', 1)).values).toEqual(['a', 'b', 'c', 'd']);
+      expect((await read(reader, 'letters', 3)).values).toEqual(['d']);
+      expect(await read(reader, 'letters', 4)).toEqual({ error: 0, next: 4, values: [] });
+    }
+  });
+
+  test('are counted as messages of all protocols are', async () => {
+    const client = world.connect();
+    await make(client, 'counted');
+    const { tallies } = world.brokers[0]!;
+    const before = { ...tallies, sizes: [...tallies.sizes], deliveries: tallies.deliveries().all };
+    const batch = writeBatch([record('a'), record('b')], 0);
+    expect(await send(client, 'counted', batch)).toEqual([ErrorCode.none, 0]);
+    expect(await send(client, 'counted', batch, 1)).toEqual([ErrorCode.unknownTopicOrPartition, -1]);
+    expect((await read(client, 'counted', 0)).values).toEqual(['a', 'b']);
+    expect(tallies).toMatchObject({
+      toConfirm: before.toConfirm + 2,
+      confirmed: before.confirmed + 2,
+      publishedBytes: before.publishedBytes + batch.length,
+    });
+    expect([tallies.sizes[0], tallies.deliveries().all]).toEqual([before.sizes[0]! + 2, before.deliveries + 2]);
+  });
+
+  test('are sent to a waiting consumer as soon as they are there', async () => {
+    const client = world.connect(2);
+    await make(client, 'news');
+    const waiting = read(client, 'news', 0, 30_000);
+    const began = Date.now();
+    setTimeout(() => void send(world.connect(1), 'news', writeBatch([record('now')], 0)), 100);
+    expect((await waiting).values).toEqual(['now']);
+    expect(Date.now() - began).toBeLessThan(10_000);
+    expect((await read(client, 'news', 1, 50)).values).toEqual([]);
+  });
+
+  test('reach readers of AMQP one by one, and the other way round', async () => {
+    const client = world.connect();
+    await make(client, 'both');
+    const { cluster, brokers } = world;
+    const amqp = new BrokerClient(brokers[0]!, cluster);
+    await send(client, 'both', writeBatch([record('1'), record('2'), record('3')], 0));
+    amqp.publish('both-0', 'four');
+    amqp.publish('both-0', 'five');
+    await send(client, 'both', writeBatch([record('6')], 0));
+    const request = { queue: 'both-0', from: 1, count: 10, bytesMax: 10_000, waitMilliseconds: 0 } as const;
+    const found = await new Promise<readonly string[]>((resolve, reject) =>
+      amqp.connection.readRecords(request, (outcome) => {
+        if (!outcome.ok) return reject(outcome.error);
+        resolve(
+          outcome.value.records.map(
+            ({ offset, message: { payload, bodyStart, bodyEnd } }) =>
+              `${offset}:${payload.toString('utf8', bodyStart, bodyEnd)}`,
+          ),
+        );
+      }),
+    );
+    expect(found).toEqual(['1:2', '2:3', '3:four', '4:five', '5:6']);
+    expect((await read(client, 'both', 3)).values).toEqual(['four', 'five', '6']);
+  });
+
+  test('are found by their time, inside of a batch too', async () => {
+    const client = world.connect();
+    await make(client, 'times');
+    const now = world.cluster.clock.wall();
+    await send(
+      client,
+      'times',
+      writeBatch([record('a', now - 5_000), record('b', now - 3_000), record('c', now - 1_000)], 0),
+    );
+    const at = async (time: number) => {
+      const topics = [{ name: 'times', partitions: [{ partition: 0, epoch: -1, time }] }];
+      const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
+      return answer!.topics[0]!.partitions[0]!.offset;
+    };
+    expect([await at(-2), await at(-1), await at(-3)]).toEqual([0, 3, 2]);
+    expect([await at(now - 4_000), await at(now - 1_000), await at(now + 1_000_000)]).toEqual([1, 2, -1]);
+  });
+
+  test('are not removed from a topic that is only compacted', async () => {
+    const client = world.connect();
+    await make(client, 'table', { settings: [{ name: 'cleanup.policy', value: 'compact' }] });
+    const topics = [{ name: 'table', partitions: [{ partition: 0, offset: -1 }] }];
+    const answer = await client.ask(deleteRecords, 2, { topics, timeout: 0 });
+    expect(answer!.topics[0]!.partitions).toMatchObject([{ error: ErrorCode.policyViolation }]);
+  });
+
+  test('are removed before an offset, also inside of a batch', async () => {
+    const client = world.connect();
+    await make(client, 'short');
+    await send(client, 'short', writeBatch([record('a'), record('b'), record('c')], 0));
+    const remove = async (offset: number) => {
+      const topics = [{ name: 'short', partitions: [{ partition: 0, offset }] }];
+      const answer = await client.ask(deleteRecords, 2, { topics, timeout: 0 });
+      const { error, first } = answer!.topics[0]!.partitions[0]!;
+      return [error, first];
+    };
+    expect([await remove(1), await remove(0), await remove(4)]).toEqual([
+      [0, 1],
+      [0, 1],
+      [ErrorCode.offsetOutOfRange, -1],
+    ]);
+    expect((await read(client, 'short', 0)).error).toBe(ErrorCode.offsetOutOfRange);
+    expect((await read(client, 'short', 1)).values).toEqual(['a', 'b', 'c']);
+    expect(await remove(-1)).toEqual([0, 3]);
+    expect(await read(client, 'short', 3)).toEqual({ error: 0, next: 3, values: [] });
+  });
+
+  test('that a former leader lacks are not out of range there: a consumer would skip them', async ({
+    onTestFinished,
+  }) => {
+    const other = await KafkaWorld.start(3, 3);
+    onTestFinished(() => other.close());
+    const { cluster } = other;
+    const clients = [1, 2, 3].map((node) => other.connect(node));
+    await vi.waitUntil(async () => (await make(clients[0]!, 'moved'))!.topics[0]!.error === ErrorCode.none, 10_000);
+    for (const client of clients) await send(client, 'moved', writeBatch([record('before')], 0));
+    const former = cluster.leaderOf(cluster.node(1).cluster.metadata.queue('/', 'moved-0')!.shard)!.node;
+    const rest = [1, 2, 3].filter((node) => node !== former);
+    for (const node of rest) cluster.network.partition(`n${former}`, `n${node}`, 'reset');
+    expect(await send(clients[rest[0]! - 1]!, 'moved', writeBatch([record('a'), record('b')], 0))).toEqual([0, 3]);
+    const reading = read(clients[former - 1]!, 'moved', 4);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    cluster.network.heal();
+    expect((await reading).error).toBe(ErrorCode.none);
+    expect((await read(clients[former - 1]!, 'moved', 4, 5_000)).values).toEqual(['a', 'b']);
+  });
+
+  test('of an idempotent producer are stored once', async () => {
+    const client = world.connect();
+    await make(client, 'once');
+    const ask = () => client.ask(initProducerId, 4, { transactionalId: null, timeout: 0, producer: -1n, epoch: -1 });
+    const { producer } = (await ask())!;
+    expect((await ask())!.producer).not.toBe(producer);
+    const batch = (sequence: number) => {
+      const bytes = writeBatch([record('x'), record('y')], 0);
+      bytes.writeBigInt64BE(producer, 43);
+      bytes.writeInt16BE(0, 51);
+      bytes.writeInt32BE(sequence, 53);
+      return withSum(bytes);
+    };
+    const through = async (node: number, sequence: number) => send(world.connect(node), 'once', batch(sequence));
+    expect([await through(1, 0), await through(2, 2), await through(3, 0), await through(1, 2)]).toEqual([
+      [0, 0],
+      [0, 2],
+      [0, 0],
+      [0, 2],
+    ]);
+    expect(await through(2, 9)).toEqual([ErrorCode.outOfOrderSequence, -1]);
+    expect((await read(client, 'once', 0)).next).toBe(4);
+  });
+});
+
+const withSum = (batch: Buffer): Buffer => {
+  batch.writeUInt32BE(crc32c(batch, 21), 17);
+  return batch;
+};
+
+describe('a topic', () => {
+  test('is made by a producer that asks for it, and its partitions are spread', async () => {
+    const client = world.connect();
+    const ask = async (name: string, mayCreate: boolean) => {
+      const request = { topics: [{ name }], mayCreate, asksClusterOperations: false, asksTopicOperations: false };
+      return (await client.ask(metadata, 9, request))!;
+    };
+    expect((await ask('made', false)).topics[0]).toMatchObject({ error: ErrorCode.unknownTopicOrPartition });
+    expect((await ask('made', true)).topics[0]).toMatchObject({ error: 0, partitions: [{ partition: 0, epoch: 0 }] });
+    expect((await ask('no name', true)).topics[0]).toMatchObject({ error: ErrorCode.invalidTopic });
+    await make(client, 'wide', { partitions: 6 });
+    const { topics, brokers } = await ask('wide', false);
+    expect(topics[0]!.partitions.map(({ partition }) => partition)).toEqual([0, 1, 2, 3, 4, 5]);
+    for (const { leader } of topics[0]!.partitions) expect(brokers.map(({ node }) => node)).toContain(leader);
+  });
+
+  test('appears with all its partitions at once: a producer chooses them by their number', async () => {
+    const { cluster } = world.cluster.node(1);
+    const counts = new Set<number | undefined>();
+    const { changeMetadata } = cluster;
+    const look = () => counts.add(world.brokers[0]!.topics.find('/', 'whole')?.partitions.length);
+    // Later partitions take longer, as if their batches had come late.
+    const slow = vi.spyOn(cluster, 'changeMetadata').mockImplementation((command, reply) => {
+      const order = command.kind === 'bind' ? Number(command.routingKey) : 0;
+      world.cluster.clock.after(50 * order, () => {
+        look();
+        changeMetadata.call(cluster, command, reply);
+      });
+    });
+    await make(world.connect(), 'whole', { partitions: 4 }).finally(() => slow.mockRestore());
+    look();
+    expect([...counts]).toEqual([undefined, 4]);
+  });
+
+  test('is made with as many replicas as the cluster has nodes, also while one of them is down', async ({
+    onTestFinished,
+  }) => {
+    const other = await KafkaWorld.start(3, 2);
+    onTestFinished(() => other.close());
+    const client = other.connect();
+    await vi.waitUntil(async () => (await make(client, 'first'))!.topics[0]!.error === ErrorCode.none, 10_000);
+    other.cluster.kill(3);
+    await vi.waitUntil(() => !other.cluster.node(1).cluster.isUp(3), 10_000);
+    const answer = await make(client, 'second', { replicas: 3 });
+    expect(answer!.topics[0]).toMatchObject({ error: ErrorCode.none, message: null });
+  });
+
+  test.each([
+    [{}, ErrorCode.topicAlreadyExists, "topic 'known' exists"],
+    [{ name: 'a b' }, ErrorCode.invalidTopic, "'a b' is no topic's name"],
+    [{ name: 'x', partitions: 0 }, ErrorCode.invalidPartitions, 'partitions must be from 1 to 1000'],
+    [{ name: 'x', replicas: 9 }, ErrorCode.invalidReplicationFactor, '9 replicas need as many nodes; there are 3'],
+    [{ name: 'x', assignments: [{ partition: 0, nodes: [1] }] }, ErrorCode.invalidRequest, 'must be -1'],
+    [{ name: 'x', settings: [{ name: 'y', value: '1' }] }, ErrorCode.invalidConfig, "there is no topic setting 'y'"],
+    [
+      { name: 'x', settings: [{ name: 'retention.ms', value: 'y' }] },
+      ErrorCode.invalidConfig,
+      'must be a whole number',
+    ],
+  ])('is refused with %j', async (given, error, message) => {
+    const client = world.connect();
+    await make(client, 'known');
+    const answer = await make(client, 'known', given);
+    expect(answer!.topics[0]).toMatchObject({ error, message: expect.stringContaining(message) });
+  });
+
+  test('that is compacted takes records with a key only', async () => {
+    const client = world.connect();
+    await make(client, 'compact', { settings: [{ name: 'cleanup.policy', value: 'compact' }] });
+    const keyed = { ...record('x'), key: Buffer.from('k') };
+    expect(await send(client, 'compact', writeBatch([keyed, keyed], 0))).toEqual([0, 0]);
+    expect(await send(client, 'compact', writeBatch([keyed, record('x')], 0))).toEqual([ErrorCode.invalidRecord, -1]);
+  });
+
+  test('shows as its own settings only those that it was given', async () => {
+    const client = world.connect();
+    await make(client, 'plain', { settings: [{ name: 'retention.ms', value: '3600000' }] });
+    const resources = [{ kind: 2, name: 'plain', keys: null }];
+    const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
+    const { settings } = answer!.resources[0]!;
+    expect(settings.filter(({ source }) => source === 1).map(({ name }) => name)).toEqual(['retention.ms']);
+    expect(settings.find(({ name }) => name === 'min.insync.replicas')).toMatchObject({ value: '2', source: 5 });
+  });
+
+  test('has settings, more partitions later, and goes with its streams', async () => {
+    const client = world.connect();
+    await make(client, 'kept', { partitions: 2, settings: [{ name: 'retention.ms', value: '3600000' }] });
+    const shown = async () => {
+      const resources = [{ kind: 2, name: 'kept', keys: ['retention.ms', 'segment.ms'] }];
+      const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
+      return answer!.resources[0]!.settings.map(({ name, value, source }) => `${name}=${value} ${source}`);
+    };
+    expect(await shown()).toEqual(['retention.ms=3600000 1', 'segment.ms=604800000 5']);
+    const change = async (name: string, value: string) => {
+      const settings = [
+        { name, value },
+        { name: 'retention.ms', value: '3600000' },
+      ];
+      const resources = [{ kind: 2, name: 'kept', settings }];
+      return (await client.ask(alterConfigs, 2, { resources, isTrial: false }))!.resources[0]!.error;
+    };
+    expect(await change('segment.ms', '5')).toBe(0);
+    expect(await shown()).toEqual(['retention.ms=3600000 1', 'segment.ms=5 1']);
+    expect(await change('retention.bytes', '5')).toBe(0);
+    const enlarge = async (count: number) => {
+      const topics = [{ name: 'kept', count, assignments: null }];
+      return (await client.ask(createPartitions, 3, { topics, timeout: 0, isTrial: false }))!.topics[0]!.error;
+    };
+    expect([await enlarge(2), await enlarge(3)]).toEqual([ErrorCode.invalidPartitions, 0]);
+    const { metadata: view } = world.cluster.node(2).cluster;
+    const followed = (number: number) => view.effectiveArguments(view.queue('/', `kept-${number}`)!.uid);
+    const limits = { 'x-queue-type': 'stream', 'x-max-age': '3600s', 'x-max-length-bytes': 5 };
+    expect([0, 1, 2].map(followed)).toEqual(Array(3).fill(limits));
+    const remove = async () =>
+      (await client.ask(deleteTopics, 5, { topics: [], names: ['kept'], timeout: 0 }))!.topics[0]!.error;
+    expect([await remove(), await remove()]).toEqual([0, ErrorCode.unknownTopicOrPartition]);
+    expect([view.queue('/', 'kept-0'), view.exchange('/', 'kept')]).toEqual([undefined, undefined]);
+  });
+});
+
+describe('the limits of a topic', () => {
+  const alter = async (client: KafkaSpeaker, name: string, key: string, value: string | null) => {
+    const settings = [{ name: key, operation: value === null ? 1 : 0, value }];
+    const resources = [{ kind: 2, name, settings }];
+    return (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error;
+  };
+  const shown = async (client: KafkaSpeaker, name: string) => {
+    const resources = [{ kind: 2, name, keys: ['retention.ms'] }];
+    const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
+    return answer!.resources[0]!.settings[0]!.value;
+  };
+  const ageOf = (stream: string) => {
+    const { metadata: view } = world.cluster.node(1).cluster;
+    return view.effectiveArguments(view.queue('/', stream)!.uid)!['x-max-age'];
+  };
+
+  test('change later, and return to those of Kafka', async () => {
+    const client = world.connect();
+    await make(client, 'changing', { settings: [{ name: 'retention.ms', value: '3600000' }] });
+    expect([await shown(client, 'changing'), ageOf('changing-0')]).toEqual(['3600000', '3600s']);
+    expect(await alter(client, 'changing', 'retention.ms', '60000')).toBe(0);
+    expect([await shown(client, 'changing'), ageOf('changing-0')]).toEqual(['60000', '60s']);
+    expect(await alter(client, 'changing', 'cleanup.policy', 'compact')).toBe(0);
+    expect(ageOf('changing-0')).toBeUndefined();
+    expect(await alter(client, 'changing', 'cleanup.policy', null)).toBe(0);
+    expect(await alter(client, 'changing', 'retention.ms', null)).toBe(0);
+    expect([await shown(client, 'changing'), ageOf('changing-0')]).toEqual(['604800000', '604800s']);
+  });
+
+  test('are those of its declaration if a client of AMQP made it', async () => {
+    const client = world.connect();
+    const amqp = new BrokerClient(world.brokers[0]!, world.cluster);
+    for (const [name, limits] of Object.entries({ endless: {}, brief: { 'x-max-age': '2h' } }))
+      await amqp.declare(name, { arguments: { 'x-queue-type': 'stream', ...limits } });
+    expect([await shown(client, 'endless'), await shown(client, 'brief')]).toEqual(['-1', '7200000']);
+    for (const name of ['endless', 'brief']) expect(await alter(client, name, 'retention.bytes', '99')).toBe(0);
+    expect([ageOf('endless'), ageOf('brief')]).toEqual([undefined, '2h']);
+  });
+});
+
+describe('bad input', () => {
+  const batch = writeBatch([record('x')], 0);
+  const spoilt = (change: (bytes: Buffer) => void) => {
+    const bytes = Buffer.from(batch);
+    change(bytes);
+    return withSum(bytes);
+  };
+  test.each([
+    ['no records', null, ErrorCode.invalidRecord],
+    ['a wrong checksum', Buffer.concat([batch.subarray(0, -1), Buffer.from('y')]), ErrorCode.corruptMessage],
+    ['two batches', Buffer.concat([batch, batch]), ErrorCode.invalidRecord],
+    [
+      'records of a transaction',
+      spoilt((bytes) => bytes.writeInt16BE(16, 21)),
+      ErrorCode.transactionalIdAuthorizationFailed,
+    ],
+  ])('%s is refused by its number', async (_, bytes, error) => {
+    const client = world.connect();
+    await make(client, 'strict');
+    expect(await send(client, 'strict', bytes)).toEqual([error, -1]);
+    expect(await send(client, 'strict', batch, 7)).toEqual([ErrorCode.unknownTopicOrPartition, -1]);
+    // A consumer of an earlier topic of this name must not wait for its old offset, whichever node it asks.
+    const errors = await Promise.all(
+      [1, 2, 3].map(async (node) => (await read(world.connect(node), 'strict', 5)).error),
+    );
+    expect(errors).toEqual(Array(3).fill(ErrorCode.offsetOutOfRange));
+  });
+
+  const handshake = requestOf(saslHandshake, 1, { mechanism: 'PLAIN' }, 1);
+  test.each([
+    ['HTTP', Buffer.from('GET / HTTP/1.1\r\nhost: x\r\n\r\n')],
+    ['a request that is too long during the login', Buffer.concat([handshake, Buffer.from([0, 1, 0, 0])])],
+    ['an unknown operation', Buffer.from([0, 0, 0, 10, 3, 0xe7, 0, 0, 0, 0, 0, 1, 0, 0])],
+    ['half a request', Buffer.from([0, 0, 0, 9, 0, 3, 0, 0, 0, 0, 0, 1, 0])],
+    ['a list that never ends', Buffer.from([0, 0, 0, 14, 0, 3, 0, 0, 0, 0, 0, 1, 0, 0, 0x7f, 0xff, 0xff, 0xff])],
+  ])('%s ends the connection with a line in the log', async (_, bytes) => {
+    const before = world.warnings.length;
+    const client = world.connect();
+    client.send(bytes);
+    await client.ended;
+    expect(world.warnings.slice(before)).toContainEqual(expect.stringContaining('a client of Kafka is disconnected'));
+  });
+
+  test('a wrong password is refused with 58, and a right one is welcome in its virtual host', async () => {
+    const logIn = async (token: string, mechanism = 'PLAIN') => {
+      const client = world.connect();
+      const { error } = (await client.ask(saslHandshake, 1, { mechanism }))!;
+      if (error !== 0) return error;
+      return (await client.ask(saslAuthenticate, 2, { token: Buffer.from(token) }))!.error;
+    };
+    expect(await logIn('\0guest\0guest')).toBe(0);
+    expect(await logIn('\0guest\0wrong')).toBe(ErrorCode.saslAuthenticationFailed);
+    expect(await logIn('\0elsewhere:guest\0guest')).toBe(ErrorCode.saslAuthenticationFailed);
+    expect(await logIn('', 'GSSAPI')).toBe(ErrorCode.unsupportedSaslMechanism);
+  });
+});

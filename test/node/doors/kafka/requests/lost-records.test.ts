@@ -1,0 +1,43 @@
+// Records that no node has, as Kafka's clients hear of them.
+
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
+import { fetchRecords, listOffsets, produce } from '../../../../../node/doors/kafka/schemas/records.ts';
+import { createTopics } from '../../../../../node/doors/kafka/schemas/topics.ts';
+import { writeBatch } from '../../../../../node/message/kafka-batch/batch.ts';
+import { KafkaWorld } from '../../../../support/kafka-world.ts';
+
+let world: KafkaWorld;
+beforeAll(async () => {
+  world = await KafkaWorld.start(1, 1);
+}, 60_000);
+afterAll(() => world.close());
+
+test('a fetch gets an error at which clients stop, and a search by time leads to it', async () => {
+  const client = world.connect();
+  const topic = { name: 'events', partitions: 1, replicas: -1, assignments: [], settings: [] };
+  await client.ask(createTopics, 7, { topics: [topic], timeout: 1_000, isTrial: false });
+  const records = writeBatch([{ time: 1_000, key: null, value: Buffer.from('a'), headers: [] }], 0);
+  const sent = { name: 'events', partitions: [{ partition: 0, records }] };
+  await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 1_000, topics: [sent] });
+  const fetched = async (offset: number) => {
+    const partition = { partition: 0, offset, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 1_000 };
+    const limits = { waitMilliseconds: 0, bytesMin: 1, bytesMax: 1_000, isolation: 0 };
+    const session = { session: 0, sessionEpoch: -1, forgotten: [], rack: '', replica: -1 };
+    const topics = [{ name: 'events', partitions: [partition] }];
+    const answer = await client.ask(fetchRecords, 12, { ...limits, ...session, topics });
+    const { error, records: found } = answer!.topics[0]!.partitions[0]!;
+    return [error, Buffer.concat(found).length > 0];
+  };
+  expect(await fetched(0)).toEqual([ErrorCode.none, true]);
+  const { cluster } = world.cluster.node(1);
+  Object.assign(cluster, {
+    readStream: ((_group, _uid, _from, _bytesMax, _isWanted, done) =>
+      done({ lostFrom: 0, next: 1 })) satisfies typeof cluster.readStream,
+    searchStream: (async () => ({ lostFrom: 0, next: 1 })) satisfies typeof cluster.searchStream,
+  });
+  expect(await fetched(0)).toEqual([ErrorCode.corruptMessage, false]);
+  const topics = [{ name: 'events', partitions: [{ partition: 0, epoch: -1, time: 500 }] }];
+  const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
+  expect(answer!.topics[0]!.partitions[0]).toMatchObject({ error: ErrorCode.none, offset: 0 });
+});

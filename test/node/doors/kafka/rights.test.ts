@@ -1,0 +1,345 @@
+// Which permission each operation of Kafka's clients takes: users with one permission each ask for all of them.
+
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import type { TenantCommand } from '../../../../cluster/index.ts';
+import { isInForce } from '../../../../cluster/index.ts';
+import type { Logins } from '../../../../node/access/logins.ts';
+import { BrokerError } from '../../../../node/base/errors.ts';
+import { ErrorCode } from '../../../../node/doors/kafka/errors.ts';
+import { metadata, saslAuthenticate, saslHandshake } from '../../../../node/doors/kafka/schemas/connecting.ts';
+import {
+  deleteGroups,
+  heartbeat,
+  joinGroup,
+  listGroups,
+  offsetCommit,
+  offsetDelete,
+  offsetFetch,
+} from '../../../../node/doors/kafka/schemas/groups.ts';
+import { deleteRecords, fetchRecords, listOffsets, produce } from '../../../../node/doors/kafka/schemas/records.ts';
+import { alterPartitionReassignments, electLeaders } from '../../../../node/doors/kafka/schemas/replicas.ts';
+import {
+  createPartitions,
+  createTopics,
+  deleteTopics,
+  describeConfigs,
+  incrementalAlterConfigs,
+} from '../../../../node/doors/kafka/schemas/topics.ts';
+import { writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
+import { BrokerClient } from '../../../support/broker-client.ts';
+import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../../support/kafka-world.ts';
+
+const users = ['nothing', 'configure', 'write', 'read'] as const;
+let world: KafkaWorld;
+
+/** Everybody's password is `x`. */
+const logins: Logins = {
+  login: (user, password, _remoteAddress, reply) => {
+    const record = world.cluster.node(1).cluster.metadata.access.user(user);
+    if (record !== undefined && password === 'x') reply({ ok: true, value: { user, uid: record.uid, tags: [] } });
+    else reply({ ok: false, error: new BrokerError('login-refused', 'wrong') });
+  },
+};
+const change = (command: TenantCommand) =>
+  new Promise((resolve) => world.cluster.node(1).cluster.changeMetadata(command, resolve));
+
+async function logIn(user: string): Promise<KafkaSpeaker> {
+  const client = world.connect();
+  expect((await client.ask(saslHandshake, 1, { mechanism: 'PLAIN' }))!.error).toBe(0);
+  expect((await client.ask(saslAuthenticate, 2, { token: Buffer.from(`\0${user}\0x`) }))!.error).toBe(0);
+  return client;
+}
+
+const make = async (client: KafkaSpeaker, name: string) => {
+  const topic = { name, partitions: 1, replicas: -1, assignments: [], settings: [] };
+  return (await client.ask(createTopics, 7, { topics: [topic], timeout: 0, isTrial: false }))!.topics[0]!.error;
+};
+
+beforeAll(async () => {
+  world = await KafkaWorld.start(1, 3, { connectionsMax: 200 }, logins);
+  await vi.waitFor(() =>
+    expect(isInForce('tenants', world.cluster.node(1).cluster.metadata.machineVersion)).toBe(true),
+  );
+  for (const name of [...users, 'all']) {
+    await change({ kind: 'setUser', name, tags: [] });
+    const none = { configure: '', write: '', read: '' };
+    const given = name === 'all' ? { configure: '.*', write: '.*', read: '.*' } : { ...none, [name]: '^t(-[01])?$' };
+    await change({ kind: 'setPermission', user: name, vhost: '/', ...none, ...given } as TenantCommand);
+  }
+  expect(await make(await logIn('all'), 't')).toBe(0);
+}, 60_000);
+afterAll(() => world.close());
+
+async function send(client: KafkaSpeaker, name: string, count: number): Promise<number> {
+  const records = writeBatch(new Array(count).fill({ time: 0, key: null, value: null, headers: [] }), 0);
+  const topics = [{ name, partitions: [{ partition: 0, records }] }];
+  const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
+  return answer!.topics[0]!.partitions[0]!.error;
+}
+async function fetchFrom(client: KafkaSpeaker, name: string, partition = 0, waitMilliseconds = 0, id?: string) {
+  const place = { partition, offset: 0, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 100 };
+  const common = { replica: -1, bytesMax: 100, isolation: 0, session: 0, sessionEpoch: -1, forgotten: [], rack: '' };
+  const topics = [{ name, id, partitions: [place] }];
+  const answer = await client.ask(fetchRecords, id === undefined ? 12 : 13, {
+    ...common,
+    waitMilliseconds,
+    bytesMin: 1,
+    topics,
+  });
+  return answer!.topics[0]!.partitions[0]!;
+}
+
+const asks = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: true };
+const idOf = async (name: string) =>
+  (await (await logIn('all')).ask(metadata, 12, { ...asks, topics: [{ name }] }))!.topics[0]!.id;
+
+const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSpeaker) => Promise<number>]>> = {
+  Produce: ['write', (client) => send(client, 't', 1)],
+  Fetch: ['read', async (client) => (await fetchFrom(client, 't')).error],
+  'Fetch by id': ['read', async (client) => (await fetchFrom(client, '', 0, 0, await idOf('t'))).error],
+  'Metadata by id': [
+    'configure,write,read',
+    async (client) => {
+      const answer = await client.ask(metadata, 12, { ...asks, topics: [{ name: null, id: await idOf('t') }] });
+      const { error, name } = answer!.topics[0]!;
+      expect(name).toBe(error === 0 ? 't' : null);
+      return error;
+    },
+  ],
+  Metadata: [
+    'configure,write,read',
+    async (client) => {
+      const common = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+      const named = await client.ask(metadata, 9, { ...common, topics: [{ name: 't' }] });
+      const all = await client.ask(metadata, 9, { ...common, topics: null });
+      const { error } = named!.topics[0]!;
+      // A list has only what its reader may see.
+      expect(all!.topics.length).toBe(error === 0 ? 1 : 0);
+      return error;
+    },
+  ],
+  ListOffsets: [
+    'configure,write,read',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [{ partition: 0, epoch: -1, time: -1 }] }];
+      const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
+      return answer!.topics[0]!.partitions[0]!.error;
+    },
+  ],
+  DescribeConfigs: [
+    'configure,write,read',
+    async (client) => {
+      const resources = [{ kind: 2, name: 't', keys: null }];
+      const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
+      return answer!.resources[0]!.error;
+    },
+  ],
+  IncrementalAlterConfigs: [
+    'configure',
+    async (client) => {
+      const resources = [{ kind: 2, name: 't', settings: [{ name: 'segment.ms', operation: 0, value: '1' }] }];
+      return (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error;
+    },
+  ],
+  CreatePartitions: [
+    'configure',
+    async (client) => {
+      const topics = [{ name: 't', count: 2, assignments: null }];
+      return (await client.ask(createPartitions, 3, { topics, timeout: 0, isTrial: true }))!.topics[0]!.error;
+    },
+  ],
+  DeleteRecords: [
+    'configure',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [{ partition: 0, offset: 0 }] }];
+      return (await client.ask(deleteRecords, 2, { topics, timeout: 0 }))!.topics[0]!.partitions[0]!.error;
+    },
+  ],
+  DeleteTopics: [
+    '',
+    async (client) =>
+      (await client.ask(deleteTopics, 5, { topics: [], names: ['other'], timeout: 0 }))!.topics[0]!.error,
+  ],
+  CreateTopics: ['', (client) => make(client, 'other')],
+  OffsetCommit: [
+    'read',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [{ partition: 0, offset: 0, epoch: -1, note: null }] }];
+      const member = { generation: -1, member: '', instance: null, retention: -1 };
+      return (await client.ask(offsetCommit, 8, { group: 't', ...member, topics }))!.topics[0]!.partitions[0]!.error;
+    },
+  ],
+  OffsetFetch: [
+    'read',
+    async (client) =>
+      (await client.ask(offsetFetch, 7, { group: 't', topics: null, groups: [], isStable: false }))!.error,
+  ],
+  OffsetDelete: [
+    'read',
+    async (client) => {
+      const { error } = (await client.ask(offsetDelete, 0, { group: 't', topics: [{ name: 't', partitions: [0] }] }))!;
+      return error === ErrorCode.groupIdNotFound ? 0 : error;
+    },
+  ],
+  ElectLeaders: [
+    'configure,write,read',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [0] }];
+      const { error } = (await client.ask(electLeaders, 2, { kind: 0, topics, timeout: 0 }))!.topics[0]!.partitions[0]!;
+      return error === ErrorCode.electionNotNeeded ? 0 : error;
+    },
+  ],
+  AlterPartitionReassignments: [
+    'configure,write,read',
+    async (client) => {
+      const topics = [{ name: 't', partitions: [{ partition: 0, replicas: null }] }];
+      const answer = await client.ask(alterPartitionReassignments, 1, { timeout: 0, mayChangeCount: true, topics });
+      const { error } = answer!.topics[0]!.partitions[0]!;
+      return error === ErrorCode.noReassignmentInProgress ? 0 : error;
+    },
+  ],
+  Heartbeat: [
+    'read',
+    async (client) => {
+      const { error } = (await client.ask(heartbeat, 4, { group: 't', generation: 0, member: 'x', instance: null }))!;
+      return error === ErrorCode.unknownMemberId ? 0 : error;
+    },
+  ],
+  JoinGroup: [
+    'read',
+    async (client) => {
+      const wishes = {
+        session: 6_000,
+        rebalance: 6_000,
+        protocolType: 'x',
+        protocols: [],
+        instance: null,
+        reason: null,
+      };
+      const { error } = (await client.ask(joinGroup, 7, { group: 't', ...wishes, member: 'x' }))!;
+      return error === ErrorCode.inconsistentGroupProtocol ? 0 : error;
+    },
+  ],
+};
+const refusals: readonly number[] = [ErrorCode.topicAuthorizationFailed, ErrorCode.groupAuthorizationFailed];
+
+test.each(Object.entries(asked))('%s', async (_, [allowed, ask]) => {
+  const welcome: string[] = [];
+  for (const user of users) {
+    const client = await logIn(user);
+    world.audit.length = 0;
+    const error = await ask(client);
+    const noted = world.audit.filter(({ event }) => event === 'refused').map((entry) => entry.user);
+    expect(noted, `the audit log for ${user}`).toEqual(error === 0 ? [] : expect.arrayContaining([user]));
+    expect([0, ...refusals], `error ${error} for ${user}`).toContain(error);
+    if (error === 0) welcome.push(user);
+  }
+  expect(welcome.join()).toBe(allowed);
+});
+
+test('a user who may not delete a topic cannot do so by its id, and learns its name only with a right on it', async () => {
+  const request = { topics: [{ name: null, id: await idOf('t') }], names: [], timeout: 0 };
+  const remove = async (user: string) => (await (await logIn(user)).ask(deleteTopics, 6, request))!.topics[0];
+  expect(await remove('read')).toMatchObject({ error: 29, name: 't' });
+  expect(await remove('nothing')).toMatchObject({ error: 29, name: null, message: null });
+});
+
+test('the id of a topic is unknown in another virtual host', async () => {
+  await change({ kind: 'setVhost', name: 'other' });
+  await change({ kind: 'setPermission', user: 'all', vhost: 'other', configure: '.*', write: '.*', read: '.*' });
+  const client = await logIn('other:all');
+  expect(await make(client, 't')).toBe(0);
+  expect((await fetchFrom(client, '', 0, 0, await idOf('t'))).error).toBe(ErrorCode.unknownTopicId);
+});
+
+test("the authorized operations of a topic are the user's rights", async () => {
+  const bitsOf = async (user: string) => {
+    const { operations } = (await (await logIn(user)).ask(metadata, 9, { ...asks, topics: [{ name: 't' }] }))!
+      .topics[0]!;
+    return Array.from({ length: 32 }, (_, bit) => bit).filter((bit) => (operations >> bit) & 1);
+  };
+  expect([await bitsOf('read'), await bitsOf('write'), await bitsOf('configure')]).toEqual([
+    [3, 8, 10],
+    [4, 8, 10],
+    [5, 6, 7, 8, 10, 11],
+  ]);
+});
+
+async function addUser(name: string, pattern: string): Promise<KafkaSpeaker> {
+  await change({ kind: 'setUser', name, tags: [] });
+  await change({ kind: 'setPermission', user: name, vhost: '/', configure: pattern, write: '.*', read: pattern });
+  return logIn(name);
+}
+
+test('a foreign stream that is bound as a partition can be neither read nor changed', async () => {
+  const other = new BrokerClient(world.brokers[0]!, world.cluster);
+  await other.declare('app-payroll', { arguments: { 'x-queue-type': 'stream' } });
+  const client = await addUser('app', '^app(-[0-9]+)?$');
+  expect(await make(client, 'app')).toBe(0);
+  const binding = { source: 'app', destination: { kind: 'queue', name: 'app-payroll' }, routingKey: '1' } as const;
+  await other.ask<void>((reply) =>
+    other.channel.bind({ ...binding, arguments: { 'x-stream-partition-order': 1 } }, reply),
+  );
+  const topics = [{ name: 'app', partitions: [{ partition: 1, offset: -1 }] }];
+  const resources = [{ kind: 2, name: 'app', settings: [{ name: 'retention.ms', operation: 0, value: '1' }] }];
+  expect([
+    (await fetchFrom(client, 'app', 1)).error,
+    (await client.ask(deleteRecords, 2, { topics, timeout: 0 }))!.topics[0]!.partitions[0]!.error,
+    (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error,
+  ]).toEqual(new Array(3).fill(ErrorCode.topicAuthorizationFailed));
+});
+
+test('a Fetch that waits gets no record once the right is withdrawn', async () => {
+  const [client, writer] = [await addUser('news', '^news'), await logIn('all')];
+  expect(await make(client, 'news')).toBe(0);
+  const waits = vi.spyOn(world.cluster.node(1).cluster, 'awaitStream');
+  const fetched = fetchFrom(client, 'news', 0, 30_000);
+  await vi.waitFor(() => expect(waits).toHaveBeenCalled(), 10_000);
+  await change({ kind: 'setPermission', user: 'news', vhost: '/', configure: '', write: '', read: '' });
+  expect(await send(writer, 'news', 1)).toBe(0);
+  const { error, records } = await fetched;
+  expect([error, Buffer.concat([records ?? []].flat()).length]).toEqual([ErrorCode.topicAuthorizationFailed, 0]);
+});
+
+test('lists leave out what the user may not see, without a line in the audit log; a deleted group has one', async () => {
+  const [owner, stranger] = [await addUser('lists', '^lists'), await logIn('nothing')];
+  expect(await make(owner, 'lists')).toBe(0);
+  const topics = [{ name: 'lists', partitions: [{ partition: 0, offset: 0, epoch: -1, note: null }] }];
+  await owner.ask(offsetCommit, 8, {
+    group: 'lists',
+    generation: -1,
+    member: '',
+    instance: null,
+    retention: -1,
+    topics,
+  });
+  world.audit.length = 0;
+  const common = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+  expect((await stranger.ask(metadata, 9, { ...common, topics: null }))!.topics).toEqual([]);
+  expect((await stranger.ask(listGroups, 4, { phases: [], kinds: [] }))!.groups).toEqual([]);
+  await owner.ask(deleteGroups, 2, { groups: ['lists'] });
+  expect(world.audit).toMatchObject([{ event: 'deleteGroup', user: 'lists', object: 'lists', result: 'ok' }]);
+});
+
+test('a limit of messages also holds for a producer that connects anew for each batch', async () => {
+  expect(await make(await addUser('rated', '^rated'), 'rated')).toBe(0);
+  await change({ kind: 'setUserLimit', user: 'rated', name: 'max-messages-per-second', value: 100 });
+  const began = world.cluster.clock.now();
+  for (let batch = 0; batch < 5; batch++) {
+    const client = await logIn('rated');
+    expect(await send(client, 'rated', 100)).toBe(0);
+    client.end();
+  }
+  // The first two batches take what was saved up, and make the first debt.
+  expect(world.cluster.clock.now() - began).toBeGreaterThanOrEqual(3_000);
+
+  // A producer without acknowledgements does not wait for an answer, so its batch must not wait either.
+  expect(await send(await logIn('rated'), 'rated', 20_000)).toBe(0);
+  const hasty = await logIn('rated');
+  const records = writeBatch([{ time: 0, key: null, value: null, headers: [] }], 0);
+  const topics = [{ name: 'rated', partitions: [{ partition: 0, records }] }];
+  hasty.send(requestOf(produce, 9, { transactionalId: null, acks: 0, timeout: 0, topics }, 1));
+  hasty.end();
+  const reader = await logIn('all');
+  await expect.poll(async () => (await fetchFrom(reader, 'rated')).next, { timeout: 5_000 }).toBe(20_501);
+});
