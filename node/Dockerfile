@@ -42,6 +42,6 @@ VOLUME /data
 EXPOSE 5672 9092 15672 25672
 # It runs every few seconds: `http` loads faster than `fetch`.
 HEALTHCHECK --interval=5s --timeout=10s --start-period=20s --retries=3 \
-  CMD ["node", "-e", "process.env.WARREN_HTTP_PORT === '0' ? import('/warren/dist/node/launch/probe.js') : http.get('http://127.0.0.1:' + (process.env.WARREN_HTTP_PORT ?? 15672) + '/health', (answer) => process.exit(answer.statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
+  CMD ["node", "-e", "process.env.WARREN_HTTP_PORT === '0' ? import('/warren/dist/node/probe.js') : http.get('http://127.0.0.1:' + (process.env.WARREN_HTTP_PORT ?? 15672) + '/health', (answer) => process.exit(answer.statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
 ENTRYPOINT ["warren"]
 CMD ["node"]

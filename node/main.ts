@@ -10,17 +10,17 @@ async function main(command: string | undefined, flags: readonly string[]): Prom
   const wantsHelp = flags.includes('--help') || flags.includes('-h');
   switch (command) {
     case 'start': {
-      if (wantsHelp) return console.log((await import('./launch/launch-options.ts')).launchHelp);
+      if (wantsHelp) return console.log((await import('./dev-cluster/options.ts')).launchHelp);
       return start(flags);
     }
     case 'node': {
       if (wantsHelp) {
-        const { nodeHelp } = await import('./settings/config-sources.ts');
+        const { nodeHelp } = await import('./config/sources.ts');
         return console.log(nodeHelp(flags.includes('all') ? 'all' : 'essential'));
       }
-      const { runNode } = await import('./process/run.ts');
+      const { runNode } = await import('./server/run.ts');
       // The parent of several processes does without the parts of a node.
-      return runNode(flags, async () => (await import('./process/parts.ts')).createParts);
+      return runNode(flags, async () => (await import('./server/parts.ts')).createParts);
     }
     case 'chaos':
       return chaos(flags);
@@ -81,9 +81,9 @@ const waitingOutputBytesMax = 1024 * 1024;
 
 async function start(flags: readonly string[]): Promise<void> {
   const [{ launch }, { parseLaunchFlags }, { terminalInput }, { openOutput }] = await Promise.all([
-    import('./launch/launch.ts'),
-    import('./launch/launch-options.ts'),
-    import('./launch/launch-keys.ts'),
+    import('./dev-cluster/launch.ts'),
+    import('./dev-cluster/options.ts'),
+    import('./dev-cluster/keys.ts'),
     import('./base/output.ts'),
   ]);
   const parsed = parseLaunchFlags(flags);

@@ -1,6 +1,6 @@
 #!/bin/sh
 ':' //; exec node --single-threaded-gc --heap-growing-percent=300 --max-semi-space-size=4 --v8-pool-size=1 "$0" "$@"
-// The installed `warren` command: a shell starts Node.js with the flags that a node needs (`launch/launch.ts` says why), and Node.js runs this
+// The installed `warren` command: a shell starts Node.js with the flags that a node needs (`dev-cluster/launch.ts` says why), and Node.js runs this
 // same file. A first line `env -S node FLAGS` would do, but the `env` of busybox, and so of Alpine, does not know it. `exec` leaves one
 // process, so that signals and `kill -9` reach the node itself.
 

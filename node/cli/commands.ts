@@ -1,7 +1,7 @@
 // All commands of `warren`, as data. The parser, `--help`, the manual and the completion for shells read this table; programs are loaded when they run.
 
 import type { Command, Flag, Flags } from './command.ts';
-import { endFlags, otherFlags } from './migrate-flags.ts';
+import { endFlags, otherFlags } from './migrate/flags.ts';
 
 const vhost: Flag = { value: 'VHOST', about: 'virtual host; default: /' };
 const onlyVhost: Flag = { value: 'VHOST', about: 'only this virtual host; default: all' };

@@ -1,4 +1,4 @@
-// A door is a protocol by which clients reach the node. Types only; `index.ts` lists the doors, and `process/open-doors.ts` walks the list.
+// A door is a protocol by which clients reach the node. Types only; `index.ts` lists the doors, and `server/open-doors.ts` walks the list.
 //
 //   ports       from the settings alone, before anything starts: the port check, certificates, and whether other machines can come in
 //   open        joins the door to the node. Doors for requests open first, and answer while the node has no cluster yet, or no majority.
@@ -12,7 +12,7 @@
 import type { ListenAddress, OsNet, Random } from '../../cluster/index.ts';
 import type { OperationName } from '../access/operations.ts';
 import type { LoginCounts } from '../observe/statistics/counts.ts';
-import type { ListenPort } from '../process/listen-check.ts';
+import type { ListenPort } from '../server/listen-check.ts';
 import type { Settings } from '../settings/index.ts';
 import type { HttpSources } from './http/sources.ts';
 import type { Listener, ListenerNode } from './listener/listener.ts';

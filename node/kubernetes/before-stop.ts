@@ -5,9 +5,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { askNode } from '../launch/ask.ts';
-import type { NodeConfig, Settings } from '../settings/config.ts';
-import { readConfig } from '../settings/config-sources.ts';
+import type { NodeConfig, Settings } from '../config/config.ts';
+import { readConfig } from '../config/sources.ts';
+import { askNode } from '../supervisor/ask.ts';
 
 /** Within this time the pod's address leaves the service, and new clients go elsewhere. */
 export const leaveMilliseconds = 3_000;

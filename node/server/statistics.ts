@@ -7,10 +7,10 @@ import { ownGroups } from '../broker/consumer-groups/lags.ts';
 import { ownLags } from '../broker/reader-sums.ts';
 import { ClusterStatistics } from '../observe/statistics/cluster-statistics.ts';
 import { NodeStatistics, type StatisticsSources } from '../observe/statistics/node-statistics.ts';
-import type { OpenDoors } from '../process/open-doors.ts';
-import { peerCertificate } from '../process/peer-tls.ts';
-import { clientCertificate, watchExpiry } from '../process/tls.ts';
 import type { Settings } from '../settings/index.ts';
+import type { OpenDoors } from './open-doors.ts';
+import { peerCertificate } from './peer-tls.ts';
+import { clientCertificate, watchExpiry } from './tls.ts';
 
 export interface Statistics {
   readonly node: NodeStatistics;

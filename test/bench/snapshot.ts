@@ -2,7 +2,7 @@
 // Prints for each phase: its duration, the longest pause of the event loop, and the parts of that pause in which this process ran (on a shared
 // machine the rest belongs to others) and collected garbage.
 //
-// A node's garbage collector runs in steps, rarely and in one thread (`node/launch/launch.ts`). For comparable figures:
+// A node's garbage collector runs in steps, rarely and in one thread (`node/dev-cluster/launch.ts`). For comparable figures:
 //
 //   node --single-threaded-gc --heap-growing-percent=300 --max-semi-space-size=4 --v8-pool-size=1 dist/test/bench/main.js --suite snapshot
 

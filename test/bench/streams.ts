@@ -14,7 +14,7 @@ const recordsDefault = 2_000_000;
 const streamsDefault = 10_000;
 const secondsMax = 600;
 const script = fileURLToPath(new URL('./stream-node.js', import.meta.url));
-/** The flags of a node (`node/launch/launch.ts`). */
+/** The flags of a node (`node/dev-cluster/launch.ts`). */
 const flags = ['--single-threaded-gc', '--heap-growing-percent=300', '--max-semi-space-size=4', '--v8-pool-size=1'];
 
 export interface StreamCosts {

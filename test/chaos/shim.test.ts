@@ -12,7 +12,7 @@ import { sendOrders, shimEnvironment, shimFlags } from '../../chaos/shim/send-or
 import type { DiskFault } from '../../chaos/types.ts';
 import { leastOf } from '../support/timed.ts';
 
-const portsModule = new URL('../../dist/cluster/os.js', import.meta.url).href;
+const portsModule = new URL('../../dist/cluster/os/index.js', import.meta.url).href;
 /** Uses the disk and other files on request, as a node does, and reports the results. */
 const program = `
   import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs';

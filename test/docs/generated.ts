@@ -20,6 +20,7 @@ import { type PolicyRule, queueArgumentRows } from '../../node/broker/topology/q
 import { commands } from '../../node/cli/commands.ts';
 import { commandHelp } from '../../node/cli/help.ts';
 import { nodeFlags } from '../../node/cli/parse.ts';
+import { environmentName } from '../../node/config/variables.ts';
 import { accessKeyRoutes } from '../../node/doors/http/api/access-key-routes.ts';
 import { auditRoutes } from '../../node/doors/http/api/audit-routes.ts';
 import type { Context } from '../../node/doors/http/api/context.ts';
@@ -30,7 +31,6 @@ import type { Route } from '../../node/doors/http-kit/routes.ts';
 import { doors as allDoors } from '../../node/doors/index.ts';
 import { allowedText, formerNames, type KeySpec, owners } from '../../node/settings/index.ts';
 import { textBy } from '../../node/settings/spec.ts';
-import { environmentName } from '../../node/settings/variables.ts';
 import { root } from '../support/root.ts';
 
 /** The generated files, by their path below the root. */

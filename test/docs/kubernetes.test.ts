@@ -2,10 +2,10 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { defaultSettings } from '../../node/config/config.ts';
+import { readConfig } from '../../node/config/sources.ts';
 import { plainRoutes } from '../../node/doors/http/plain-routes.ts';
 import { leaveMilliseconds } from '../../node/kubernetes/before-stop.ts';
-import { defaultSettings } from '../../node/settings/config.ts';
-import { readConfig } from '../../node/settings/config-sources.ts';
 import { type Document, manifestText, podsOf, readManifest } from '../kubernetes/manifest.ts';
 
 interface Field {

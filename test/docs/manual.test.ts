@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { commands } from '../../node/cli/commands.ts';
 import { parseCall } from '../../node/cli/parse.ts';
-import { readConfig } from '../../node/settings/config-sources.ts';
+import { readConfig } from '../../node/config/sources.ts';
 import { keys } from '../../node/settings/index.ts';
 import { root } from '../support/root.ts';
 import { generated } from './generated.ts';

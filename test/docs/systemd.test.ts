@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { ExitCode } from '../../node/base/exit-codes.ts';
-import { defaultSettings } from '../../node/settings/config.ts';
+import { defaultSettings } from '../../node/config/config.ts';
 
 const unit = readFileSync(new URL('../../node/systemd/warren.service', import.meta.url), 'utf8');
 

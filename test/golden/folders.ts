@@ -5,8 +5,8 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { NodeConfig } from '../../node/settings/config.ts';
-import { readConfig } from '../../node/settings/config-sources.ts';
+import type { NodeConfig } from '../../node/config/config.ts';
+import { readConfig } from '../../node/config/sources.ts';
 import { root as repository } from '../support/root.ts';
 import { clusterName, format } from './scene.ts';
 

@@ -20,7 +20,7 @@ import {
   settleFailed,
 } from '../../cluster/index.ts';
 import type { MetadataCommand, QueueRecord } from '../../cluster/machine/metadata-types.ts';
-import { openDataFolder, storeFolder } from '../../node/process/data-folder.ts';
+import { openDataFolder, storeFolder } from '../../node/server/data-folder.ts';
 import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { newMessage } from '../support/new-message.ts';

@@ -15,8 +15,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { runRollingKill } from '../../chaos/rolling-kill.ts';
 import { cacheFolder, isMissing } from '../interop/programs.ts';
-import { freeBasePort } from '../node/ports.ts';
 import { expectClean } from '../processes/support.ts';
+import { freeBasePort } from '../support/ports.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const bytesMax = 5 * 2 ** 20;

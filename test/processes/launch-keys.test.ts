@@ -8,10 +8,10 @@ import { fileURLToPath } from 'node:url';
 import { type ChannelModel, type ConfirmChannel, connect } from 'amqplib';
 import { describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../cluster/index.ts';
-import { launch } from '../../node/launch/launch.ts';
-import { httpPortOffset } from '../../node/launch/launch-options.ts';
+import { launch } from '../../node/dev-cluster/launch.ts';
+import { httpPortOffset } from '../../node/dev-cluster/options.ts';
 import { isMissing } from '../interop/programs.ts';
-import { freeBasePort } from '../node/ports.ts';
+import { freeBasePort } from '../support/ports.ts';
 
 const main = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url));
 /** Far more than a busy machine needs: no test should time out here. */

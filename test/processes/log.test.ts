@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { freeBasePort } from '../node/ports.ts';
+import { freeBasePort } from '../support/ports.ts';
 
 const main = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url));
 /** More bytes of refused logins than pipes hold. */

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { freeBasePort } from '../node/ports.ts';
+import { freeBasePort } from '../support/ports.ts';
 
 const main = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url));
 const nodesMax = 3;

@@ -17,11 +17,11 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { openDataFolder } from '../../node/process/data-folder.ts';
-import { type ProcessName, processName } from '../../node/process/liveness.ts';
-import { readConfig } from '../../node/settings/config-sources.ts';
+import { readConfig } from '../../node/config/sources.ts';
+import { openDataFolder } from '../../node/server/data-folder.ts';
+import { type ProcessName, processName } from '../../node/server/liveness.ts';
 import { isMissing } from '../interop/programs.ts';
-import { freeBasePort } from '../node/ports.ts';
+import { freeBasePort } from '../support/ports.ts';
 
 const main = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url));
 

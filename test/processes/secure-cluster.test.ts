@@ -12,7 +12,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
-import { environmentName } from '../../node/settings/config-sources.ts';
+import { environmentName } from '../../node/config/sources.ts';
 import { checkHistory, History } from '../history.ts';
 import { createAuthority, createCertificate } from '../support/certificates.ts';
 import { signRequest } from '../support/sign-request.ts';

@@ -1,5 +1,5 @@
 // The simulated world: machines with a disk, a clock and a place in the network, and on each the production cluster, broker and AMQP front-end,
-// connected as in `node/process/parts.ts`; places for clients; and their history.
+// connected as in `node/server/parts.ts`; places for clients; and their history.
 //
 // State owned: the simulated time (and a slower clock for everything but the nodes: `stretch`), the network, and per machine its disk, its clocks and
 // its process. The seed decides everything: each part has random numbers of its own, so that more use by one does not change the others. It must
@@ -422,7 +422,7 @@ export class World implements FaultTarget, ClientWorld {
     this.#removed.set(node, machine);
   }
 
-  /** Does the work of `node/process/parts.ts`, over simulated ports. */
+  /** Does the work of `node/server/parts.ts`, over simulated ports. */
   async #run(machine: Machine, process: NodeProcess): Promise<void> {
     const ports = this.#ports(machine);
     if (!machine.isMember) await this.#join(machine, ports);
@@ -604,7 +604,7 @@ export class World implements FaultTarget, ClientWorld {
   }
 }
 
-/** As `node/process/parts.ts` opens a node that joined: its own settings do not contain the original nodes. */
+/** As `node/server/parts.ts` opens a node that joined: its own settings do not contain the original nodes. */
 function joinedAs({ format, contacts }: MembershipOf): Pick<ClusterOptions, 'nodes' | 'contacts'> {
   return { nodes: format.nodes.map((known) => ({ ...known, address: { host: '', port: 0 } })), contacts };
 }

@@ -1,10 +1,10 @@
 // HTTP at ports of a test's own, without the rest of a node.
 
+import { defaultSettings, type Settings } from '../../node/config/config.ts';
 import { httpDoor } from '../../node/doors/http/door.ts';
 import type { HttpSources } from '../../node/doors/http/sources.ts';
 import type { ListenerLog } from '../../node/doors/listener/protocol.ts';
-import { OpenDoors } from '../../node/process/open-doors.ts';
-import { defaultSettings, type Settings } from '../../node/settings/config.ts';
+import { OpenDoors } from '../../node/server/open-doors.ts';
 
 const quiet = { debug() {}, info() {}, warn() {} };
 

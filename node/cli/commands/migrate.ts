@@ -23,12 +23,12 @@ import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, isTransient } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
-import { createLimitCheck } from '../migrate-limits.ts';
-import { withoutEndangering } from '../migrate-policies.ts';
-import { MigrateTarget } from '../migrate-target.ts';
-import { openOther } from '../other-broker.ts';
-import { QueueMoves } from '../queue-moves.ts';
-import { type Survey, surveyExchanges, surveyQueues } from '../queue-survey.ts';
+import { createLimitCheck } from '../migrate/limits.ts';
+import { openOther } from '../migrate/other-broker.ts';
+import { withoutEndangering } from '../migrate/policies.ts';
+import { QueueMoves } from '../migrate/queue-moves.ts';
+import { type Survey, surveyExchanges, surveyQueues } from '../migrate/queue-survey.ts';
+import { MigrateTarget } from '../migrate/target.ts';
 import { importDefinitions, printImported } from './definitions.ts';
 
 /** The pause after a round, as a share of the age of statistics. */

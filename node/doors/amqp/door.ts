@@ -1,6 +1,6 @@
 // AMQP 0-9-1 in the list of doors.
 
-import { readPort } from '../../process/listen-check.ts';
+import { readPort } from '../../server/listen-check.ts';
 import { amqpLimits } from '../../settings/amqp.ts';
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';

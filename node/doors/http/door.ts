@@ -1,6 +1,6 @@
 // The HTTP door: management API, web UI, messages and Amazon SQS. Two further ports serve only a part of these.
 
-import { readPort } from '../../process/listen-check.ts';
+import { readPort } from '../../server/listen-check.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import type { RequestDoor } from '../door.ts';
 

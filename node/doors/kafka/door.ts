@@ -1,6 +1,6 @@
 // Kafka's protocol in the list of doors.
 
-import { readPort } from '../../process/listen-check.ts';
+import { readPort } from '../../server/listen-check.ts';
 import type { Settings } from '../../settings/index.ts';
 import { batchLimits } from '../../settings/kafka.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';

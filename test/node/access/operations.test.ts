@@ -20,6 +20,7 @@ import { BrokerError } from '../../../node/base/errors.ts';
 import type { AuditEntry } from '../../../node/broker/api.ts';
 import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { commands } from '../../../node/cli/commands.ts';
+import { defaultSettings } from '../../../node/config/config.ts';
 import { amqpDoor } from '../../../node/doors/amqp/door.ts';
 import { methodNames } from '../../../node/doors/amqp/methods.ts';
 import { accessKeyRoutes } from '../../../node/doors/http/api/access-key-routes.ts';
@@ -30,15 +31,14 @@ import { messageRoutes } from '../../../node/doors/http/messages/routes.ts';
 import { plainRoutes } from '../../../node/doors/http/plain-routes.ts';
 import { Sessions } from '../../../node/doors/http/sessions.ts';
 import { operations as sqsOperations } from '../../../node/doors/sqs/door.ts';
-import { OpenDoors } from '../../../node/process/open-doors.ts';
+import { OpenDoors } from '../../../node/server/open-doors.ts';
 import { createStatistics } from '../../../node/server/statistics.ts';
-import { defaultSettings } from '../../../node/settings/config.ts';
 import { createBroker } from '../../support/broker-client.ts';
 import { strictBulkhead } from '../../support/bulkhead.ts';
 import { openHttp } from '../../support/http-door.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
+import { freeHttpPort } from '../../support/ports.ts';
 import { quietLog } from '../doors/amqp/harness.ts';
-import { freeHttpPort } from '../ports.ts';
 
 const tags = ['', 'management', 'policymaker', 'monitoring', 'administrator'] as const;
 /** By tag: the tags of the table that it is enough for. */

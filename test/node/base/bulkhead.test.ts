@@ -7,12 +7,12 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { createLog } from '../../../node/base/logger.ts';
 import { ClientChannel } from '../../../node/broker/channel.ts';
 import { ClientSession } from '../../../node/broker/session.ts';
+import { readConfig } from '../../../node/config/sources.ts';
 import { Ui } from '../../../node/doors/http/ui/ui.ts';
-import { openDataFolder } from '../../../node/process/data-folder.ts';
-import { createParts } from '../../../node/process/parts.ts';
-import { createNodeServer, type NodeServer } from '../../../node/process/server.ts';
-import { readConfig } from '../../../node/settings/config-sources.ts';
-import { freeBasePort, freeHttpPort } from '../ports.ts';
+import { openDataFolder } from '../../../node/server/data-folder.ts';
+import { createParts } from '../../../node/server/parts.ts';
+import { createNodeServer, type NodeServer } from '../../../node/server/server.ts';
+import { freeBasePort, freeHttpPort } from '../../support/ports.ts';
 
 let folder: string;
 let node: NodeServer;

@@ -3,8 +3,8 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { defaultSettings } from '../../../node/config/config.ts';
 import { untilOthersServe } from '../../../node/kubernetes/before-stop.ts';
-import { defaultSettings } from '../../../node/settings/config.ts';
 
 /** The status that each node answers, the first being the one to stop. */
 let statuses: number[];

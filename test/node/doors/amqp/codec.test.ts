@@ -113,7 +113,7 @@ describe('methods', () => {
 
   it('match another implementation, byte for byte', () => {
     // amqplib's generated tables, which have no types and are not public.
-    const other = createRequire(import.meta.url)('../../../node_modules/amqplib/lib/defs.js') as {
+    const other = createRequire(import.meta.url)('../../../../node_modules/amqplib/lib/defs.js') as {
       info(id: number): { args: { name: string; type: string }[] };
       decode(id: number, bytes: Buffer): Record<string, unknown>;
       encodeMethod(id: number, channel: number, fields: object): Buffer;

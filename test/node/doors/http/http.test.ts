@@ -13,12 +13,12 @@ import type { Sessions } from '../../../../node/doors/http/sessions.ts';
 import { healthOf, type Phase, readinessOf, reasonsMax, type StatusView } from '../../../../node/observe/health.ts';
 import type { Finding } from '../../../../node/observe/statistics/counts.ts';
 import { type Measures, ProcessWatch } from '../../../../node/observe/statistics/measures.ts';
-import { listenAddresses } from '../../../../node/process/listen-check.ts';
-import type { OpenDoors } from '../../../../node/process/open-doors.ts';
+import { listenAddresses } from '../../../../node/server/listen-check.ts';
+import type { OpenDoors } from '../../../../node/server/open-doors.ts';
 import { unexpected } from '../../../support/bulkhead.ts';
 import { runLine } from '../../../support/command-line.ts';
 import { openHttp } from '../../../support/http-door.ts';
-import { freeHttpPort } from '../../ports.ts';
+import { freeHttpPort } from '../../../support/ports.ts';
 import { quietLog } from '../amqp/harness.ts';
 
 const group = (name: string, leader: number, halted: string | null = null) => ({ name, leader, halted });

@@ -3,12 +3,12 @@
 import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import type { TopicNode } from '../../../../node/broker/topics/api.ts';
+import { readConfig } from '../../../../node/config/sources.ts';
 import type { DoorName, KafkaClient } from '../../../../node/doors/kafka/client.ts';
 import { kafkaDoor } from '../../../../node/doors/kafka/door.ts';
 import { brokersFor } from '../../../../node/doors/kafka/requests/brokers.ts';
-import { OpenDoors } from '../../../../node/process/open-doors.ts';
-import { readConfig } from '../../../../node/settings/config-sources.ts';
-import { freeHttpPort } from '../../ports.ts';
+import { OpenDoors } from '../../../../node/server/open-doors.ts';
+import { freeHttpPort } from '../../../support/ports.ts';
 
 const others: TopicNode[] = [
   { node: 1, zone: 'a', doors: { kafka: 'n1:9092' } },

@@ -3,7 +3,7 @@
 import { connect, type Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { createClock, createNet, createRandom } from '../../../../cluster/os/index.ts';
-import { defaultSettings } from '../../../../node/settings/config.ts';
+import { defaultSettings } from '../../../../node/config/config.ts';
 import { createBroker } from '../../../support/broker-client.ts';
 import { strictBulkhead } from '../../../support/bulkhead.ts';
 import { lineDoor } from '../../../support/line-door.ts';

@@ -242,7 +242,7 @@ interface Panel {
 
 describe('alerts and dashboards', () => {
   const source = (path: string) =>
-    readFileSync(fileURLToPath(new URL(`../../../node/monitoring/${path}`, import.meta.url)), 'utf8');
+    readFileSync(fileURLToPath(new URL(`../../../../node/monitoring/${path}`, import.meta.url)), 'utf8');
   const namesIn = (text: string) => new Set(text.match(/\bwarren_[a-z_]+/g) ?? []);
 
   it.each(['grafana/dashboards/warren.json', 'alerts.yml'])('%s uses only existing series and labels', (path) => {

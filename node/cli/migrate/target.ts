@@ -1,0 +1,201 @@
+// This cluster as the target of `warren migrate`: stores batches, keeps their queues from expiring, and keeps the count of failed tries of queues with a delivery limit.
+//
+// State owned: the queues that got messages. The count of tries is a global parameter of the cluster, so that it outlasts a killed command.
+
+import { createHash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Place } from '../../migration/mover.ts';
+import { expiryOf, hasExpiry, labelOf, type QueueRow, queueColumns } from '../../migration/queue-rules.ts';
+import { type Answer, type Api, pathOf, type Question } from '../api.ts';
+import { isTransient, transientStatus } from '../errors.ts';
+
+const retryMilliseconds = { first: 100, most: 3_000 };
+const storeMilliseconds = 60_000;
+/** A batch gets more time for its size, as for a link of 10 kB/s. */
+const storeBytesPerMillisecond = 10;
+/** A queue with `expires` is used this often within that time, and at least once a minute. */
+export const usesPerExpiry = 4;
+const useMillisecondsMax = 60_000;
+const created = 201;
+const notFound = 404;
+const tooLarge = 413;
+/** The status for a full queue. */
+const tooMany = 429;
+/** Statuses that mean: try again later. */
+const laterStatus = [tooMany, ...transientStatus];
+
+/** Further tries cannot empty a queue. The message says why. */
+export class QueueLeft extends Error {}
+
+/** The cluster refuses a batch, but may take smaller ones. */
+export class TooLarge extends QueueLeft {}
+
+/** Called each time the cluster has no room for a batch. */
+export type OnFull = (reason: string) => void;
+
+/** Called before a request is repeated. `answer` null: there was none. */
+type OnRetry = (answer: Answer | null) => void;
+
+export class MigrateTarget {
+  /** The labels of the queues that were deleted here after they got messages. */
+  readonly deleted = new Set<string>();
+  readonly #here: Api;
+  readonly #signal: AbortSignal;
+  readonly #note: (text: string) => void;
+  readonly #importMissing: () => Promise<void>;
+  /** The virtual hosts of the queues that got messages, by the queue's label. */
+  readonly #filled = new Map<string, string>();
+  readonly #keptAlive = new Set<string>();
+
+  /** Requests are repeated until `signal` aborts. `importMissing`: imports the queues that this cluster lacks. */
+  constructor(here: Api, signal: AbortSignal, note: (text: string) => void, importMissing: () => Promise<void>) {
+    this.#here = here;
+    this.#signal = signal;
+    this.#note = note;
+    this.#importMissing = importMissing;
+  }
+
+  /** Resolves when the cluster has stored the messages. They have names, so none is stored twice while the queue remembers these. `onFull` may throw to end the retries. */
+  async store(queue: QueueRow, body: Buffer, { series, first }: Place, onFull?: OnFull): Promise<void> {
+    const path = `${pathOf('queues', queue.vhost, queue.name)}/restore`;
+    // Nodes of earlier releases number the messages of `batch` from 0.
+    const query = { batch: first === 0 ? series : `${series}+${first}`, series, first, whole: 'true' };
+    const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
+    const onRetry: OnRetry = (answer) => {
+      if (answer?.status === tooMany) onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
+      else if (body.length > 0)
+        this.#note(
+          `${labelOf(queue)}: a batch is sent again. It can arrive twice if the command ends, or the queue's deduplication window passes, before it is confirmed`,
+        );
+    };
+    const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onRetry);
+    if ((await send()).status === notFound) {
+      // The queue was declared there after the last import, or was deleted here.
+      await this.#importMissing();
+      if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
+    }
+    if (body.length === 0) return;
+    this.#filled.set(labelOf(queue), queue.vhost);
+    // The time to live of these messages begins now, and a delay queue must outlast it.
+    if (this.#keptAlive.has(labelOf(queue))) await this.#use(queue);
+  }
+
+  /**
+   * Updates `deleted`, keeps the copies of the other broker's queues alive, and watches those that have messages: an earlier run may have moved them. Call it
+   * before each import, which could make a deleted queue again, and after one that made queues.
+   */
+  async watchQueues(there: readonly QueueRow[]): Promise<void> {
+    const missing = new Set(this.#filled.keys());
+    const moved = new Set(there.map(labelOf));
+    for (const row of await this.#here.read<readonly QueueRow[]>('/api/queues', { columns: queueColumns })) {
+      const label = labelOf(row);
+      missing.delete(label);
+      if (!moved.has(label)) continue;
+      // A queue that is not counted yet may be empty.
+      if ((row.messages ?? 0) > 0) this.#filled.set(label, row.vhost);
+      // Also an empty one: it would take its bindings with it before its consumer has moved.
+      if (hasExpiry(row)) await this.keepAlive(row);
+    }
+    for (const label of missing) this.deleted.add(label);
+  }
+
+  /** Whether the queue may have messages here that were moved. */
+  isFilled(queue: QueueRow): boolean {
+    return this.#filled.has(labelOf(queue));
+  }
+
+  /** Whether any queue of the virtual host is filled. */
+  hasFilled(vhost: string): boolean {
+    return [...this.#filled.values()].includes(vhost);
+  }
+
+  /** Returns this cluster's queue of the same name. */
+  async describe(queue: QueueRow): Promise<QueueRow> {
+    const { status, value } = await this.#ask(queue, pathOf('queues', queue.vhost, queue.name), {});
+    if (status === notFound) throw new Error('the queue was deleted here a moment ago');
+    return value as QueueRow;
+  }
+
+  /** Keeps a queue with `expires` from deleting itself, from now until the signal aborts. */
+  async keepAlive(queue: QueueRow): Promise<void> {
+    const label = labelOf(queue);
+    if (this.#keptAlive.has(label)) return;
+    const expiry = await this.#use(queue);
+    if (expiry === null || !Number.isFinite(expiry) || this.#keptAlive.has(label)) return;
+    this.#keptAlive.add(label);
+    this.#note(
+      `${label} expires here with its messages after ${expiry / 1000} seconds without use: connect its consumer before this command ends`,
+    );
+    const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
+    const repeat = async () => {
+      do await sleep(pause, undefined, { signal: this.#signal });
+      while ((await this.#use(queue)) !== null);
+    };
+    repeat()
+      .catch((error: Error) => this.#note(`${label} is not kept from expiring: ${error.message}`))
+      .finally(() => this.#keptAlive.delete(label));
+  }
+
+  /** Declares the queue again if it has `expires`, which counts as a use. Returns that time in milliseconds; null: the queue is missing. */
+  async #use(queue: QueueRow): Promise<number | null> {
+    const path = pathOf('queues', queue.vhost, queue.name);
+    const { status, value } = await this.#ask(queue, path, {});
+    if (status === notFound) return null;
+    const own = value as QueueRow;
+    const expiry = expiryOf(own);
+    if (!Number.isFinite(expiry)) return expiry;
+    const body = { durable: own.durable, auto_delete: own.auto_delete, arguments: own.arguments };
+    const answer = await this.#here.answer(path, { method: 'PUT', body }).catch(() => null);
+    const label = labelOf(queue);
+    if (answer?.status === created && this.#filled.has(label)) this.deleted.add(label);
+    if (own.auto_delete) this.#note(`${label} is not kept from expiring: only a consumer keeps an auto-delete queue`);
+    else if (answer !== null && answer.status >= 300)
+      this.#note(`${label} is not kept from expiring: ${this.#here.refusalOf(answer)}`);
+    return expiry;
+  }
+
+  /** Returns how many failed tries may have returned a message that is still in the queue. */
+  async readTries(queue: QueueRow): Promise<number> {
+    const { status, value } = await this.#ask(queue, triesPath(queue), {});
+    return status === notFound ? 0 : (value as { readonly value: { readonly tries: number } }).value.tries;
+  }
+
+  async writeTries(queue: QueueRow, tries: number): Promise<void> {
+    const body = { value: { vhost: queue.vhost, queue: queue.name, tries } };
+    await this.#ask(queue, triesPath(queue), tries === 0 ? { method: 'DELETE' } : { method: 'PUT', body });
+  }
+
+  /** Resets the failed tries of queues that hold no message of any earlier try. */
+  async resetTries(queues: readonly QueueRow[]): Promise<void> {
+    const parameters = await this.#here.read<readonly { readonly name: string }[]>('/api/global-parameters');
+    const paths = new Set(parameters.map(({ name }) => pathOf('global-parameters', name)));
+    for (const queue of queues) if (paths.has(triesPath(queue))) await this.writeTries(queue, 0);
+  }
+
+  /** Returns a success or "not found". Throws `QueueLeft` for a refusal. */
+  async #ask(queue: QueueRow, path: string, question: Question, onRetry?: OnRetry): Promise<Answer> {
+    for (let wait = retryMilliseconds.first; ; wait = Math.min(2 * wait, retryMilliseconds.most)) {
+      this.#signal.throwIfAborted();
+      const answer = await this.#here.answer(path, question).catch((error: unknown) => {
+        if (isTransient(error)) return null;
+        throw error;
+      });
+      if (answer === null) this.#note(`no answer from ${this.#here.name}; it is asked again`);
+      else if (answer.status < 300 || answer.status === notFound) return answer;
+      else if (laterStatus.includes(answer.status))
+        this.#note(`${labelOf(queue)} waits: ${this.#here.refusalOf(answer)}`);
+      else {
+        const Refusal = answer.status === tooLarge ? TooLarge : QueueLeft;
+        throw new Refusal(`this cluster refuses its next message: ${this.#here.refusalOf(answer)}`);
+      }
+      onRetry?.(answer);
+      await sleep(wait, undefined, { signal: this.#signal });
+    }
+  }
+}
+
+/** A hash names the queue, because its virtual host and name together can be too long for a parameter. */
+function triesPath({ vhost, name }: QueueRow): string {
+  const hash = createHash('sha256').update(`${vhost}\0${name}`).digest('hex');
+  return pathOf('global-parameters', `migrate_tries_${hash}`);
+}

@@ -1,0 +1,315 @@
+// A node's settings, checked as a whole, and values derived from them. The other files of this folder define the settings by topic; `sources.ts` reads their
+// values from flags, environment and file.
+//
+// Invariants: a `NodeConfig` is always valid (each value in its bounds, `checkTogether` passed); reading one has no side effects.
+
+import { createHash } from 'node:crypto';
+import { resolve } from 'node:path';
+import { type Address, type ClusterLimits, createPattern } from '../../cluster/index.ts';
+import { isWildcardHost } from '../base/hosts.ts';
+import { doorPorts, doors } from '../doors/index.ts';
+import { findSharedAddresses, type ListenPort, portsOfFurther } from '../server/listen-check.ts';
+import { availabilityLimits } from '../settings/availability.ts';
+import { outboxLimits } from '../settings/dead-letters.ts';
+import { feedLimits } from '../settings/feed.ts';
+import { type Key, type Settings, valueText } from '../settings/index.ts';
+import { transportLimits } from '../settings/peers.ts';
+import { processesMax } from '../settings/processes.ts';
+import { isNetwork, networkAllowed } from '../settings/proxies.ts';
+import { publishingLimits } from '../settings/publishing.ts';
+import { questionLimits } from '../settings/questions.ts';
+import { replicationLimits } from '../settings/replication.ts';
+import { addressPattern, memberPattern } from '../settings/spec.ts';
+import { storageLimits } from '../settings/storage.ts';
+import { streamLimits } from '../settings/streams.ts';
+import { countProcessors } from './processors.ts';
+
+export { defaultSettings, type Key, keys, parseValue, type Settings, valueText } from '../settings/index.ts';
+
+export interface ClusterNode {
+  readonly node: number;
+  readonly name: string;
+  /** The address at which other nodes reach this one. */
+  readonly address: Address;
+}
+
+export interface JoinConfig {
+  /** Addresses of nodes of the cluster, with their peer ports. */
+  readonly contacts: readonly Address[];
+  /** Name or number of the node that this one replaces; null: none. */
+  readonly replaces: string | null;
+}
+
+/** The settings, checked as a whole, and values derived from several of them. */
+export interface NodeConfig {
+  readonly settings: Settings;
+  /** The node's number. 0: the cluster that the node joins assigns it, and the data folder keeps it. */
+  readonly node: number;
+  readonly name: string;
+  /** All nodes that form the cluster, this one included, by number; empty if this node joins a cluster. */
+  readonly nodes: readonly ClusterNode[];
+  readonly join: JoinConfig | null;
+  /** The address at which other nodes reach this one. */
+  readonly address: Address;
+  readonly peerListen: Address;
+  /** All ports on which the node may listen: for clients and for other nodes. */
+  readonly ports: readonly ListenPort[];
+  /**
+   * A hash of the settings that must be the same on all nodes to form a cluster: its name, its nodes' numbers and names, and settings that cannot
+   * change later.
+   */
+  readonly formationId: string;
+  /** How many processes the node should have. */
+  readonly processes: number;
+  /** Absolute path of this node's own folder. */
+  readonly dataFolder: string;
+  /** The user has set `default.password`. */
+  readonly isPasswordGiven: boolean;
+}
+
+/** A key and its problem; the caller adds the source of the value. */
+export interface ConfigProblem {
+  readonly key: Key;
+  readonly allowed: string;
+}
+
+function parseNodes(settings: Settings): ClusterNode[] | ConfigProblem {
+  const nodes: ClusterNode[] = [];
+  for (const item of settings['cluster.nodes']) {
+    const match = memberPattern.exec(item);
+    const [node, name, host, port] = [
+      Number(match?.[1]),
+      match?.[2] ?? '',
+      match?.[3] ?? match?.[4] ?? '',
+      Number(match?.[5]),
+    ];
+    if (port < 1 || port > 65535) return { key: 'cluster.nodes', allowed: `ports from 1 to 65535 (not ${port})` };
+    if (nodes.some((other) => other.node === node || other.name === name)) {
+      return { key: 'cluster.nodes', allowed: `each number and each name only once (not "${item}" again)` };
+    }
+    if (nodes.some((other) => other.address.host === host && other.address.port === port)) {
+      return { key: 'cluster.nodes', allowed: `an address only once (not ${host}:${port} again)` };
+    }
+    nodes.push({ node, name, address: { host, port } });
+  }
+  return nodes.sort((a, b) => a.node - b.node);
+}
+
+function parseAddress(text: string): Address | null {
+  const match = addressPattern.exec(text);
+  const port = Number(match?.[3]);
+  return match !== null && port >= 1 && port <= 65_535 ? { host: match[1] ?? match[2] ?? '', port } : null;
+}
+
+/** Returns null if this node joins no cluster. */
+function parseJoin(settings: Settings): JoinConfig | ConfigProblem | null {
+  const contacts: Address[] = [];
+  for (const item of settings['cluster.join']) {
+    const address = parseAddress(item);
+    if (address === null) return { key: 'cluster.join', allowed: `ports from 1 to 65535 (not ${item})` };
+    contacts.push(address);
+  }
+  const replaces = settings['cluster.replaces'];
+  if (contacts.length === 0)
+    return replaces === '' ? null : { key: 'cluster.replaces', allowed: 'left out without cluster.join' };
+  if (settings['cluster.nodes'].length > 0)
+    return {
+      key: 'cluster.join',
+      allowed: 'left out where cluster.nodes is given: a node forms a cluster or joins one',
+    };
+  if (settings['node.name'] === '') return { key: 'node.name', allowed: 'a name that no node of the cluster ever had' };
+  if (settings['node.number'] !== 0)
+    return { key: 'node.number', allowed: 'left out: the cluster gives a node that joins its number' };
+  return { contacts, replaces: replaces === '' ? null : replaces };
+}
+
+/** Returns this node's number among the nodes, or the problem. */
+function findSelf(settings: Settings, nodes: readonly ClusterNode[], joins: boolean): ClusterNode | ConfigProblem {
+  const { 'node.name': name, 'node.number': node } = settings;
+  if (nodes.length === 0) {
+    const number = joins ? 0 : node || 1;
+    const address = { host: settings['peer.host'], port: settings['peer.port'] || 25672 };
+    return { node: number, name: name || `n${number}`, address };
+  }
+  const names = nodes.map((other) => `${other.node}=${other.name}`).join(', ');
+  if (name === '' && node === 0) {
+    return { key: 'node.name', allowed: `one of the names in cluster.nodes: ${names} (or give node.number)` };
+  }
+  const self = nodes.find((other) => (name === '' ? other.node === node : other.name === name));
+  if (self === undefined) {
+    return { key: name === '' ? 'node.number' : 'node.name', allowed: `one of the nodes in cluster.nodes: ${names}` };
+  }
+  if (node !== 0 && self.node !== node) {
+    return { key: 'node.number', allowed: `${self.node}, which is the number of ${self.name} in cluster.nodes` };
+  }
+  return self;
+}
+
+/** Derives defaults from other settings. `isGiven` tells which values the user has set; those stay. */
+export function withDerivedDefaults(settings: Settings, isGiven: (key: Key) => boolean): Settings {
+  const { 'amqp.message.bytes.max': message, 'amqp.assembly.bytes.max': assembly } = settings;
+  const { 'disk.free.bytes.min': free, 'disk.reserve.bytes': reserve, 'oauth.resource.server.id': server } = settings;
+  // A closed plain port of AMQP says that passwords may not travel as plain text.
+  const isPlainClosed = settings['amqp.port'] === 0 && !isGiven('kafka.port');
+  return {
+    ...settings,
+    ...(isPlainClosed ? { 'kafka.port': 0 } : {}),
+    ...(isGiven('amqp.assembly.bytes.max') ? {} : { 'amqp.assembly.bytes.max': Math.max(assembly, 2 * message) }),
+    ...(isGiven('oauth.scope.prefix') || server === '' ? {} : { 'oauth.scope.prefix': `${server}.` }),
+    ...(isGiven('disk.reserve.bytes') ? {} : { 'disk.reserve.bytes': Math.min(reserve, free) }),
+  };
+}
+
+/** Says which of the node's processes a port belongs to, and what else moves it. */
+const whoseText = ({ port, process }: ListenPort): string =>
+  process === undefined ? '' : `: process ${process} of this node has port ${port} (see process.port.step)`;
+
+/** Checks combinations of values that are valid alone, and returns all problems. */
+function checkTogether(settings: Settings, nodesCount: number, ports: readonly ListenPort[]): ConfigProblem[] {
+  const problems: ConfigProblem[] = findSharedAddresses(ports).map(([first, second]) => ({
+    key: second.key,
+    allowed: `another port than ${first.key}${whoseText(second)}`,
+  }));
+  const must = (isFine: boolean, key: Key, allowed: string): void => {
+    if (!isFine) problems.push({ key, allowed });
+  };
+  must(
+    nodesCount < 2 || settings['cluster.secret'] !== '',
+    'cluster.secret',
+    'the same 16 or more characters on every node, as the cluster has several nodes',
+  );
+  must(
+    settings['node.processes'] === '1' || settings['cluster.secret'] !== '',
+    'cluster.secret',
+    '16 or more characters, as node.processes is given: the processes of a node know each other by it',
+  );
+  for (const { key, port } of ports)
+    must(port <= 65_535, key, `lower: one of the node's processes would have port ${port}`);
+  for (const { hosts, hostKey } of ports) must(hosts.length > 0, hostKey, 'at least one address');
+  for (const { key: portKey } of doorPorts(settings).filter(({ hasTls, port }) => hasTls && port !== 0))
+    for (const key of ['tls.certificate.file', 'tls.key.file'] as const)
+      must(settings[key] !== '', key, `a path, as ${portKey} is given`);
+  const audit = settings['audit.bytes.max'];
+  must(audit === 0 || audit >= 8 * 1024 * 1024, 'audit.bytes.max', 'at least 8MiB, or 0');
+  if (settings['peer.tls.mode'] !== 'off')
+    for (const key of ['peer.tls.certificate.file', 'peer.tls.key.file', 'peer.tls.ca.file'] as const)
+      must(settings[key] !== '', key, 'a path, as peer.tls.mode is not off');
+  const ofConnections = doors.filter(({ kind }) => kind === 'connections').flatMap((door) => door.ports(settings));
+  const hasTls = ofConnections.some((port) => port.hasTls && port.port !== 0);
+  const demands = hasTls && settings['tls.clients'] === 'required';
+  must(!demands || settings['tls.ca.file'] !== '', 'tls.ca.file', 'a path, as tls.clients is required');
+  if (settings['auth.backends'].includes('oauth2')) {
+    const { 'oauth.issuer': issuer, 'oauth.jwks.uri': keys, 'oauth.signing.keys': files } = settings;
+    const isNamed = settings['oauth.resource.server.id'] !== '';
+    must(isNamed, 'oauth.resource.server.id', 'the name that tokens for this cluster have as their audience');
+    const hasKeys = issuer !== '' || keys !== '' || files.length > 0;
+    must(hasKeys, 'oauth.issuer', "the provider's address, as auth.backends has oauth2 (or give oauth.jwks.uri)");
+  }
+  for (const key of ['proxies.tcp', 'proxies.http'] as const) must(settings[key].every(isNetwork), key, networkAllowed);
+  const pattern = createPattern(settings['password.pattern']);
+  must(typeof pattern !== 'string', 'password.pattern', 'a regular expression that RE2 knows');
+  const hasHttp = settings['http.port'] !== 0 || settings['http.tls.port'] !== 0;
+  must(hasHttp, 'http.tls.port', 'a port, as http.port is 0: commands and health checks need one of the two');
+  must(settings['auth.backends'].length > 0, 'auth.backends', 'internal, oauth2 or both');
+  for (const [low, factor, high] of ratios)
+    must(
+      Number(settings[low]) * factor <= Number(settings[high]),
+      low,
+      `at most ${factor === 1 ? '' : `1/${factor} of `}${high}, which is ${valueText(high, settings[high])}`,
+    );
+  // Two ports may lack the same file.
+  return problems.filter(({ key }, at) => problems.findIndex((other) => other.key === key) === at);
+}
+
+/** The first setting, times the number, must not exceed the second. */
+const ratios: readonly (readonly [low: Key, factor: number, high: Key])[] = [
+  ['heartbeat.ticks', 4, 'election.ticks'],
+  ['raft.append.bytes.max', 2, 'peer.frame.bytes.max'],
+  ['raft.append.bytes.max', 1, 'raft.inflight.bytes.max'],
+  ['snapshot.chunk.bytes', 2, 'peer.frame.bytes.max'],
+  ['amqp.message.bytes.max', 1, 'amqp.assembly.bytes.max'],
+  ['publish.batch.bytes.max', 2, 'publish.window.bytes'],
+  ['peer.redial.milliseconds', 1, 'peer.redial.milliseconds.max'],
+  ['log.file.bytes', 2, 'log.pressure.bytes'],
+  ['disk.reserve.bytes', 1, 'disk.free.bytes.min'],
+  ['hand.over.milliseconds', 2, 'stop.milliseconds'],
+  ['node.suspect.milliseconds', 2, 'node.dead.milliseconds'],
+];
+
+/** Builds the config from the settings, or returns the keys with a problem. `isGiven` tells which values the user has set. */
+export function resolveConfig(
+  settings: Settings,
+  isGiven: (key: Key) => boolean,
+  processors: number = countProcessors(),
+): NodeConfig | readonly ConfigProblem[] {
+  const listed = parseNodes(settings);
+  if ('key' in listed) return [listed];
+  const join = parseJoin(settings);
+  if (join !== null && 'key' in join) return [join];
+  const self = findSelf(settings, listed, join !== null);
+  if ('key' in self) return [self];
+  const nodes = listed.length > 0 ? listed : join === null ? [self] : [];
+  const peerPort = settings['peer.port'] || self.address.port;
+  const peerListen = { host: settings['peer.host'], port: peerPort };
+  const ofPeers = {
+    key: 'peer.port',
+    hostKey: 'peer.host',
+    port: peerPort,
+    hosts: [peerListen.host],
+    isPerProcess: true,
+  } as const;
+  const ports: ListenPort[] = doorPorts(settings).map((port) =>
+    isGiven(port.key) ? { ...port, isOptional: false } : port,
+  );
+  ports.push(ofPeers);
+  const unwanted = findSharedAddresses(ports)
+    .flat()
+    .find(({ isOptional = false }) => isOptional);
+  if (unwanted !== undefined) return resolveConfig({ ...settings, [unwanted.key]: 0 }, isGiven, processors);
+  const wanted = settings['node.processes'];
+  const processes = wanted === 'auto' ? Math.min(processors, processesMax) : Number(wanted);
+  ports.push(...portsOfFurther(ports, settings['process.port.step'], processes));
+  const problems = checkTogether(settings, join === null ? nodes.length : 2, ports);
+  const address = settings['peer.address'] === '' ? self.address : parseAddress(settings['peer.address']);
+  if (address === null) problems.push({ key: 'peer.address', allowed: 'HOST:PORT with a port from 1 to 65535' });
+  else if (join !== null && isWildcardHost(address.host))
+    problems.push({ key: 'peer.address', allowed: `given as HOST:PORT, because nobody can call ${address.host}` });
+  if (problems.length > 0 || address === null) return problems;
+  return {
+    settings,
+    node: self.node,
+    name: self.name,
+    nodes,
+    join,
+    address,
+    peerListen,
+    ports,
+    formationId: formationIdOf(settings, nodes),
+    processes,
+    dataFolder: resolve(settings['data.folder'], self.name),
+    isPasswordGiven: isGiven('default.password'),
+  };
+}
+
+/** Excludes addresses on purpose: a node may move to another one. */
+export function formationIdOf(settings: Settings, nodes: readonly ClusterNode[]): string {
+  const members = nodes.map((node) => `${node.node}=${node.name}`).join(',');
+  const fixed = `${settings['cluster.name']}\n${members}\n${settings.shards}\n${settings.replication}\n`;
+  return createHash('sha256').update(`warren formation 1\n${fixed}`).digest('hex').slice(0, 32);
+}
+
+/** Returns the settings of the cluster part. */
+export function clusterLimits(settings: Settings): ClusterLimits {
+  const storage = storageLimits(settings);
+  return {
+    ...replicationLimits(settings),
+    ...availabilityLimits(settings),
+    ...storage,
+    ...publishingLimits(settings),
+    feed: feedLimits(settings),
+    outbox: outboxLimits(settings),
+    questions: questionLimits(settings),
+    transport: transportLimits(settings),
+    streams: streamLimits(settings, storage.log),
+  };
+}

@@ -1,0 +1,114 @@
+// Keys of rabbitmq.conf: where a node listens, TLS, and limits of connections.
+
+import type { Key } from '../../settings/index.ts';
+import {
+  limit,
+  type Others,
+  only,
+  type Reading,
+  type Rule,
+  type Rules,
+  same,
+  size,
+  to,
+  unused,
+  usually,
+  word,
+} from './rule.ts';
+
+const address = /^(?:(.+):)?([0-9]+)$/;
+const socket = /^(unix|local):/;
+
+/** A port, or ADDRESS:PORT. A port alone leaves the addresses as they are. */
+function listener(value: string, port: Key, host: Key): Reading {
+  if (socket.test(value)) return { unused: 'Warren does not listen on Unix sockets' };
+  const [, name, number] = address.exec(value) ?? [];
+  if (number === undefined) return { error: 'must be a port or ADDRESS:PORT' };
+  const sets = [[port, number]] as const;
+  return { sets: name === undefined ? sets : [...sets, [host, name.replace(/^\[(.*)\]$/, '$1')]] };
+}
+
+/** True if the file names the addresses of listeners without TLS, or turns these off. Otherwise Warren uses the addresses of the TLS listeners for them. */
+function hasAddressesOfItsOwn(others: Others): boolean {
+  const plain = others.family('listeners.tcp.').filter((value) => !socket.test(value));
+  return others.value('listeners.tcp') === 'none' || (plain.length > 0 && plain.every((value) => value.includes(':')));
+}
+
+const secureListener: Rule = (value, others) => {
+  if (others.value('listeners.ssl') === 'none') return same;
+  const reading = listener(value, 'amqp.tls.port', 'amqp.tls.host');
+  if (!('sets' in reading) || hasAddressesOfItsOwn(others)) return reading;
+  const hosts = reading.sets.filter(([key]) => key === 'amqp.tls.host');
+  return { sets: [...reading.sets, ...hosts.map(([, host]) => ['amqp.host', host] as const)] };
+};
+
+const tuned = 'a node tunes its sockets itself';
+const ownTls = "Node.js's own choice of ciphers and options of TLS counts";
+const inFiles = 'name files: ssl_options.cacertfile, ssl_options.certfile, ssl_options.keyfile';
+
+/** For `verify_none` RabbitMQ does not ask clients for a certificate. */
+const authority: Rule = (value, others) =>
+  others.value('ssl_options.verify') === 'verify_none' ? same : to('tls.ca.file')(value, others, '');
+
+const clientsMust: Rule = (value, others, rest) =>
+  value === 'true' && others.value('ssl_options.verify') === 'verify_none'
+    ? { error: 'contradicts ssl_options.verify = verify_none, with which clients show no certificate' }
+    : word('tls.clients', { true: 'required', false: 'optional' })(value, others, rest);
+
+/** Clients may use a newer version in any case, and none before 1.2. */
+const version: Rule = (_, others) => {
+  const versions = others.family('ssl_options.versions.');
+  return { sets: [['tls.version.min', versions.every((name) => name === 'tlsv1.3') ? '1.3' : '1.2']] };
+};
+
+export const connectionRules: Rules = {
+  'listeners.tcp': (value) => (value === 'none' ? { sets: [['amqp.port', '0']] } : { error: 'must be none' }),
+  'listeners.tcp.': (value, others) =>
+    others.value('listeners.tcp') === 'none' ? same : listener(value, 'amqp.port', 'amqp.host'),
+  'listeners.ssl': (value) => (value === 'none' ? { sets: [['amqp.tls.port', '0']] } : { error: 'must be none' }),
+  'listeners.ssl.': secureListener,
+  'num_acceptors.': unused(tuned),
+  tcp_listen_options: unused(tuned),
+  'tcp_listen_options.': unused(tuned),
+  'socket_writer.': unused(tuned),
+  proxy_protocol: usually(
+    ['false'],
+    'name the load balancers in proxies.tcp: the PROXY protocol counts only from there',
+  ),
+  reverse_dns_lookups: usually(['false'], 'clients are shown by their addresses'),
+
+  'ssl_options.cacertfile': authority,
+  'ssl_options.certfile': to('tls.certificate.file'),
+  'ssl_options.keyfile': to('tls.key.file'),
+  'ssl_options.password': to('tls.key.password'),
+  'ssl_options.verify': (value) =>
+    ['verify_peer', 'verify_none'].includes(value) ? same : { error: 'must be verify_peer or verify_none' },
+  'ssl_options.fail_if_no_peer_cert': clientsMust,
+  'ssl_options.versions.': version,
+  'ssl_options.crl_check': only(['false'], 'name a file with the lists in tls.crl.file'),
+  'ssl_options.crl_sources.': only([], 'name a file with the lists in tls.crl.file'),
+  'ssl_options.cert': only([], inFiles),
+  'ssl_options.cacerts.': only([], inFiles),
+  'ssl_options.key.': only([], inFiles),
+  ssl_options: usually(['none'], 'it is said by the keys that begin so'),
+  'ssl_options.': unused(ownTls),
+  ssl_allow_poodle_attack: unused(ownTls),
+  ssl_handshake_timeout: unused('amqp.handshake.milliseconds limits the whole time until a client is in'),
+
+  handshake_timeout: limit('amqp.handshake.milliseconds', '600000'),
+  heartbeat: to('amqp.heartbeat.seconds'),
+  frame_max: (value, ...more) =>
+    value === '0' ? { sets: [['amqp.frame.bytes.max', '16MiB']] } : size('amqp.frame.bytes.max')(value, ...more),
+  channel_max: limit('amqp.channels.max', '65535', ['0', 'infinity']),
+  max_channels_per_connection: limit('amqp.channels.max', '65535', ['0', 'infinity']),
+  max_connections: limit('amqp.connections.max', '1000000'),
+  connection_max: limit('amqp.connections.max', '1000000'),
+  ranch_connection_max: unused('max_connections limits them'),
+  consumer_max_per_channel: limit('amqp.consumers.max', '1000000'),
+  channel_max_per_node: usually(['infinity'], 'only the channels of one connection have a limit'),
+  'amqp1_0.': unused('Warren has no AMQP 1.0'),
+  session_max_per_connection: unused('Warren has no AMQP 1.0'),
+  link_max_per_session: unused('Warren has no AMQP 1.0'),
+  'amqp_client.': unused('nodes are no clients'),
+  'amqp10_client.': unused('nodes are no clients'),
+};

@@ -1,0 +1,99 @@
+// Creates the cluster's first user from the settings. The first node to propose it wins.
+//
+// A new cluster that others can reach must not have a well-known password. Without a chosen password the user gets a random one, in a file of the
+// data folder that only the file's owner can read.
+
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Clock, type Cluster, isInForce, ResultCode } from '../../cluster/index.ts';
+import { hashPassword, isPassword } from '../access/passwords.ts';
+import { isLoopbackHost } from '../base/hosts.ts';
+import type { Log } from '../base/logger.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { doorPorts } from '../doors/index.ts';
+
+export const passwordFile = 'first-password';
+const retryMilliseconds = 1_000;
+
+export interface FirstUser {
+  readonly user: string;
+  readonly password: string;
+  /** File with the password, if the password was generated. */
+  readonly file: string | null;
+}
+
+/** `isNew`: the data folder belongs to no cluster yet. */
+export function chooseFirstUser(config: NodeConfig, folder: string, isNew: boolean): FirstUser {
+  const { settings, isPasswordGiven } = config;
+  const file = join(folder, passwordFile);
+  const chosen = { user: settings['default.user'], password: settings['default.password'], file: null };
+  if (isPasswordGiven) return chosen;
+  if (existsSync(file)) {
+    const [, user, password] = /^user (.*)\npassword (.*)\n/.exec(readFileSync(file, 'utf8')) ?? [];
+    if (user !== undefined && password !== undefined) return { user, password, file };
+  }
+  const hosts = doorPorts(settings).flatMap((port) => port.hosts);
+  if (!isNew || config.join !== null || hosts.every(isLoopbackHost)) return chosen;
+  // A user in `loopback.users` could not log in from other machines, whatever the password.
+  const user = settings['loopback.users'].includes(chosen.user) ? 'admin' : chosen.user;
+  const password = randomBytes(18).toString('base64url');
+  writeFileSync(file, `user ${user}\npassword ${password}\n`, { mode: 0o600 });
+  return { user, password, file };
+}
+
+/** Proposes the first user until the cluster has a user. */
+export function proposeFirstUser(
+  cluster: Cluster,
+  clock: Clock,
+  first: FirstUser,
+  config: NodeConfig,
+  log: Pick<Log, 'info' | 'warn'>,
+): void {
+  const again = () => clock.after(retryMilliseconds, attempt);
+  const attempt = () => {
+    const { metadata } = cluster;
+    if (!cluster.isReady || !isInForce('tenants', metadata.machineVersion)) return void again();
+    if (metadata.access.hadUsers) return void tellOfOther(cluster, first, config, log);
+    const vhost = config.settings['default.vhost'];
+    if (metadata.vhost(vhost) === undefined)
+      return void cluster.changeMetadata({ kind: 'setVhost', name: vhost }, () => void again());
+    hashPassword(first.password).then((password) => {
+      const all = { configure: '.*', write: '.*', read: '.*' };
+      const permissions = [...metadata.vhosts()].map((vhost) => ({ vhost, ...all }));
+      const command = {
+        kind: 'setUser',
+        name: first.user,
+        password,
+        tags: ['administrator'],
+        permissions,
+      } as const;
+      cluster.changeMetadata({ ...command, isFirst: true }, (result) => {
+        if (result?.code !== ResultCode.ok) return void again();
+        if (first.file === null) log.info({ user: first.user }, 'the first user was made from default.user');
+        else
+          log.warn({ user: first.user, file: first.file }, 'the first user has a random password: it is in this file');
+      });
+    }, again);
+  };
+  attempt();
+}
+
+/** The cluster has users, so the user of the settings no longer counts. */
+async function tellOfOther(
+  { metadata }: Cluster,
+  { user, password, file }: FirstUser,
+  { isPasswordGiven }: NodeConfig,
+  log: Pick<Log, 'warn'>,
+): Promise<void> {
+  // The default password needs no check: hashing it would add some 40 ms to each start.
+  if (file === null && !isPasswordGiven) return;
+  const stored = metadata.access.user(user)?.password ?? null;
+  if (stored !== null && (await isPassword(password, stored))) return;
+  if (file !== null) unlinkSync(file);
+  else
+    log.warn(
+      { user },
+      'default.user and default.password are not used: the cluster has its own users. Change them there',
+    );
+}

@@ -1,0 +1,575 @@
+// Connects one node's parts: ports → cluster → broker → doors.
+
+import { join } from 'node:path';
+import {
+  type ClusterOptions,
+  type ClusterStatus,
+  createPorts,
+  type Format,
+  type Formation,
+  formCluster,
+  isInForce,
+  type Joining,
+  joinCluster,
+  nodeOfProcess,
+  notYetInForce,
+  openCluster,
+} from '../../cluster/index.ts';
+import { KeySealer } from '../access/access-keys.ts';
+import { Accounts } from '../access/accounts.ts';
+import { Audit } from '../access/audit.ts';
+import { Changes } from '../access/changes.ts';
+import { Entrance } from '../access/entrance.ts';
+import { PasswordExchange } from '../access/password-exchange.ts';
+import { sealAnew } from '../access/sealing.ts';
+import { createProviderLogin, createTokens } from '../access/tokens/create.ts';
+import type { Provider } from '../access/tokens/provider.ts';
+import type { Bulkhead } from '../base/bulkhead.ts';
+import { isLoopbackHost } from '../base/hosts.ts';
+import { readVersion } from '../base/version.ts';
+import { Broker } from '../broker/broker.ts';
+import { answerPeeks } from '../broker/consume/peek.ts';
+import { answerGroups } from '../broker/consumer-groups/questions.ts';
+import { guardSessions } from '../broker/guarded-broker.ts';
+import { answerReaderSums } from '../broker/reader-sums.ts';
+import { SharedClients } from '../broker/shared-clients.ts';
+import { clusterLimits, type JoinConfig, type NodeConfig, type Settings } from '../config/config.ts';
+import { doorAddresses } from '../doors/addresses.ts';
+import { defaultAmqpOptions } from '../doors/amqp/options.ts';
+import { accessKeyRoutes } from '../doors/http/api/access-key-routes.ts';
+import { answerAudits, auditRoutes } from '../doors/http/api/audit-routes.ts';
+import { answerForClients } from '../doors/http/api/client-answers.ts';
+import { answerDrains } from '../doors/http/api/drain-routes.ts';
+import { Authentication } from '../doors/http/authentication.ts';
+import type { DefinitionsFile } from '../doors/http/definitions/file.ts';
+import { Management } from '../doors/http/management.ts';
+import { messageRoutes } from '../doors/http/messages/routes.ts';
+import { renderProcess } from '../doors/http/metrics-answers.ts';
+import { Sessions } from '../doors/http/sessions.ts';
+import type { HttpAccess } from '../doors/http/sources.ts';
+import { SqsDoor } from '../doors/sqs/door.ts';
+import { withDeath, withoutDeaths } from '../message/deaths.ts';
+import { createRecordFormat } from '../message/kafka-batch/keyed.ts';
+import { readHeaders } from '../message/properties.ts';
+import { healthOf } from '../observe/health.ts';
+import type { ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
+import { answerCheckups } from '../observe/statistics/checkup.ts';
+import type { Finding } from '../observe/statistics/counts.ts';
+import { type Measures, ProcessWatch } from '../observe/statistics/measures.ts';
+import type { OwnProcesses } from '../observe/statistics/process-conditions.ts';
+import { encryptionKeys } from '../settings/encryption.ts';
+import { batchLimits } from '../settings/kafka.ts';
+import { tokenBytesMax } from '../settings/oauth.ts';
+import { NewNode } from './awaited-replicas.ts';
+import { type Identity, storeFolder } from './data-folder.ts';
+import { chooseFirstUser, type FirstUser, proposeFirstUser } from './first-user.ts';
+import { readPort } from './listen-check.ts';
+import type { OpenDoors } from './open-doors.ts';
+import { openPeerNet } from './peer-tls.ts';
+import type { CreateParts, NodeContext, NodeParts } from './server.ts';
+import { Siblings } from './siblings.ts';
+import { createStatistics, type Statistics } from './statistics.ts';
+
+const tellWaitingMilliseconds = 3_000;
+
+/** Returns a hint if other nodes cannot call this one because of its own settings. */
+const hiddenHint = ({ address, peerListen }: NodeConfig): string =>
+  isLoopbackHost(address.host) || !isLoopbackHost(peerListen.host)
+    ? ''
+    : `. This node listens for them on ${peerListen.host} alone, and not on ${address.host}: peer.host = 0.0.0.0 changes that`;
+
+export const createParts: CreateParts = (context, doors, bulkhead) => new Parts(context, doors, bulkhead);
+
+class Parts implements NodeParts {
+  readonly #context: NodeContext;
+  readonly #doors: OpenDoors;
+  readonly #bulkhead: Bulkhead;
+  #cluster: Awaited<ReturnType<typeof openCluster>> | null = null;
+  readonly #newNode = new NewNode();
+  #broker: Broker | null = null;
+  #access: HttpAccess | null = null;
+  #management: Management | null = null;
+  #sqs: SqsDoor | null = null;
+  #statistics: Statistics | null = null;
+  #passwords: PasswordExchange | null = null;
+  #sealer: KeySealer | null = null;
+  #provider: Provider | null = null;
+  #audit: Audit | null = null;
+  readonly #ports;
+  readonly #peerNet: ReturnType<typeof openPeerNet>;
+  readonly #firstUser: FirstUser;
+  #siblings: Siblings | null = null;
+  #definitions: DefinitionsFile | null = null;
+  #formation: Formation | null = null;
+  #joining: Joining | null = null;
+  readonly #process = new ProcessWatch();
+
+  constructor(context: NodeContext, doors: OpenDoors, bulkhead: Bulkhead) {
+    this.#context = context;
+    this.#doors = doors;
+    this.#bulkhead = bulkhead;
+    const { config, folder } = context;
+    this.#peerNet = openPeerNet(config.settings, config.name, context.log);
+    this.#ports = createPorts(join(folder.path, storeFolder), this.#peerNet?.net);
+    this.#firstUser = chooseFirstUser(config, folder.path, folder.identity?.committed !== true);
+  }
+
+  async form(): Promise<void> {
+    const { config, folder, log } = this.#context;
+    if (folder.identity?.committed === true) return;
+    let told: string | null = null;
+    const watch = setInterval(() => {
+      const waiting = this.formingWith();
+      if (waiting !== null && waiting !== told) log.info(waiting);
+      told = waiting;
+    }, tellWaitingMilliseconds);
+    try {
+      await (config.join === null ? this.#formCluster() : this.#joinCluster(config.join));
+    } finally {
+      clearInterval(watch);
+    }
+  }
+
+  async #formCluster(): Promise<void> {
+    const { config, folder, log } = this.#context;
+    const { settings } = config;
+    const { identity } = folder;
+    const options = {
+      settingsId: config.formationId,
+      node: config.node,
+      nodeName: config.name,
+      nodes: config.nodes,
+      peerListen: config.peerListen,
+      secret: settings['cluster.secret'],
+      otherSecrets: otherSecrets(settings),
+      prepared: identity?.cluster ?? null,
+      prepare: (format: Format) => folder.prepare(format),
+      commit: (format: Format) => folder.commit(format),
+      handshakeMilliseconds: settings['peer.handshake.milliseconds'],
+      redialMilliseconds: settings['peer.redial.milliseconds'],
+      report: (level: 'debug' | 'info' | 'warn' | 'error', event: string, details: object) =>
+        log[level](details, event),
+    };
+    this.#formation = formCluster(options, this.#ports);
+    const { clusterId } = await this.#formation.done;
+    this.#formation = null;
+    log.info({ clusterId }, 'the cluster is formed');
+  }
+
+  /** The folder stores the UUID before the node asks to join, and its number before the node uses it. */
+  async #joinCluster({ contacts, replaces }: JoinConfig): Promise<void> {
+    const { config, folder, log, parent = null } = this.#context;
+    const { settings } = config;
+    this.#joining = joinCluster(
+      {
+        clusterName: settings['cluster.name'],
+        nodeName: config.name,
+        firstProcess: parent === null || parent.process === 1 ? null : parent.node,
+        uuid: folder.joiningUuid(),
+        address: config.address,
+        replaces,
+        contacts,
+        secret: settings['cluster.secret'],
+        handshakeMilliseconds: settings['peer.handshake.milliseconds'],
+        redialMilliseconds: settings['peer.redial.milliseconds'],
+        redialMillisecondsMax: settings['peer.redial.milliseconds.max'],
+        report: (level, event, details) => log[level](details, event),
+      },
+      this.#ports,
+    );
+    const membership = await this.#joining.done;
+    folder.joined(membership);
+    this.#joining = null;
+    log.info({ clusterId: membership.format.clusterId, node: membership.node }, 'the node joined the cluster');
+  }
+
+  formingWith(): string | null {
+    if (this.#joining !== null) return `the node waits to be let into the cluster: ${this.#joining.waitingFor()}`;
+    if (this.#formation === null) return null;
+    const missing = this.#formation.missing();
+    const text =
+      missing.length === 0
+        ? 'the cluster is being formed'
+        : `the cluster is formed once all its nodes can be reached; missing: ${missing.join(', ')}`;
+    return text + hiddenHint(this.#context.config);
+  }
+
+  stopForming(): void {
+    this.#formation?.cancel();
+    this.#joining?.cancel();
+  }
+
+  async open(): Promise<void> {
+    const { config, folder, log, fatal } = this.#context;
+    const { settings } = config;
+    const [ports, bulkhead] = [this.#ports, this.#bulkhead];
+    const isRescue = settings['cluster.rescue'] === 'accept-loss';
+    if (isRescue) folder.rescue();
+    const cluster = await openCluster(
+      {
+        clusterName: settings['cluster.name'],
+        ...membersOf(config, folder.identity!),
+        nodeName: config.name,
+        processes: config.processes,
+        contact: {
+          pid: process.pid,
+          amqp: amqpContact(settings),
+          http: httpContact(settings),
+        },
+        zone: settings['node.zone'],
+        doors: doorAddresses(this.#doors.ports, config.address.host),
+        nextIncarnation: async () => folder.nextIncarnation(),
+        peerListen: config.peerListen,
+        address: config.address,
+        secret: settings['cluster.secret'],
+        otherSecrets: otherSecrets(settings),
+        isRescue,
+        encryption: encryptionKeys(settings),
+        readHeaders,
+        withDeath,
+        withoutDeaths,
+        recordFormat: createRecordFormat(batchLimits(settings)),
+      },
+      ports,
+      {
+        log: (level, event, details) => log[level](details, event),
+        fatal,
+        failed: (work, error, details) => bulkhead.caught(work, error, details),
+      },
+    );
+    folder.begin();
+    this.#cluster = cluster;
+    const first = this.#firstUser;
+    const users = {
+      defaultUser: first.user,
+      defaultPassword: first.password,
+      loopbackUsers: settings['loopback.users'],
+      takesUsers: settings['auth.backends'].includes('internal'),
+    };
+    const tokens = createTokens(settings, ports.clock, log);
+    this.#provider = tokens?.provider ?? null;
+    this.#provider?.start();
+    const accounts = new Accounts({
+      ...users,
+      tokens,
+      clock: ports.clock,
+      access: () => cluster.metadata.access,
+      canHaveUsers: () => isInForce('tenants', cluster.metadata.machineVersion),
+    });
+    this.#passwords = new PasswordExchange(cluster, ports.clock, accounts.known, settings['cluster.secret']);
+    const brokerOptions = {
+      ...users,
+      consumerWindow: settings['consumer.window'],
+      consumerRestMillisecondsMax: settings['consumer.rest.milliseconds.max'],
+      reserveMax: settings['consumer.reserve.max'],
+      batchLimits: batchLimits(settings),
+      reserveMilliseconds: settings['consumer.reserve.milliseconds'],
+      reserveWaitMilliseconds: settings['node.dead.milliseconds'] + settings['consumer.reserve.wait.milliseconds'],
+      parkedMilliseconds: settings['consumer.parked.milliseconds'],
+      relayMilliseconds: settings['commit.relay.milliseconds'],
+      // The entry of a transaction must fit into a frame, and its messages can take as much as four batches.
+      routesBytesMax: Math.min(
+        settings['commit.routes.bytes.max'],
+        settings['peer.frame.bytes.max'] - 4 * settings['publish.batch.bytes.max'],
+      ),
+      lettersMilliseconds: settings['get.letters.milliseconds'],
+      argumentsBytesMax: settings['arguments.bytes.max'],
+      consumerTimeoutMilliseconds: settings['consumer.timeout.milliseconds'],
+      removalMilliseconds: settings['declare.removal.milliseconds'],
+      lockedMilliseconds: settings['declare.locked.milliseconds'],
+    };
+    const audit = openAudit(settings, join(folder.path, 'audit'), config.name, log);
+    this.#audit = audit;
+    const broker = new Broker(cluster, ports, { ...brokerOptions, note: audit?.note }, accounts);
+    broker.counts.answerOthers();
+    broker.rates.answerOthers();
+    this.#broker = broker;
+    const { clock, random } = ports;
+    await this.#doors.openForConnections({ host: config.address.host, broker, bulkhead, clock, random, log });
+    const forRequests = guardSessions(broker, bulkhead, 'http');
+    const { product, version } = defaultAmqpOptions;
+    const limits = {
+      bodyBytesMax: settings['http.body.bytes.max'],
+      argumentsBytesMax: settings['arguments.bytes.max'],
+      valueBytesMax: settings['http.value.bytes.max'],
+      valuesMax: settings['http.body.values.max'] || Math.ceil(settings['http.body.bytes.max'] / 4),
+      depthMax: settings['http.body.depth.max'],
+      passwords: { lengthMin: settings['password.length.min'], pattern: settings['password.pattern'] },
+      patternSizeMax: settings['http.pattern.size.max'],
+      recordPropertiesBytesMax: settings['http.record.properties.bytes.max'],
+      findMilliseconds: settings['http.find.milliseconds'],
+      findMessagesMax: settings['http.find.messages.max'],
+      findBytesMax: settings['http.find.bytes.max'],
+      importPartitionsMax: settings['http.import.partitions.max'],
+      headerValuesMax: settings['http.headers.values.max'],
+      columnsMax: settings['http.columns.max'],
+      turnMilliseconds: settings['http.turn.milliseconds'],
+      askMilliseconds: settings['question.milliseconds'],
+      snapshotMilliseconds: settings['statistics.snapshot.milliseconds'],
+      queueMilliseconds: settings['findings.queue.milliseconds'],
+      queueMessages: settings['findings.queue.messages'],
+    };
+    const changes = new Changes(log, () => ports.clock.wall(), audit?.note);
+    const sessions = new Sessions({
+      clusterId: folder.identity!.cluster.clusterId,
+      secret: settings['cluster.secret'],
+      otherSecrets: otherSecrets(settings),
+      idleMilliseconds: settings['http.login.minutes'] * 60_000,
+      wall: () => ports.clock.wall(),
+      access: () => cluster.metadata.access,
+      takesUsers: users.takesUsers,
+      tokenBytesMax: tokenBytesMax(settings),
+    });
+    const entrance = new Entrance(users, ports.clock, log, audit?.note);
+    const authentication = new Authentication(
+      broker,
+      sessions,
+      settings['loopback.users'],
+      log,
+      createProviderLogin(settings, tokens),
+      audit?.note,
+    );
+    this.#access = { authentication, changes };
+    const statistics = createStatistics(cluster, clock, broker, this.#doors, settings, version, {
+      bulkhead,
+      processes: () => this.#ownProcesses(),
+      refusedFiles: () => this.#refusedFiles(),
+    });
+    this.#statistics = statistics;
+    const managementOptions = { ...limits, product, version };
+    const publishers = new SharedClients(forRequests, cluster, ports.clock, {
+      waitMilliseconds: settings['publish.deadline.milliseconds'],
+    });
+    const publishLimits = {
+      publishBytesMax: settings['http.publish.bytes.max'],
+      batchMessagesMax: settings['http.batch.messages.max'],
+      messageBytesMax: settings['amqp.message.bytes.max'],
+      restoredPropertiesBytesMax: settings['http.restore.properties.bytes.max'],
+      rawPropertiesBytesMax: settings['http.raw.properties.bytes.max'],
+    };
+    this.#management = new Management(
+      cluster,
+      forRequests,
+      managementOptions,
+      changes,
+      statistics.cluster,
+      authentication,
+      (context) => {
+        const sealer = new KeySealer(settings['cluster.secret'], log, otherSecrets(settings));
+        this.#sealer = sealer;
+        const wall = () => ports.clock.wall();
+        const sqsOptions = {
+          bodiesBytesMax: settings['http.publish.bytes.max'],
+          valuesMax: settings['sqs.request.values.max'],
+        };
+        this.#sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
+        return [
+          ...messageRoutes(context, publishers, publishLimits),
+          ...accessKeyRoutes(context, sealer),
+          ...auditRoutes(context),
+        ];
+      },
+    );
+    this.#siblings = new Siblings(cluster, settings['question.milliseconds'], (path, query) => {
+      const { status: health } = healthOf('running', this.status());
+      return renderProcess({ path, query: new URLSearchParams(query) }, this.measures(), health === 'ok');
+    });
+    answerPeeks(cluster);
+    answerAudits(cluster, audit);
+    answerReaderSums(broker);
+    answerGroups(broker);
+    answerCheckups(cluster, folder.path, readVersion());
+    answerDrains(cluster, () => this.#doors.measures().connections, log);
+    answerForClients(cluster, nodeOfProcess(config.name), this.#doors.listeners, this.#management.turns);
+  }
+
+  async join(): Promise<void> {
+    await this.#cluster?.start();
+    this.#statistics?.node.start();
+    this.#passwords?.start();
+    const { config, log } = this.#context;
+    if (this.#cluster !== null && this.#sealer !== null)
+      void sealAnew(this.#cluster, this.#sealer, config.settings['cluster.secret.previous'] !== '', log);
+    const { clock } = this.#ports;
+    const path = config.settings['definitions.file'];
+    const propose = () => {
+      if (this.#cluster !== null) proposeFirstUser(this.#cluster, clock, this.#firstUser, config, log);
+    };
+    if (path === '') return propose();
+    this.#definitions = this.#management!.definitionsFile({ path, clock, log, proposeFirstUser: propose });
+    // The definitions are imported before clients connect: the first ones must find the queues that they need.
+    await this.#definitions.start();
+  }
+
+  listen(): Promise<void> {
+    return this.#doors.listenForConnections();
+  }
+
+  status() {
+    const known = this.#cluster?.status();
+    const status = known === undefined ? { ready: false, groups: [] } : { ...known, ...this.#awaited(known) };
+    const { milliseconds, ownMilliseconds } = this.#process.longestDelay;
+    const rounded = (value: number) => Math.round(value * 10) / 10;
+    return {
+      ...status,
+      eventLoopMilliseconds: rounded(milliseconds),
+      eventLoopOwnMilliseconds: ownMilliseconds === null ? null : rounded(ownMilliseconds),
+    };
+  }
+
+  #awaited(status: ClusterStatus): { readonly awaits?: string } {
+    const hasJoined = this.#context.config.settings['cluster.join'].length > 0;
+    const awaits = hasJoined && status.ready ? this.#newNode.awaits(status, this.#ports.clock.now()) : null;
+    return awaits === null ? {} : { awaits };
+  }
+
+  async view() {
+    return { ...this.status(), ...(await this.#siblings!.status()) };
+  }
+
+  metricsOfOthers(path: string, query: string): Promise<readonly ProcessMetricsText[]> {
+    return this.#siblings!.metrics(path, query);
+  }
+
+  measures(): Measures {
+    const [cluster, broker] = [this.#cluster, this.#broker];
+    const clients =
+      broker === null ? null : { ...this.#doors.measures(), consumers: broker.consumerCount, tallies: broker.tallies };
+    return {
+      process: this.#process.read(),
+      internalErrors: this.#bulkhead.count,
+      cluster: cluster === null ? null : { ...cluster.measures(), status: cluster.status() },
+      clients,
+      statistics: this.#statistics?.node ?? null,
+    };
+  }
+
+  findings(): readonly Finding[] {
+    return this.#statistics?.node.findings() ?? [];
+  }
+
+  access(): HttpAccess | null {
+    return this.#access;
+  }
+
+  management(): Management | null {
+    return this.#management;
+  }
+
+  sqs(): SqsDoor | null {
+    return this.#sqs;
+  }
+
+  isolate(on: boolean): void {
+    this.#cluster?.isolate(on);
+  }
+
+  async rebuild(group: number): Promise<string | null> {
+    return this.#siblings === null ? 'there is no cluster yet' : this.#siblings.rebuild(group);
+  }
+
+  async leave(node: number, isForced: boolean): Promise<string | null> {
+    if (this.#cluster === null) return 'there is no cluster yet';
+    const name = this.#cluster.metadata.member(node)?.name ?? '';
+    if (nodeOfProcess(name) !== name)
+      return `${node} is ${name}, one of several processes of node ${nodeOfProcess(name)}: name the node to remove it, or set its node.processes lower`;
+    return this.#cluster.leave(node, isForced);
+  }
+
+  leaveSelf(): Promise<string | null> {
+    return this.#cluster!.leave(this.#cluster!.node);
+  }
+
+  #ownProcesses(): OwnProcesses | null {
+    const { parent = null } = this.#context;
+    if (parent === null) return null;
+    return { node: parent.node, wanted: parent.wanted(), others: parent.others(), alone: this.alone() };
+  }
+
+  #refusedFiles(): string[] {
+    return [
+      ...(this.#doors.hasRefusedTlsFiles ? ['tls.*'] : []),
+      ...(this.#peerNet?.files.isRefused === true ? ['peer.tls.*'] : []),
+      ...(this.#definitions?.isRefused === true ? ['definitions.file'] : []),
+    ];
+  }
+
+  alone(): string | null {
+    const { metadata } = this.#cluster!;
+    if (!isInForce('processes', metadata.machineVersion))
+      return notYetInForce('processes', 'more than one process for a node (node.processes)', metadata);
+    const isLeaving = metadata.member(this.#context.folder.identity!.node)?.state === 'leaving';
+    return isLeaving ? 'the node leaves the cluster' : null;
+  }
+
+  stopAccepting(): Promise<void> {
+    return this.#doors.stopAccepting();
+  }
+
+  async handOver(): Promise<void> {
+    await this.#cluster?.handOver();
+  }
+
+  disconnectClients(): Promise<void> {
+    return this.#doors.disconnectClients();
+  }
+
+  async close(): Promise<void> {
+    this.#definitions?.stop();
+    this.#statistics?.node.stop();
+    this.#passwords?.stop();
+    this.#provider?.stop();
+    this.#peerNet?.files.stop();
+    await this.#cluster?.stop();
+    await this.#audit?.close();
+    this.#process.stop();
+  }
+}
+
+/** Null: this node keeps no audit log. */
+const openAudit = (settings: Settings, folder: string, node: string, log: NodeContext['log']): Audit | null =>
+  settings['audit.bytes.max'] === 0
+    ? null
+    : new Audit({ folder, bytesMax: settings['audit.bytes.max'], days: settings['audit.days'] }, node, Date.now, log);
+
+/** Values of `cluster.secret` that other nodes may still have, or have already. */
+const otherSecrets = (settings: Settings): readonly string[] =>
+  [settings['cluster.secret.next'], settings['cluster.secret.previous']].filter((secret) => secret !== '');
+
+/** Where other nodes say that this one takes HTTP requests. */
+function httpContact(settings: Settings): string {
+  const isPlain = settings['http.port'] !== 0;
+  const { hosts, port } = isPlain
+    ? readPort(settings, 'http.port', 'http.host')
+    : readPort(settings, 'http.tls.port', 'http.tls.host', 'http.host');
+  return `${hosts[0]}:${port}`;
+}
+
+/** Where other nodes say that this one takes AMQP clients. */
+function amqpContact(settings: Settings): string {
+  const { 'amqp.port': port, 'amqp.tls.port': securePort } = settings;
+  if (port !== 0) return `${settings['amqp.host'][0]}:${port}`;
+  return securePort === 0
+    ? ''
+    : `${readPort(settings, 'amqp.tls.port', 'amqp.tls.host', 'amqp.host').hosts[0]}:${securePort}`;
+}
+
+/**
+ * Returns this node's identity, and the nodes that formed the cluster. A node that joined reads these from its folder, because its settings do not
+ * have them.
+ */
+function membersOf(
+  config: NodeConfig,
+  { cluster, node, membership }: Identity,
+): Pick<ClusterOptions, 'clusterId' | 'node' | 'nodeUuid' | 'nodes' | 'contacts' | 'limits'> {
+  const { clusterId } = cluster;
+  const limits = clusterLimits(config.settings);
+  if (membership !== null) {
+    const { uuid, contacts, shards, replication } = membership;
+    const nodes = cluster.nodes.map((known) => ({ ...known, address: { host: '', port: 0 } }));
+    return { clusterId, node, nodeUuid: uuid, nodes, contacts, limits: { ...limits, shards, replication } };
+  }
+  const uuidOf = (number: number) => cluster.nodes.find((known) => known.node === number)!.uuid;
+  const nodes = config.nodes.map((known) => ({ ...known, uuid: uuidOf(known.node) }));
+  return { clusterId, node, nodeUuid: uuidOf(node), nodes, limits };
+}

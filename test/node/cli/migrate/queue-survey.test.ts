@@ -1,0 +1,39 @@
+// The survey of a RabbitMQ whose lists lack numbers, or are older than the counts.
+
+import { expect, it } from 'vitest';
+import type { Api } from '../../../../node/cli/api.ts';
+import type { QueueMoves } from '../../../../node/cli/migrate/queue-moves.ts';
+import { surveyQueues } from '../../../../node/cli/migrate/queue-survey.ts';
+import type { QueueRow } from '../../../../node/migration/queue-rules.ts';
+
+it('a survey without statistics finds the policy of a queue, and names a stream as not counted', async () => {
+  const lists: Readonly<Record<string, readonly object[]>> = {
+    '/api/queues': [
+      { vhost: '/', name: 'jobs', type: 'classic', policy: 'p', messages: 1 },
+      { vhost: '/', name: 'log', type: 'stream' },
+    ],
+    '/api/policies': [{ vhost: '/', name: 'p', definition: { 'max-length': 5 } }],
+    '/api/operator-policies': [],
+  };
+  const there = { read: async (path: string) => lists[path] };
+  const count = async (queues: readonly QueueRow[]) => ({
+    counts: new Map(queues.map((queue) => [queue, { ready: 1, consumers: 0 }])),
+    problems: new Map(),
+  });
+  const moves = { count, left: new Map(), blocked: new Map(), isUrgent: () => false };
+  const { waiting, pending, streams } = await surveyQueues(there as Api, moves as unknown as QueueMoves, undefined, 0);
+  expect([...waiting.keys()]).toMatchObject([{ name: 'jobs', effective_policy_definition: { 'max-length': 5 } }]);
+  expect([pending, streams]).toEqual([[], ["stream 'log' in '/': the management API does not count its records"]]);
+});
+
+it('a queue waits if its consumer took a message and was cancelled between the list and the count', async () => {
+  const row = { vhost: '/', name: 'jobs', type: 'classic', messages: 0, messages_unacknowledged: 0 };
+  const there = { read: async (path: string) => (path === '/api/queues' ? [{ ...row }] : []) };
+  const count = async (queues: readonly QueueRow[]) => {
+    Object.assign(row, { messages: 6, messages_unacknowledged: 1 });
+    return { counts: new Map(queues.map((queue) => [queue, { ready: 5, consumers: 0 }])), problems: new Map() };
+  };
+  const moves = { count, left: new Map(), blocked: new Map(), isUrgent: () => false };
+  const { waiting, pending } = await surveyQueues(there as Api, moves as unknown as QueueMoves, undefined, 0);
+  expect([waiting.size, pending]).toEqual([0, [expect.stringContaining('5 messages: a client there holds older')]]);
+});

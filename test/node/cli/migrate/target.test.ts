@@ -1,0 +1,43 @@
+// How the command names a batch, and what it says about one that it had to send again.
+
+import { expect, it } from 'vitest';
+import { CommandExit } from '../../../../node/base/exit-codes.ts';
+import type { Api } from '../../../../node/cli/api.ts';
+import { CommandError } from '../../../../node/cli/errors.ts';
+import { MigrateTarget } from '../../../../node/cli/migrate/target.ts';
+
+it.each([
+  [['no answer'], 'batch', ['sent again']],
+  [[503], 'batch', ['sent again']],
+  [[429], 'batch', []],
+  [['no answer', 429], 'batch', ['sent again']],
+  [['no answer'], '', []],
+])("after %j for the body '%s', it warns of a second copy: %j", async (failures, body, warnings) => {
+  const answers = [...failures, 200];
+  const answer = async () => {
+    const status = answers.shift();
+    if (status === 'no answer') throw new CommandError(status, CommandExit.noAnswer);
+    return { status };
+  };
+  const notes: string[] = [];
+  const here = { answer, name: 'n1', refusalOf: () => 'later' } as unknown as Api;
+  const note = (text: string) => void notes.push(text);
+  const target = new MigrateTarget(here, new AbortController().signal, note, async () => {});
+  await target.store({ vhost: '/', name: 'jobs' }, Buffer.from(body), { series: 's', first: 0 });
+  expect(answers).toEqual([]);
+  expect(notes.filter((text) => text.includes('twice'))).toEqual(warnings.map((one) => expect.stringContaining(one)));
+});
+
+it('a node that knows no series names the messages of a batch alike, and takes no part for another one', async () => {
+  const asked: { batch: string }[] = [];
+  const answer = async (_path: string, { query }: { query: { batch: string } }) => asked.push(query) && { status: 200 };
+  const target = new MigrateTarget(
+    { answer } as unknown as Api,
+    new AbortController().signal,
+    () => {},
+    async () => {},
+  );
+  for (const first of [0, 4])
+    await target.store({ vhost: '/', name: 'jobs' }, Buffer.from('x'), { series: 's', first });
+  expect(asked.map(({ batch }) => batch === 's')).toEqual([true, false]);
+});
