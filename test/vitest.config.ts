@@ -15,9 +15,9 @@ const thorough = [
   // Known bugs that are put into the code, and the seeds that find them.
   'test/sim/museum.test.ts',
   // Structures of millions of messages, compared with a naive twin.
-  'test/cluster/machine/shard-structures.test.ts',
+  'test/cluster/machine/shard/structures.test.ts',
   'test/cluster/large-snapshot.test.ts',
-  'test/cluster/machine/shard-snapshot.test.ts',
+  'test/cluster/machine/shard/snapshot.test.ts',
   // Each operation of the disk fails in its turn; more nodes, more faults at a time.
   'test/cluster/log/faults.test.ts',
   'test/cluster/log/damage.test.ts',

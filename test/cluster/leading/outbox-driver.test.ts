@@ -15,7 +15,7 @@ import type { CommandReply } from '../../../cluster/origin/pipe-types.ts';
 import type { MessageViews } from '../../../cluster/remote-reads/messages.ts';
 import type { Replica } from '../../../cluster/replica/replica.ts';
 import { newMessage } from '../../support/new-message.ts';
-import { consume, create, nodeOrigin, Script, settle } from '../machine/shard-support.ts';
+import { consume, create, nodeOrigin, Script, settle } from '../machine/shard/support.ts';
 
 const letter: MessageView = (() => {
   const payload = new BatchBuilder();

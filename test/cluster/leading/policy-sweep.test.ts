@@ -5,8 +5,8 @@ import { PolicySweep } from '../../../cluster/leading/policy-sweep.ts';
 import type { ResultCode } from '../../../cluster/machine/commands.ts';
 import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts';
 import { stepMax } from '../../../cluster/policies/policies.ts';
-import { declareExchange, declareQueue } from '../machine/metadata-support.ts';
-import { setPolicy, tenantsBench } from '../machine/tenants-support.ts';
+import { declareExchange, declareQueue } from '../machine/metadata/support.ts';
+import { setPolicy, tenantsBench } from '../machine/metadata/tenants-support.ts';
 
 test('a policy sweep changes everything that matches in bounded steps, and a full step has queues of one shard', () => {
   const bench = tenantsBench();

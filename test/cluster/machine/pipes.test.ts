@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { type BatchHeader, type Origin, OriginKind } from '../../../cluster/machine/batch.ts';
 import { ResultCode } from '../../../cluster/machine/commands.ts';
 import { PipeTable } from '../../../cluster/machine/pipes.ts';
-import { nodeOrigin } from './shard-support.ts';
+import { nodeOrigin } from './shard/support.ts';
 
 const header = (origin: Origin, sequence: number, resultsAcknowledged = 0): BatchHeader => ({
   ...origin,

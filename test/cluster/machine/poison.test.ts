@@ -8,8 +8,9 @@ import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts
 import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { since } from '../../../cluster/machine/versions.ts';
 import { testSeed } from '../../support/seed.ts';
-import { binding, declareExchange, declareQueue, formedOf, openNode } from './metadata-support.ts';
-import { randomFrom } from './shard-random.ts';
+import { binding, declareExchange, declareQueue, formedOf, openNode } from './metadata/support.ts';
+import { setPermission, setPolicy, setUser, setVhost } from './metadata/tenants-support.ts';
+import { randomFrom } from './shard/random.ts';
 import {
   type Command,
   consume,
@@ -19,8 +20,7 @@ import {
   metadataOrigin,
   nodeOrigin,
   settle,
-} from './shard-support.ts';
-import { setPermission, setPolicy, setUser, setVhost } from './tenants-support.ts';
+} from './shard/support.ts';
 
 const rounds = 2_000;
 /** First keep headers whole: an incarnation that is too high ends its pipe for good. */

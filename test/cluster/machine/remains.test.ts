@@ -7,7 +7,7 @@ import { CommandKind, PublishFlag } from '../../../cluster/machine/commands.ts';
 import { viewMessage } from '../../../cluster/machine/message-view.ts';
 import { newMessage } from '../../support/new-message.ts';
 import { testSeed } from '../../support/seed.ts';
-import { randomFrom } from './shard-random.ts';
+import { randomFrom } from './shard/random.ts';
 
 const origin = { kind: OriginKind.node, id: 1, incarnation: 7 };
 

@@ -9,9 +9,9 @@ import { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
 import { ConsumerGroups } from '../../../cluster/machine/streams/consumer-groups.ts';
 import { since } from '../../../cluster/machine/versions.ts';
-import { Bench, bind, declareQueue, formedOf, openNode } from './metadata-support.ts';
-import { randomFrom } from './shard-random.ts';
-import { type Command, consume, create, nodeOrigin, Script } from './shard-support.ts';
+import { Bench, bind, declareQueue, formedOf, openNode } from './metadata/support.ts';
+import { randomFrom } from './shard/random.ts';
+import { type Command, consume, create, nodeOrigin, Script } from './shard/support.ts';
 
 const bytesOf = (machine: Machine): Buffer => Buffer.concat(drain(machine.snapshot()));
 

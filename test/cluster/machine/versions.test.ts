@@ -15,8 +15,8 @@ import {
   type Novelty,
   since,
 } from '../../../cluster/machine/versions.ts';
-import { Bench, declareQueue, openNode, owner } from './metadata-support.ts';
-import { consume, create, nodeOrigin, Script, settle } from './shard-support.ts';
+import { Bench, declareQueue, openNode, owner } from './metadata/support.ts';
+import { consume, create, nodeOrigin, Script, settle } from './shard/support.ts';
 
 const me = { node: 1, incarnation: 1 };
 const first = { ...storeBounds, debtPerEntryMax: 10 };

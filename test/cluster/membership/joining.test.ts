@@ -18,7 +18,7 @@ import { createMemoryClock } from '../../support/memory-clock.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 import { createMemoryNetwork } from '../../support/memory-net.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
-import { Bench, formedOf, openNode } from '../machine/metadata-support.ts';
+import { Bench, formedOf, openNode } from '../machine/metadata/support.ts';
 
 const secret = 'a secret of the test';
 const at = (host: string) => ({ host, port: 7000 });

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { type MetadataCommand, ResultCode } from '../../../cluster/index.ts';
 import { retentionIn } from '../../../cluster/machine/metadata/topic-limits.ts';
 import { changeWithPolicies } from '../../../cluster/policies/policies.ts';
-import { applyPolicies, setPolicy } from '../machine/tenants-support.ts';
+import { applyPolicies, setPolicy } from '../machine/metadata/tenants-support.ts';
 import {
   bindPartition,
   configureTopic,
@@ -16,7 +16,7 @@ import {
   never,
   ofStream,
   TopicBench,
-} from '../machine/topics-support.ts';
+} from '../machine/metadata/topics-support.ts';
 
 const month = setPolicy('p', { pattern: '^t', definition: { 'max-age': '30D' } });
 const edit = setPolicy('p', { pattern: '^other', definition: { 'max-age': '1m' } });

@@ -10,8 +10,8 @@ import {
   type PolicySubject,
   queueSubject,
 } from '../../../cluster/policies/policies.ts';
-import { declareQueue } from '../machine/metadata-support.ts';
-import { setPolicy, setVhost, tenantsBench } from '../machine/tenants-support.ts';
+import { declareQueue } from '../machine/metadata/support.ts';
+import { setPolicy, setVhost, tenantsBench } from '../machine/metadata/tenants-support.ts';
 
 describe('of the matching policies', () => {
   const bench = tenantsBench();

@@ -14,7 +14,7 @@ import { unexpected } from '../../support/bulkhead.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 import { createMemoryDisk } from '../../support/memory-disk.ts';
 import { newMessage } from '../../support/new-message.ts';
-import { create } from '../machine/shard-support.ts';
+import { create } from '../machine/shard/support.ts';
 
 const [group, uid, other] = [30, 7, 8];
 const tombstoneMilliseconds = 5_000;

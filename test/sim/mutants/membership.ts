@@ -246,7 +246,7 @@ export const membershipNoMutants: readonly NoMutant[] = [
   {
     pitfall: '13',
     mistake: 'a late report of a finished move ends another move to the same nodes',
-    why: 'the report would have to be in flight for two whole moves without its node being fenced; test/cluster/machine/metadata-members.test.ts has it',
+    why: 'the report would have to be in flight for two whole moves without its node being fenced; test/cluster/machine/metadata/members.test.ts has it',
   },
   {
     pitfall: '25',

@@ -10,7 +10,7 @@ import { batchHeadBytes } from '../../../../cluster/machine/streams/record-batch
 import { StreamMachine } from '../../../../cluster/machine/streams/stream-machine.ts';
 import { createMemoryRandom } from '../../../support/memory-random.ts';
 import { newMessage } from '../../../support/new-message.ts';
-import { create, Recorder } from '../shard-support.ts';
+import { create, Recorder } from '../shard/support.ts';
 
 interface Given {
   readonly records?: number;

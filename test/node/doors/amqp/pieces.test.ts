@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import type { StoredMessage } from '../../../../node/broker/api.ts';
 import { FrameWriter } from '../../../../node/doors/amqp/writer.ts';
-import { randomFrom } from '../../../cluster/machine/shard-random.ts';
+import { randomFrom } from '../../../cluster/machine/shard/random.ts';
 import { testSeed } from '../../../support/seed.ts';
 
 test.each([

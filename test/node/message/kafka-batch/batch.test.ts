@@ -6,7 +6,7 @@ import { type KafkaRecord, packed, writeBatch } from '../../../../node/message/k
 import { crc32c } from '../../../../node/message/kafka-batch/crc32c.ts';
 import { messageOf, recordOf } from '../../../../node/message/kafka-batch/mapping.ts';
 import { type Codec, codecs, unpack } from '../../../../node/message/kafka-batch/unpack.ts';
-import { randomFrom } from '../../../cluster/machine/shard-random.ts';
+import { randomFrom } from '../../../cluster/machine/shard/random.ts';
 import { batchProblem, readBatch, testLimits } from '../../../support/batches.ts';
 import { createMemoryRandom } from '../../../support/memory-random.ts';
 import { testSeed } from '../../../support/seed.ts';
