@@ -22,7 +22,7 @@ const thorough = [
   'test/cluster/log/faults.test.ts',
   'test/cluster/log/damage.test.ts',
   'test/cluster/log/{compaction,reusable-files,store}.test.ts',
-  'test/cluster/{membership,processes,relay,streams}.test.ts',
+  'test/cluster/{membership/membership,processes,relay,streams}.test.ts',
   'test/cluster/five-nodes.test.ts',
   'test/cluster/hardships.test.ts',
   'test/cluster/follower-faults.test.ts',
@@ -41,15 +41,15 @@ const measuring = [
 
 /** Tests with real nodes: a cluster that loses nodes, commands, and one client. */
 const quickProcesses = [
-  'test/processes/kill.test.ts',
-  'test/processes/first-program.test.ts',
-  'test/processes/command-line.test.ts',
+  'test/e2e/kill.test.ts',
+  'test/e2e/first-program.test.ts',
+  'test/e2e/command-line.test.ts',
   'test/interop/amqplib-messages.test.ts',
 ];
 
 /** Tests with real nodes that judge how long something takes. */
 const judgingTimes = [
-  'test/processes/{bad-input,failover,log,management-load,node-death,node-process,pause,upgrade}.test.ts',
+  'test/e2e/{bad-input,failover,log,management-load,node-death,node-process,pause,upgrade}.test.ts',
   'test/interop/connections-api.test.ts',
 ];
 
@@ -88,7 +88,7 @@ export default defineConfig({
       project('simulator', ['test/sim/sim.test.ts'], { testTimeout: 1_800_000 }),
       project('full', [...thorough, ...shortened], { testTimeout: 90_000, env: { TEST_ROUNDS: 'all' } }),
       // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
-      project('full clusters', ['test/{interop,chaos,processes,generated,package}/**/*.test.ts'], {
+      project('full clusters', ['test/{interop,chaos,e2e,generated,package}/**/*.test.ts'], {
         ...processes,
         exclude: [...quickProcesses, ...judgingTimes],
       }),

@@ -5,7 +5,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
-import { missingProcesses, processesOf, statusOf } from '../processes/whole-nodes.ts';
+import { missingProcesses, processesOf, statusOf } from '../e2e/whole-nodes.ts';
 import { Client } from './client.ts';
 import { queueNames, runLoad } from './load.ts';
 import type { Options } from './options.ts';

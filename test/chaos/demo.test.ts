@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { Tally } from '../../chaos/demo/tally.ts';
 import { localUrls, parseDemoFlags, runDemo } from '../../chaos/demo.ts';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 
 interface Listener {
   readonly out: { write(text: string): void };

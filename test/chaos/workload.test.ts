@@ -3,9 +3,9 @@
 import { expect, it } from 'vitest';
 import { Consumer } from '../../chaos/consumer.ts';
 import { Workload } from '../../chaos/workload.ts';
+import { useCluster } from '../e2e/support.ts';
 import { checkHistory, History } from '../history.ts';
 import { askApi } from '../interop/migration.ts';
-import { useCluster } from '../processes/support.ts';
 
 const cluster = useCluster({ nodes: 1 });
 

@@ -15,7 +15,7 @@ import { joinGroup, offsetCommit, syncGroup } from '../../node/doors/kafka/schem
 import { produce } from '../../node/doors/kafka/schemas/records.ts';
 import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { writeBatch } from '../../node/message/kafka-batch/batch.ts';
-import { buildReleased, streamsCommit } from '../processes/released.ts';
+import { buildReleased, streamsCommit } from '../e2e/released.ts';
 import { rawBatch, rawRecord, unusualBatches, wrongBatches } from '../support/batches.ts';
 import { KafkaSpeaker, requestOf } from '../support/kafka-world.ts';
 import {

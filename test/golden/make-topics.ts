@@ -13,7 +13,7 @@ import { findCoordinator } from '../../node/doors/kafka/schemas/connecting.ts';
 import { offsetCommit } from '../../node/doors/kafka/schemas/groups.ts';
 import { produce } from '../../node/doors/kafka/schemas/records.ts';
 import { createTopics, incrementalAlterConfigs } from '../../node/doors/kafka/schemas/topics.ts';
-import { buildReleased, streamsCommit } from '../processes/released.ts';
+import { buildReleased, streamsCommit } from '../e2e/released.ts';
 import { rawBatch, rawRecord } from '../support/batches.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { type Files, readFolder } from './folders.ts';

@@ -1,5 +1,5 @@
 // The golden data folders with streams, as release 41482eb has written them by its own doors: `make-streams.ts` creates them,
-// `test/processes/golden-streams.test.ts` opens them. They also hold what that release accepted, and could not read again.
+// `test/e2e/golden-streams.test.ts` opens them. They also hold what that release accepted, and could not read again.
 // A further folder holds what machine versions 12 and 13 have added to the snapshots of streams.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';

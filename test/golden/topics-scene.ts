@@ -1,6 +1,6 @@
 // The golden data folder with topics, as release 41482eb has written it by its own doors: whole ones, half-made ones, and those whose settings have drifted.
 // A further folder holds the same topics after their conversion, and what else machine version 14 has added to snapshots and segments.
-// `make-topics.ts` creates them, `test/processes/golden-topics.test.ts` opens them.
+// `make-topics.ts` creates them, `test/e2e/golden-topics.test.ts` opens them.
 
 import { join } from 'node:path';
 import type { LocalNode } from '../../chaos/local-cluster.ts';

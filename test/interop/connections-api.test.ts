@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { connect as connectForGood } from 'amqp-connection-manager';
 import { type ConfirmChannel, connect } from 'amqplib';
 import { describe, expect, test } from 'vitest';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { isMissing, source } from './programs.ts';
 
 const cluster = useCluster({ settings: { 'question.milliseconds': '1000' } });

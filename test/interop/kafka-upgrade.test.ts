@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, packageFolder } from '../../chaos/local-cluster.ts';
-import { buildReleased, isReleaseMissing, streamsCommit } from '../processes/released.ts';
+import { buildReleased, isReleaseMissing, streamsCommit } from '../e2e/released.ts';
 import { runLine } from '../support/command-line.ts';
 import { uniqueName } from './brokers.ts';
 import { kafkaClients, kafkaRoundLines } from './kafka-clients.ts';

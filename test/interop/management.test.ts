@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'amqplib';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { until } from './brokers.ts';
 import { cacheFolder, isMissing, source } from './programs.ts';
 

@@ -2,7 +2,7 @@
 
 import { connect, type Options } from 'amqplib';
 import type { TestContext } from 'vitest';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { amqpAddressOf, askApi, drain, openLink, startMigrate } from './migration.ts';
 import { useRabbit } from './rabbitmq.ts';
 

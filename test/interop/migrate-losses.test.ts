@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Options } from 'amqplib';
 import { describe, test } from 'vitest';
 import { directions } from '../../chaos/toxiproxy/toxics.ts';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
 import { testSeed } from '../support/seed.ts';
 import { until } from './brokers.ts';

@@ -2,7 +2,7 @@
 
 import { type ChannelModel, type ConsumeMessage, connect } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { until } from './brokers.ts';
 import { amqpAddressOf, askApi, startMigrate } from './migration.ts';
 import { isRabbitMissing, useRabbit } from './rabbitmq.ts';

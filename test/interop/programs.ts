@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterEach, expect } from 'vitest';
 import type { LocalCluster, LocalClusterOptions } from '../../chaos/local-cluster.ts';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { root } from '../support/root.ts';
 import { isForeign, uniqueName, until } from './brokers.ts';
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { connect } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { until } from './brokers.ts';
 
 const cluster = useCluster({ settings: { 'statistics.interval.milliseconds': '500' } });

@@ -2,7 +2,7 @@
 
 import { connect } from 'amqplib';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { until } from './brokers.ts';
 import { isRabbitMissing, useRabbit } from './rabbitmq.ts';
 

@@ -8,7 +8,7 @@ import { type ChannelModel, connect, type GetMessage } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Context } from '../../node/doors/http/api/context.ts';
 import { managementRoutes } from '../../node/doors/http/management.ts';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { until } from './brokers.ts';
 
 const cluster = useCluster();

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { runRollingKill } from '../../chaos/rolling-kill.ts';
-import { expectClean, useCluster } from '../processes/support.ts';
+import { expectClean, useCluster } from '../e2e/support.ts';
 
 const cluster = useCluster();
 

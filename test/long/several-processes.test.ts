@@ -6,9 +6,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
+import { expectClean } from '../e2e/support.ts';
+import { killWholeNode, missingProcesses, processesOf, statusOf } from '../e2e/whole-nodes.ts';
 import { checkHistory, History } from '../history.ts';
-import { expectClean } from '../processes/support.ts';
-import { killWholeNode, missingProcesses, processesOf, statusOf } from '../processes/whole-nodes.ts';
 
 const startMillisecondsMax = 180_000;
 const spreadMillisecondsMax = 240_000;

@@ -1,7 +1,7 @@
-// The long form of processes/stream-loss.test.ts: 2 GB of 1 KiB records.
+// The long form of e2e/stream-loss.test.ts: 2 GB of 1 KiB records.
 
 import { expect, test } from 'vitest';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { loseNode } from '../support/stream-loss.ts';
 
 const cluster = useCluster({ settings: { 'node.dead.milliseconds': '3000' } });

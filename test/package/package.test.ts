@@ -14,8 +14,8 @@ import { connect } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { runRollingKill } from '../../chaos/rolling-kill.ts';
+import { expectClean } from '../e2e/support.ts';
 import { cacheFolder, isMissing } from '../interop/programs.ts';
-import { expectClean } from '../processes/support.ts';
 import { freeBasePort } from '../support/ports.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));

@@ -2,7 +2,7 @@
 
 import { connect } from 'amqplib';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { hasNoBrowser, useBrowser } from './browser.ts';
 
 describe.skipIf(hasNoBrowser)('the search on the page of a queue', () => {

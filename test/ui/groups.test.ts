@@ -1,7 +1,7 @@
 // The pages of consumer groups in a real browser: who is behind, and the move to other offsets.
 
 import { describe, it } from 'vitest';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { hasNoBrowser, useBrowser } from './browser.ts';
 
 describe.skipIf(hasNoBrowser)('the pages of consumer groups', () => {

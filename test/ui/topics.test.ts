@@ -9,7 +9,7 @@ import { type ConsumerRunConfig, Kafka, logLevel, Partitioners, type Producer } 
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
-import { useCluster } from '../processes/support.ts';
+import { useCluster } from '../e2e/support.ts';
 import { hasNoBrowser, signIn, useBrowser } from './browser.ts';
 
 const trafficMilliseconds = 300_000;

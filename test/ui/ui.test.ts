@@ -9,8 +9,8 @@ import { fileURLToPath } from 'node:url';
 import { type ChannelModel, connect } from 'amqplib';
 import type { Page } from 'playwright-core';
 import { afterEach, describe, expect, it } from 'vitest';
+import { useCluster } from '../e2e/support.ts';
 import { until } from '../interop/brokers.ts';
-import { useCluster } from '../processes/support.ts';
 import { hasNoBrowser, signIn, useBrowser } from './browser.ts';
 
 const pictures = fileURLToPath(new URL('../../node/docs/images/', import.meta.url));

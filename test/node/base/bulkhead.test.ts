@@ -66,7 +66,7 @@ test('an exception ends its request with 500, and is in the log, the metrics and
   expect((await publish()).status).toBe(200);
   expect(await counted()).toBe(1);
   const entry = JSON.parse(lines.find((line) => line.includes('"msg":"internal error"'))!);
-  expect(entry).toMatchObject({ part: 'http', err: { stack: expect.stringContaining('node.test.ts') } });
+  expect(entry).toMatchObject({ part: 'http', err: { stack: expect.stringContaining('bulkhead.test.ts') } });
   const health = await ask('GET', '/health');
   const text = await health.text();
   expect([health.status, JSON.parse(text).findings]).toMatchObject([
