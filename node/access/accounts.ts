@@ -14,11 +14,12 @@
 import { availableParallelism } from 'node:os';
 import type { AccessView, Clock, UserRecord } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
-import type { Outcome, Principal, Reply, ScramChallenge, ScramDigest, ScramProof } from '../broker/api.ts';
+import type { Outcome, Reply } from '../base/outcome.ts';
 import { type CheckLimits, Checks } from './checks.ts';
 import { Comparer } from './comparer.ts';
 import { KnownPasswords } from './known-passwords.ts';
 import { type Logins, refusedLogin, SettingsUser, type SettingsUserOptions } from './logins.ts';
+import type { Principal, ScramChallenge, ScramDigest, ScramProof } from './principal.ts';
 import { Refusals } from './refusals.ts';
 import { checkScramProof, readScramKeys, scramRounds } from './scram.ts';
 import type { Tokens } from './tokens/tokens.ts';

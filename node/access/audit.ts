@@ -9,7 +9,7 @@ import { mkdirSync, readdirSync, statSync, unlinkSync } from 'node:fs';
 import { type FileHandle, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '../base/logger.ts';
-import type { AuditEntry } from '../broker/api.ts';
+import type { AuditEntry } from './audit-entry.ts';
 
 export interface AuditOptions {
   readonly folder: string;

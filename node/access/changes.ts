@@ -6,8 +6,9 @@
 import type { TenantCommand } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
 import type { Log } from '../base/logger.ts';
-import type { AuditEntry, Principal } from '../broker/api.ts';
-import { refusalOf } from '../broker/auditing.ts';
+import type { AuditEntry } from './audit-entry.ts';
+import { refusalOf } from './audit-entry.ts';
+import type { Principal } from './principal.ts';
 
 const keptMax = 1_000;
 

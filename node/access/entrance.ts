@@ -14,8 +14,9 @@
 import type { Clock } from '../../cluster/index.ts';
 import { BrokerError, refusedLogin } from '../base/errors.ts';
 import type { Log } from '../base/logger.ts';
-import type { AuditEntry, Principal } from '../broker/api.ts';
+import type { AuditEntry } from './audit-entry.ts';
 import { loopbackRefusal } from './logins.ts';
+import type { Principal } from './principal.ts';
 import { Refusals } from './refusals.ts';
 
 export interface EntranceOptions {

@@ -1,7 +1,8 @@
 // The user of the settings, who may log in while the cluster has no users of its own.
 
 import { BrokerError } from '../base/errors.ts';
-import type { Principal, Reply, ScramChallenge, ScramDigest, ScramProof } from '../broker/api.ts';
+import type { Reply } from '../base/outcome.ts';
+import type { Principal, ScramChallenge, ScramDigest, ScramProof } from './principal.ts';
 
 /** Checks logins. The metadata must be fresh. An error's detail is for the log, not for the client. */
 export interface Logins {

@@ -4,18 +4,23 @@
 // characters either, whatever names clients choose.
 
 import { pino } from 'pino';
-import type { Settings } from '../settings/index.ts';
 import { openOutput } from './output.ts';
 import { printable, withoutHidden } from './text.ts';
 
 export type Log = pino.Logger;
+
+interface LogSettings {
+  readonly 'log.level': pino.LevelWithSilent;
+  readonly 'log.format': 'json' | 'pretty';
+  readonly 'log.waiting.bytes': number;
+}
 
 const redacted = ['password', 'secret', 'body', 'payload', 'response'];
 const redact = { paths: redacted.flatMap((name) => [name, `*.${name}`]), censor: '(hidden)' };
 
 /** Creates the node's log. `destination`: for tests; default stdout. `pretty`: for people at a terminal; slower. */
 export async function createLog(
-  settings: Pick<Settings, 'log.level' | 'log.format' | 'log.waiting.bytes'>,
+  settings: LogSettings,
   node: string,
   destination?: pino.DestinationStream,
 ): Promise<Log> {

@@ -8,72 +8,33 @@
 // single requests, such as HTTP, use the promises of `client.ts`.
 
 import type { Arguments, ArgumentValue, ExchangeType, MessageView, StreamStart } from '../../cluster/index.ts';
+import type { AuditEntry } from '../access/audit-entry.ts';
+import type { Grant, Principal, ScramChallenge, ScramDigest, ScramProof } from '../access/principal.ts';
 import type { BrokerError } from '../base/errors.ts';
+import type { Outcome, Reply } from '../base/outcome.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';
 
-export type { Arguments, ArgumentValue, ExchangeType, Publication, PublishRequest, StoredMessage, StreamStart, Traits };
-
-export type Outcome<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: BrokerError };
-export type Reply<T> = (outcome: Outcome<T>) => void;
-
-/** A logged-in user. */
-export interface Principal {
-  readonly user: string;
-  /** Uid of the user's record; null: the user of the settings, who has all permissions while the cluster has no users. */
-  readonly uid: number | null;
-  /** `administrator`, `management` and the like. */
-  readonly tags: readonly string[];
-  /** What a token allows its user, instead of the cluster's permissions. Absent: the user logged in without one. */
-  readonly grant?: Grant;
-  /** Imports definitions or messages, with many sessions at once: they are no connections, and their limits do not apply. */
-  readonly isImporting?: boolean;
-}
-
-/** What a token allows. */
-export interface Grant {
-  /** Differs between tokens that allow different things, or end at different times. */
-  readonly id: string;
-  /** What the token says, for copies of the grant. */
-  readonly scopes: readonly string[];
-  /** Milliseconds since 1970. From then on the token allows nothing. */
-  readonly expiresAt: number;
-  entersVhost(vhost: string): boolean;
-  allows(right: 'configure' | 'write' | 'read', vhost: string, name: string): boolean;
-  /** For the routing keys of a topic exchange, besides `allows`. */
-  allowsTopic(right: 'write' | 'read', vhost: string, exchange: string, routingKey: string): boolean;
-}
-
-/** An entry of the audit log. */
-export interface AuditEntry {
-  readonly event: string;
-  readonly user: string;
-  readonly remoteAddress: string;
-  readonly vhost?: string;
-  /** The queue, exchange or other thing. */
-  readonly object?: string;
-  /** `ok`, or why it was refused. */
-  readonly result: string;
-  readonly details?: { readonly [name: string]: unknown };
-  /** A program may cause this entry many times a second: the log keeps one a minute. */
-  readonly isFrequent?: boolean;
-}
-
-export type ScramDigest = 'sha256' | 'sha512';
-export interface ScramChallenge {
-  /** In base64. */
-  readonly salt: string;
-  readonly rounds: number;
-}
-export interface ScramProof {
-  readonly user: string;
-  readonly digest: ScramDigest;
-  /** The messages of both sides, as RFC 5802 joins them. */
-  readonly messages: string;
-  readonly proof: Buffer;
-}
+export type {
+  Arguments,
+  ArgumentValue,
+  AuditEntry,
+  ExchangeType,
+  Grant,
+  Outcome,
+  Principal,
+  Publication,
+  PublishRequest,
+  Reply,
+  ScramChallenge,
+  ScramDigest,
+  ScramProof,
+  StoredMessage,
+  StreamStart,
+  Traits,
+};
 
 export interface BrokerApi {
   readonly clusterId: string;

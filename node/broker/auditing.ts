@@ -1,12 +1,11 @@
 // Entries of the audit log about what a session does, and what it is refused. Clients of all doors work by the channels and topics of a session, which
 // call this, so that no door has to.
 
-import type { BrokerError } from '../base/errors.ts';
-import type { AuditEntry, Reply } from './api.ts';
+import type { Deed } from '../access/audit-entry.ts';
+import type { Reply } from './api.ts';
 import type { SessionContext } from './context.ts';
 
 type Author = Pick<SessionContext, 'broker' | 'info'>;
-type Deed = Omit<AuditEntry, 'user' | 'remoteAddress' | 'vhost'>;
 
 export function note({ broker, info }: Author, deed: Deed): void {
   const { principal, remoteAddress, vhost } = info;
@@ -32,19 +31,6 @@ export function noted<T>(
     reply(outcome);
   };
 }
-
-/** The entry for something that a user lacks the right to do. `operation`: a name from `access/operations.ts`, or a request. */
-export const refusalOf = (
-  operation: string,
-  object: string | undefined,
-  { detail }: Pick<BrokerError, 'detail'>,
-): Deed => ({
-  event: 'refused',
-  ...(object === undefined ? {} : { object }),
-  result: detail,
-  details: { operation },
-  isFrequent: true,
-});
 
 const nameIn = (value: unknown): string =>
   typeof value === 'object' && value !== null && 'name' in value ? String(value.name) : '';

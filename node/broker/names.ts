@@ -18,3 +18,9 @@ const declarable: Readonly<Record<ExchangeType, true>> = {
 };
 export const exchangeTypes: readonly string[] = Object.keys(declarable);
 export const isExchangeType = (type: string): type is ExchangeType => Object.hasOwn(declarable, type);
+
+/** Clients may not declare queues whose names begin with `amq.`. */
+export const groupSlotPrefix = 'amq.kafka.groups-';
+
+/** True for a stream of the broker's own, which lists of queues leave out. */
+export const keepsGroups = ({ name }: { readonly name: string }): boolean => name.startsWith(groupSlotPrefix);

@@ -4,6 +4,7 @@
 // nothing except its end.
 
 import type { ConnectionId, Pipe, Timer } from '../../cluster/index.ts';
+import { refusalOf } from '../access/audit-entry.ts';
 import { BrokerError } from '../base/errors.ts';
 import type {
   BrokerChannel,
@@ -22,7 +23,7 @@ import type {
   SessionEvents,
   SessionInfo,
 } from './api.ts';
-import { note, refusalOf } from './auditing.ts';
+import { note } from './auditing.ts';
 import { ClientChannel } from './channel.ts';
 import { extendLease, receive, renewLease, settleLease } from './consume/timed-leases.ts';
 import type { BrokerContext, ChannelContext, SessionContext } from './context.ts';

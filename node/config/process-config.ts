@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { processName } from '../../cluster/index.ts';
 import { isWildcardHost } from '../base/hosts.ts';
 import { doorPorts } from '../doors/index.ts';
-import { portOfProcess } from '../server/listen-check.ts';
 import type { Settings } from '../settings/index.ts';
+import { portOfProcess } from '../settings/ports.ts';
 import type { NodeConfig } from './config.ts';
 
 /** The folder of a node's further processes, within that of the node. */

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import type { NodeConfig } from '../config/config.ts';
 import { environmentName, readConfig } from '../config/sources.ts';
-import { findSharedAddresses, type ListenPort } from '../server/listen-check.ts';
+import { findSharedAddresses, type ListenPort } from '../settings/ports.ts';
 import { inHome } from '../settings/spec.ts';
 
 export interface LaunchOptions {

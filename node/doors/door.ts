@@ -12,8 +12,8 @@
 import type { ListenAddress, OsNet, Random } from '../../cluster/index.ts';
 import type { OperationName } from '../access/operations.ts';
 import type { LoginCounts } from '../observe/statistics/counts.ts';
-import type { ListenPort } from '../server/listen-check.ts';
 import type { Settings } from '../settings/index.ts';
+import type { ListenPort } from '../settings/ports.ts';
 import type { HttpSources } from './http/sources.ts';
 import type { Listener, ListenerNode } from './listener/listener.ts';
 

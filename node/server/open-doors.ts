@@ -9,12 +9,14 @@ import { isMissingAddress } from '../base/errors.ts';
 import type { ConnectionDoor, Door, DoorPort, OpenDoor, RequestDoor, ServingNode } from '../doors/door.ts';
 import type { HttpSources } from '../doors/http/sources.ts';
 import type { ClientSocket } from '../doors/listener/client-socket.ts';
-import { sumCounters } from '../doors/listener/counters.ts';
-import type { Endpoint, Listener, ListenerMeasures } from '../doors/listener/listener.ts';
+import type { Listener } from '../doors/listener/listener.ts';
 import type { ListenerLog } from '../doors/listener/protocol.ts';
+import type { Endpoint, ListenerMeasures } from '../observe/statistics/connections.ts';
+import { sumCounters } from '../observe/statistics/connections.ts';
 import type { LoginCounts } from '../observe/statistics/counts.ts';
 import type { Key, Settings } from '../settings/index.ts';
-import { holdPort, listenAddresses } from './listen-check.ts';
+import { listenAddresses } from '../settings/ports.ts';
+import { holdPort } from './listen-check.ts';
 import { ProxyFront } from './proxy-front.ts';
 import { type FileWatch, readTls, watchTls } from './tls.ts';
 

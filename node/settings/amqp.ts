@@ -1,20 +1,6 @@
 // Settings: the AMQP front-end and its clients.
 
-import type { AmqpOptions } from '../doors/amqp/options.ts';
-import {
-  bytes,
-  common,
-  GiB,
-  hostAllowed,
-  hostPattern,
-  integer,
-  KiB,
-  list,
-  MiB,
-  type Table,
-  text,
-  type Values,
-} from './spec.ts';
+import { bytes, common, GiB, hostAllowed, hostPattern, integer, KiB, list, MiB, type Table, text } from './spec.ts';
 
 export const amqpSettings = {
   'amqp.host': common(
@@ -169,22 +155,3 @@ export const amqpSettings = {
     'time after which a declare is refused because a client of another node keeps an exclusive queue of that name',
   ),
 } as const satisfies Table;
-
-/** The front-end's options, without those of large messages and of the cluster. */
-export const amqpLimits = (settings: Values<typeof amqpSettings>) =>
-  ({
-    frameMax: settings['amqp.frame.bytes.max'],
-    channelMax: settings['amqp.channels.max'],
-    heartbeatSeconds: settings['amqp.heartbeat.seconds'],
-    handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
-    closeMilliseconds: settings['amqp.close.milliseconds'],
-    sendTimeoutMilliseconds: settings['amqp.send.timeout.milliseconds'],
-    messageBytesMax: settings['amqp.message.bytes.max'],
-    assemblyBytesMax: settings['amqp.assembly.bytes.max'],
-    assemblyTotalBytesMax: settings['amqp.assembly.total.bytes.max'],
-    socketBufferBytesMax: settings['amqp.write.buffer.bytes'],
-    channelBacklogBytesMax: settings['amqp.backlog.bytes.max'],
-    consumersPerChannelMax: settings['amqp.consumers.max'],
-    connectionsMax: settings['amqp.connections.max'],
-    anonymousUser: settings['amqp.anonymous.user'],
-  }) satisfies Partial<AmqpOptions>;

@@ -1,9 +1,32 @@
 // Settings: logins by tokens of an OAuth 2 provider, and who else may log in. The names follow RabbitMQ's `auth_backends` and `auth_oauth2`.
 
-import { algorithms } from '../access/tokens/jwt.ts';
-import { defaultKeyTimes } from './oauth-key-times.ts';
-import { providerUrl } from './oauth-provider-url.ts';
 import { bytes, choice, common, integer, KiB, list, MiB, path, secret, type Table, text, type Values } from './spec.ts';
+
+/** The algorithms by which tokens may be signed. */
+export const algorithms = [
+  'RS256',
+  'RS384',
+  'RS512',
+  'PS256',
+  'PS384',
+  'PS512',
+  'ES256',
+  'ES384',
+  'ES512',
+  'EdDSA',
+] as const;
+
+/** How often a node fetches the keys of the provider, and how long they count, unless the settings say otherwise. */
+export const defaultKeyTimes = {
+  /** Time from the end of a request to the next one, if no token causes one earlier. */
+  refreshMilliseconds: 300_000,
+  /** A request that fails this long after the last answer drops the fetched keys. */
+  keptMilliseconds: 24 * 3_600_000,
+};
+
+/** Addresses of a provider that are safe for keys and codes: those with TLS, and those on this machine. */
+const providerUrl = /^(https:\/\/[^\s/]|http:\/\/(localhost|127\.[0-9.]+|\[::1\])(:[0-9]+)?(\/|$))[^\s]*$/;
+export const isProviderUrl = (url: string): boolean => providerUrl.test(url);
 
 const urlPattern = new RegExp(`^$|${providerUrl.source}`);
 const url = (doc: string) => text('', urlPattern, 'an address with https:// (http:// on this machine only)', doc);

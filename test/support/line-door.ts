@@ -10,7 +10,6 @@ import type { BrokerError } from '../../node/base/errors.ts';
 import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Outcome } from '../../node/broker/api.ts';
 import type { ConnectionDoor, Door } from '../../node/doors/door.ts';
 import { doors } from '../../node/doors/index.ts';
-import { Counters } from '../../node/doors/listener/counters.ts';
 import { Listener } from '../../node/doors/listener/listener.ts';
 import type {
   ClientLife,
@@ -21,6 +20,7 @@ import type {
 } from '../../node/doors/listener/protocol.ts';
 import { composeMessage } from '../../node/message/outgoing.ts';
 import { readStored } from '../../node/message/stored.ts';
+import { Counters } from '../../node/observe/statistics/connections.ts';
 import { type Key, keys, type Settings } from '../../node/settings/index.ts';
 import { hostAllowed, hostPattern, integer, list, type Table, type Values } from '../../node/settings/spec.ts';
 

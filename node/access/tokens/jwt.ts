@@ -6,6 +6,7 @@
 // sign with a public key as if it were a secret.
 
 import { constants, createPublicKey, type JsonWebKey, type KeyObject, verify } from 'node:crypto';
+import type { algorithms } from '../../settings/oauth.ts';
 
 export interface SignedToken {
   readonly algorithm: string;
@@ -51,8 +52,7 @@ const known: Readonly<Record<string, Algorithm>> = {
   ES384: { keys: ['ec'], curve: 'secp384r1', digest: 'sha384' },
   ES512: { keys: ['ec'], curve: 'secp521r1', digest: 'sha512' },
   EdDSA: { keys: ['ed25519', 'ed448'], digest: null },
-};
-export const algorithms: readonly string[] = Object.keys(known);
+} satisfies Record<(typeof algorithms)[number], Algorithm>;
 
 const tokenPattern = /^[\w-]+\.[\w-]+\.[\w-]*$/;
 /** Shorter keys of RSA can be broken. */

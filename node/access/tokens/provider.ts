@@ -10,8 +10,7 @@
 
 import type { Clock, Timer } from '../../../cluster/index.ts';
 import type { Log } from '../../base/logger.ts';
-import { defaultKeyTimes } from '../../settings/oauth-key-times.ts';
-import { isProviderUrl } from '../../settings/oauth-provider-url.ts';
+import { defaultKeyTimes, isProviderUrl } from '../../settings/oauth.ts';
 import { readKeySet, type TokenKey } from './jwt.ts';
 
 export interface ProviderOptions extends Readonly<Partial<typeof defaultKeyTimes>> {

@@ -7,7 +7,7 @@
 // A `*` stands for any text, and %2A for the character itself. `{vhost}` stands for the virtual host, `{NAME}` for a claim of the token. At a topic
 // exchange only scopes with a third part count.
 
-import type { Grant } from '../../broker/api.ts';
+import type { Grant } from '../principal.ts';
 import type { Claims } from './jwt.ts';
 
 export interface ScopeRules {

@@ -6,8 +6,9 @@
 // expired, whoever remembers it.
 
 import type { Clock } from '../../../cluster/index.ts';
-import type { Outcome, Principal } from '../../broker/api.ts';
+import type { Outcome } from '../../base/outcome.ts';
 import { refusedLogin } from '../logins.ts';
+import type { Principal } from '../principal.ts';
 import { type Claims, readToken, type SignedToken, signatureProblem } from './jwt.ts';
 import type { Provider } from './provider.ts';
 import { createGrant, type ScopeRules, scopesOf, tagsOf } from './scopes.ts';

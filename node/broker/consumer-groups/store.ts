@@ -4,6 +4,7 @@
 
 import { crc32 } from 'node:zlib';
 import { type Cluster, isInForce, nextVersion, Refusal, ResultCode } from '../../../cluster/index.ts';
+import { groupSlotPrefix } from '../names.ts';
 import type {
   ConsumerGroups,
   GroupCommand,
@@ -17,10 +18,6 @@ import type {
 /** Slots of a virtual host. A group stays in its slot for ever, so their number never changes. */
 const slotsPerVhost = 16;
 const nameOf = (slot: number): string => `${groupSlotPrefix}${slot}`;
-/** Clients may not declare queues whose names begin with `amq.`. */
-export const groupSlotPrefix = 'amq.kafka.groups-';
-/** True for a stream of the broker's own, which lists of queues leave out. */
-export const keepsGroups = ({ name }: { readonly name: string }): boolean => name.startsWith(groupSlotPrefix);
 
 const offsetsQuestion = 'offsets of a consumer group';
 

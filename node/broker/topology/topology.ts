@@ -30,8 +30,8 @@ import {
 import type { QueueOperation } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration, QueueState, Reply } from '../api.ts';
-import { keepsGroups } from '../consumer-groups/store.ts';
 import type { BrokerOptions, SessionContext } from '../context.ts';
+import { keepsGroups } from '../names.ts';
 import { checkReplyName, isReplyName } from '../replies.ts';
 import type { Resource } from '../rights.ts';
 import { metadataUnavailable } from '../unavailable.ts';

@@ -1,7 +1,7 @@
 // What a channel needs of its connection, and what its parts need of the channel. Types only.
 
 import type { BrokerError } from '../../base/errors.ts';
-import type { Counters } from '../listener/counters.ts';
+import type { Counters } from '../../observe/statistics/connections.ts';
 import type { MethodId } from './methods.ts';
 import type { OverdueHost } from './overdue.ts';
 import type { TopologyHost } from './topology.ts';

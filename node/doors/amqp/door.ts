@@ -1,9 +1,8 @@
 // AMQP 0-9-1 in the list of doors.
 
-import { readPort } from '../../server/listen-check.ts';
-import { amqpLimits } from '../../settings/amqp.ts';
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
+import { readPort } from '../../settings/ports.ts';
 import type { ConnectionDoor } from '../door.ts';
 import type { AmqpOptions } from './options.ts';
 
@@ -53,7 +52,20 @@ export const amqpDoor: ConnectionDoor = {
 
 export function amqpOptions(settings: Settings) {
   return {
-    ...amqpLimits(settings),
+    frameMax: settings['amqp.frame.bytes.max'],
+    channelMax: settings['amqp.channels.max'],
+    heartbeatSeconds: settings['amqp.heartbeat.seconds'],
+    handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
+    closeMilliseconds: settings['amqp.close.milliseconds'],
+    sendTimeoutMilliseconds: settings['amqp.send.timeout.milliseconds'],
+    messageBytesMax: settings['amqp.message.bytes.max'],
+    assemblyBytesMax: settings['amqp.assembly.bytes.max'],
+    assemblyTotalBytesMax: settings['amqp.assembly.total.bytes.max'],
+    socketBufferBytesMax: settings['amqp.write.buffer.bytes'],
+    channelBacklogBytesMax: settings['amqp.backlog.bytes.max'],
+    consumersPerChannelMax: settings['amqp.consumers.max'],
+    connectionsMax: settings['amqp.connections.max'],
+    anonymousUser: settings['amqp.anonymous.user'],
     tokenBytesMax: tokenBytesMax(settings),
     largeBytesAtOnce: settings['large.bytes.at.once'],
     largeRestMilliseconds: settings['large.rest.milliseconds'],

@@ -1,8 +1,8 @@
 // The AMQP door: a listener whose clients speak AMQP 0-9-1.
 
 import type { Random } from '../../../cluster/index.ts';
+import { Counters } from '../../observe/statistics/connections.ts';
 import { Assembly } from '../listener/assembly.ts';
-import { Counters } from '../listener/counters.ts';
 import { Listener, type ListenerNode } from '../listener/listener.ts';
 import type { ListenerLog } from '../listener/protocol.ts';
 import { AmqpConnection } from './connection.ts';

@@ -7,13 +7,13 @@
 // State: only the sessions passed in.
 
 import type { IncomingMessage } from 'node:http';
+import { refusalOf } from '../../access/audit-entry.ts';
 import { isLoopback } from '../../access/logins.ts';
 import type { Access } from '../../access/operations.ts';
 import type { ProviderLogin } from '../../access/tokens/provider-login.ts';
 import { BrokerError, refusedLogin } from '../../base/errors.ts';
 import type { Log } from '../../base/logger.ts';
 import type { AuditEntry, BrokerApi, Principal, Reply } from '../../broker/api.ts';
-import { refusalOf } from '../../broker/auditing.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { isLocalName, senderOf } from '../http-kit/origin.ts';
 import { cookieLengthMax, type Session, type Sessions } from './sessions.ts';

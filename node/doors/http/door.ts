@@ -1,7 +1,7 @@
 // The HTTP door: management API, web UI, messages and Amazon SQS. Two further ports serve only a part of these.
 
-import { readPort } from '../../server/listen-check.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
+import { readPort } from '../../settings/ports.ts';
 import type { RequestDoor } from '../door.ts';
 
 export const httpDoor: RequestDoor = {

@@ -45,12 +45,14 @@ import { topicRoutes } from './api/topic-routes.ts';
 import { vhostRoutes } from './api/vhost-routes.ts';
 import { type Authentication, uiHeader, type Visitor } from './authentication.ts';
 import { DefinitionsFile, type DefinitionsFileOptions } from './definitions/file.ts';
+import { definitionRoutes } from './definitions/routes.ts';
 
 /** `more`: routes from other folders. */
 export function managementRoutes(context: Context, more: readonly Route[] = []): Route[] {
   const routes = [
     statisticsRoutes,
     clusterRoutes,
+    definitionRoutes,
     healthRoutes,
     drainRoutes,
     checkupRoutes,

@@ -1,9 +1,9 @@
 // Kafka's protocol in the list of doors.
 
-import { readPort } from '../../server/listen-check.ts';
 import type { Settings } from '../../settings/index.ts';
 import { batchLimits } from '../../settings/kafka.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
+import { readPort } from '../../settings/ports.ts';
 import { ownAddresses } from '../addresses.ts';
 import type { ConnectionDoor, DoorPort } from '../door.ts';
 

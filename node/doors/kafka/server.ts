@@ -1,8 +1,8 @@
 // The door for Kafka's clients: a listener whose clients speak its protocol.
 
 import type { Random } from '../../../cluster/index.ts';
+import { Counters } from '../../observe/statistics/connections.ts';
 import { Assembly } from '../listener/assembly.ts';
-import { Counters } from '../listener/counters.ts';
 import { Listener, type ListenerNode } from '../listener/listener.ts';
 import type { ListenerOptions } from '../listener/protocol.ts';
 import type { KafkaOptions } from './client.ts';

@@ -11,7 +11,7 @@ import { type Bulkhead, Compartment, internalError } from '../../base/bulkhead.t
 import { type BrokerError, refusedLogin } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
 import { GuardedBroker } from '../../broker/guarded-broker.ts';
-import type { Counters } from './counters.ts';
+import type { Counters } from '../../observe/statistics/connections.ts';
 import type {
   ClientLife,
   ConnectionFacts,

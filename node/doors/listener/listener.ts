@@ -6,26 +6,9 @@ import type { Clock, ListenAddress, Net, Connection as Socket } from '../../../c
 import type { Bulkhead } from '../../base/bulkhead.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
+import type { Counters, ListenerMeasures } from '../../observe/statistics/connections.ts';
 import { ClientSocket, type ClientSocketHost } from './client-socket.ts';
-import type { Counters } from './counters.ts';
 import type { ListenerLog, ListenerOptions, OpenProtocol } from './protocol.ts';
-
-/** An address where clients can connect. */
-export interface Endpoint {
-  readonly protocol: string;
-  readonly host: string;
-  readonly port: number;
-  readonly hasTls: boolean;
-}
-
-/** The clients of a listener at this moment, and what they did since the process began. */
-export interface ListenerMeasures {
-  readonly connections: number;
-  readonly channels: number;
-  /** Connections whose publishers are paused. */
-  readonly held: number;
-  readonly counters: Counters;
-}
 
 /** What a listener needs of its node. */
 export interface ListenerNode {

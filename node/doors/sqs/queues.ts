@@ -3,7 +3,7 @@
 // The argument `x-sqs` of a queue has the attributes and tags that only SQS uses. Later changes are stored in a parameter of the component `sqs`.
 
 import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
-import { keepsGroups } from '../../broker/consumer-groups/store.ts';
+import { keepsGroups } from '../../broker/names.ts';
 import {
   firstVhost,
   notesArgument,

@@ -1,6 +1,6 @@
 // The statistics that nodes send each other: RabbitMQ's names for the counts, and their order in messages. Pure.
 
-import type { Endpoint } from '../../doors/listener/listener.ts';
+import type { Endpoint } from './connections.ts';
 
 /** Sums since the start of a process; never go down while it lives. */
 export const sumNames = [

@@ -12,7 +12,7 @@ import {
 import type { ClusterMeasures, ClusterStatus } from '../../../cluster/index.ts';
 import { readVersion } from '../../base/version.ts';
 import type { Tallies } from '../../broker/tallies.ts';
-import type { ListenerMeasures } from '../../doors/listener/listener.ts';
+import type { ListenerMeasures } from './connections.ts';
 import { EventLoopDelay, type LongestDelay } from './event-loop.ts';
 import type { NodeStatistics } from './node-statistics.ts';
 

@@ -20,9 +20,8 @@ import { Turns } from '../../base/turns.ts';
 import type { GroupLag } from '../../broker/consumer-groups/lags.ts';
 import type { StreamLag } from '../../broker/reader-sums.ts';
 import type { Sums, Tallies } from '../../broker/tallies.ts';
-import type { ClientSocket } from '../../doors/listener/client-socket.ts';
-import type { Endpoint, ListenerMeasures } from '../../doors/listener/listener.ts';
 import { Conditions, certificateConditions, conditionsOf } from './conditions.ts';
+import type { Endpoint, ListenerMeasures } from './connections.ts';
 import { GroupWatch } from './consumer-group-watch.ts';
 import {
   type ChannelSums,
@@ -79,7 +78,7 @@ export interface StatisticsSources {
   readonly bulkhead: Bulkhead;
   readonly tallies: Tallies;
   readonly connections: () => ListenerMeasures;
-  readonly clients: () => Iterable<Pick<ClientSocket, 'facts'>>;
+  readonly clients: () => Iterable<{ facts(): { channels(): Iterable<ChannelSums> } | null }>;
   readonly consumers: () => number;
   readonly streamLags: () => AsyncIterable<StreamLag>;
   readonly groupLags: () => AsyncIterable<GroupLag>;

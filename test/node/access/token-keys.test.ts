@@ -3,9 +3,9 @@
 import { createPublicKey } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { algorithms } from '../../../node/access/tokens/jwt.ts';
 import { Provider } from '../../../node/access/tokens/provider.ts';
 import { Tokens } from '../../../node/access/tokens/tokens.ts';
+import { algorithms } from '../../../node/settings/oauth.ts';
 import { createSigner, type Signer, signToken } from '../../support/token-provider.ts';
 import { FakeClock, quietLog } from '../doors/amqp/harness.ts';
 

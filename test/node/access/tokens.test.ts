@@ -3,12 +3,13 @@
 import { createHmac, createPublicKey } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClock } from '../../../cluster/os/clock.ts';
-import { algorithms, readToken, signatureProblem } from '../../../node/access/tokens/jwt.ts';
+import { readToken, signatureProblem } from '../../../node/access/tokens/jwt.ts';
 import { Provider } from '../../../node/access/tokens/provider.ts';
 import { requestJson } from '../../../node/access/tokens/requests.ts';
 import { createGrant, scopesOf, tagsOf } from '../../../node/access/tokens/scopes.ts';
 import { Tokens } from '../../../node/access/tokens/tokens.ts';
 import type { Principal } from '../../../node/broker/api.ts';
+import { algorithms } from '../../../node/settings/oauth.ts';
 import { cluster, createSigner, signToken, TokenProvider } from '../../support/token-provider.ts';
 
 const [first, second] = [createSigner('first'), createSigner('second', 'RS256')];

@@ -3,13 +3,13 @@
 import type { BindingRecord, QueueRecord } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect } from '../../../base/turns.ts';
-import { keepsGroups } from '../../../broker/consumer-groups/store.ts';
+import { keepsGroups } from '../../../broker/names.ts';
 import { list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { only, visibleVhosts } from '../../http-kit/roles.ts';
 import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import { readBinding } from '../definitions/definitions.ts';
 import type { Context } from './context.ts';
+import { readBinding } from './declarations.ts';
 import { bindingKey, bindingKind, describeBinding } from './objects.ts';
 
 const implied = ({ vhost, name }: QueueRecord): BindingRecord => ({

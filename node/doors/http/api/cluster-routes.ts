@@ -1,4 +1,4 @@
-// Routes for the cluster as a whole: name, upgrade, nodes, definitions.
+// Routes for the cluster as a whole: name, upgrade, nodes.
 
 import { BrokerError } from '../../../base/errors.ts';
 import { clusterNameParameter, shownClusterName } from '../../../observe/cluster-name.ts';
@@ -7,9 +7,7 @@ import { upgradeOf } from '../../../observe/statistics/upgrade.ts';
 import { list } from '../../http-kit/lists.ts';
 import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest, type Description, shortText } from '../../http-kit/values.ts';
-import { exportDefinitions } from '../definitions/definitions.ts';
-import { importDefinitions } from '../definitions/import.ts';
-import type { Context, Requester } from './context.ts';
+import type { Context } from './context.ts';
 import { describedKind, describeMemory, describeNodes } from './nodes.ts';
 
 function one(all: readonly Description[], name: string, what: string): Answer {
@@ -20,14 +18,8 @@ function one(all: readonly Description[], name: string, what: string): Answer {
 
 export function clusterRoutes(context: Context): Route[] {
   const { cluster, options, statistics, turns } = context;
-  const { product, version } = context.options;
-  const versions = { rabbitmq_version: version, product_name: product, product_version: version };
   const listed = async (query: URLSearchParams, rows: readonly Description[]): Promise<Answer> =>
     ok(await list(rows, describedKind, query, options, turns));
-  const exported = async (request: Requester, vhost: string | null) => {
-    context.changes.note(request, { event: 'exportDefinitions', ...(vhost === null ? {} : { vhost }), result: 'ok' });
-    return ok({ ...versions, ...(await exportDefinitions(cluster, vhost, options, turns)) });
-  };
   return [
     route('GET', 'cluster-name', 'the name of the cluster', () =>
       ok({ name: shownClusterName(cluster.metadata, cluster.status()) }),
@@ -73,27 +65,6 @@ export function clusterRoutes(context: Context): Route[] {
         if (found === undefined) throw new BrokerError('not-found', `no node '${node}' answers`);
         return ok({ memory: describeMemory(found) });
       },
-    ),
-    route(
-      'GET',
-      'definitions',
-      'everything but messages, for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on',
-      (request) => exported(request, null),
-    ),
-    route(
-      'GET',
-      'definitions/:vhost',
-      'policies, queues, exchanges and bindings of one virtual host',
-      async (request, { vhost }) => exported(request, context.vhost(vhost)),
-    ),
-    route(
-      'POST',
-      'definitions',
-      'imports definitions, as JSON or as the file of a form; `?skip=unsupported` leaves out what cannot be taken',
-      async (request) => ok(await importDefinitions(context, request, await request.document(), null)),
-    ),
-    route('POST', 'definitions/:vhost', 'imports definitions into one virtual host', async (request, { vhost }) =>
-      ok(await importDefinitions(context, request, await request.document(), context.vhost(vhost))),
     ),
   ];
 }

@@ -18,8 +18,8 @@ import {
   readMessageProperties,
   shortText,
 } from '../../http-kit/values.ts';
-import { readExchange } from '../definitions/definitions.ts';
 import type { Context } from './context.ts';
+import { readExchange } from './declarations.ts';
 import { exchangeKind } from './objects.ts';
 
 /** Maximum of messages in one request. */

@@ -2,12 +2,12 @@
 
 import type { Cluster, ClusterStatus } from '../../../../cluster/index.ts';
 import type { Figures } from '../../../observe/statistics/cluster-statistics.ts';
+import type { Endpoint } from '../../../observe/statistics/connections.ts';
 import type { NodeFigures } from '../../../observe/statistics/counts.ts';
 import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.ts';
 import { releasesOf } from '../../../observe/statistics/releases.ts';
 import type { Kind } from '../../http-kit/lists.ts';
 import type { Description } from '../../http-kit/values.ts';
-import type { Endpoint } from '../../listener/listener.ts';
 
 /** RabbitMQ's name for this level of detail: rates of queues and exchanges, not of single channels. */
 export const ratesMode = 'basic';

@@ -1,7 +1,7 @@
 // Filters lists of queues by their state: `?only=growing`. Uses the reports that nodes exchange every second, so no queue has to be asked.
 
 import { isStream, type QueueRecord } from '../../../../cluster/index.ts';
-import { keepsGroups } from '../../../broker/consumer-groups/store.ts';
+import { keepsGroups } from '../../../broker/names.ts';
 import { type Depth, messagesIn } from '../../../observe/statistics/counts.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';

@@ -1,5 +1,4 @@
-// Definitions: the topology as one document, as RabbitMQ exports and imports it. Writes exports, and reads the items of imports (`import.ts` applies
-// them).
+// Definitions: the topology as one document, as RabbitMQ exports and imports it. Writes exports; `import.ts` has the other direction.
 
 import {
   type BindingRecord,
@@ -13,12 +12,10 @@ import {
   type VhostRecord,
 } from '../../../../cluster/index.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
-import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../../broker/api.ts';
-import { keepsGroups } from '../../../broker/consumer-groups/store.ts';
-import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../../broker/names.ts';
+import { keepsGroups } from '../../../broker/names.ts';
 import type { BodyLimits } from '../../http-kit/body.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
-import { badRequest, type Description, readArguments, shortText, Unsupported } from '../../http-kit/values.ts';
+import type { Description } from '../../http-kit/values.ts';
 import { describeUser } from '../api/access-routes.ts';
 import { bindingDefinition, exchangeDefinition, queueDefinition } from '../api/objects.ts';
 import { describeParameter, describePolicy } from '../api/policy-routes.ts';
@@ -31,8 +28,6 @@ import {
   withSettings,
   withTrueMark,
 } from '../api/topic-definitions.ts';
-
-export type Given = { readonly [name: string]: unknown };
 
 /** A checked item of an import. `what`: names it in errors. */
 export interface Item<T> {
@@ -169,53 +164,4 @@ function* parametersIn(metadata: MetadataView, vhost: string | undefined): Gener
 function vhostDefinition({ name, description, tags, defaultQueueType }: VhostRecord): Description {
   const fields = { description, tags, ...(defaultQueueType === null ? {} : { default_queue_type: defaultQueueType }) };
   return { name, ...fields, metadata: fields };
-}
-
-/** An omitted flag is false, as in RabbitMQ. Some tools write flags as text. Any other value might mean true, so it is refused. */
-export function flagOf(value: unknown, what: string): boolean {
-  if (value === true || value === 'true') return true;
-  if (value === undefined || value === null || value === false || value === 'false') return false;
-  throw badRequest(`${what} must be true or false`);
-}
-
-export function readQueue(name: unknown, given: Given, what: string): QueueDeclaration {
-  const declaration = {
-    name: withoutLineBreaks(shortText(name, `${what}.name`)),
-    durable: flagOf(given.durable, `${what}.durable`),
-    exclusive: false,
-    autoDelete: flagOf(given.auto_delete, `${what}.auto_delete`),
-    arguments: readArguments(given.arguments, `${what}.arguments`),
-  };
-  if (declaration.name === '') throw badRequest(`${what}.name is empty`);
-  return declaration;
-}
-
-export function readExchange(name: unknown, given: Given, what: string): ExchangeDeclaration {
-  const type = given.type ?? 'direct';
-  if (typeof type !== 'string') throw badRequest(`${what}.type must be text`);
-  if (!isExchangeType(type))
-    throw new Unsupported(`unknown exchange type '${type}': it must be one of ${exchangeTypes.join(', ')}`);
-  return {
-    name: withoutLineBreaks(shortText(name, `${what}.name`)),
-    type,
-    durable: flagOf(given.durable, `${what}.durable`),
-    autoDelete: flagOf(given.auto_delete, `${what}.auto_delete`),
-    internal: flagOf(given.internal, `${what}.internal`),
-    arguments: readArguments(given.arguments, `${what}.arguments`),
-  };
-}
-
-/** `given`: the binding's routing key and arguments. */
-export function readBinding(
-  source: unknown,
-  { kind, name }: { readonly kind: 'queue' | 'exchange'; readonly name: unknown },
-  given: Given,
-  what: string,
-): Binding {
-  return {
-    source: withoutLineBreaks(shortText(source, `${what}.source`)),
-    destination: { kind, name: withoutLineBreaks(shortText(name, `${what}.destination`)) },
-    routingKey: shortText(given.routing_key ?? '', `${what}.routing_key`),
-    arguments: readArguments(given.arguments, `${what}.arguments`),
-  };
 }

@@ -40,8 +40,9 @@ import {
   wellFormed,
 } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
+import { flagOf, type Given, readBinding, readExchange, readQueue } from '../api/declarations.ts';
 import { queueTypes } from '../api/vhost-routes.ts';
-import { flagOf, type Given, type Item, readBinding, readExchange, readQueue } from './definitions.ts';
+import type { Item } from './definitions.ts';
 import { fallbackProblems, finderOf } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';

@@ -13,11 +13,12 @@ import {
 import { badRequest, isObject, patternText, shortText, Unsupported } from '../../http-kit/values.ts';
 import { readPermission, readUser } from '../api/access-routes.ts';
 import type { ManagementOptions } from '../api/context.ts';
+import type { Given } from '../api/declarations.ts';
 import { readLimits } from '../api/limits.ts';
 import { unknownSettings } from '../api/policy-definitions.ts';
 import { parameterProblem, readPolicy } from '../api/policy-routes.ts';
 import { defaultTypeIn, queueTypes, readVhost } from '../api/vhost-routes.ts';
-import { type Given, importedFileParameter } from './definitions.ts';
+import { importedFileParameter } from './definitions.ts';
 
 /** Parameters that describe a cluster. They are not imported into another one. */
 const ownParameters: readonly unknown[] = [

@@ -33,8 +33,9 @@ import {
   Unsupported,
 } from '../../http-kit/values.ts';
 import type { ManagementOptions } from '../api/context.ts';
+import type { Given } from '../api/declarations.ts';
 import { readPartitions, readSettings } from '../api/topic-definitions.ts';
-import { type Given, type Item, keyOf } from './definitions.ts';
+import { type Item, keyOf } from './definitions.ts';
 
 type Limits = Pick<ManagementOptions, 'argumentsBytesMax' | 'importPartitionsMax'>;
 
