@@ -47,7 +47,7 @@ import { messageRoutes } from '../doors/http/messages/routes.ts';
 import { renderProcess } from '../doors/http/metrics-answers.ts';
 import { Sessions } from '../doors/http/sessions.ts';
 import type { HttpAccess } from '../doors/http/sources.ts';
-import { SqsDoor } from '../doors/sqs/door.ts';
+import { SqsDoor } from '../doors/sqs/service.ts';
 import { withDeath, withoutDeaths } from '../message/deaths.ts';
 import { createRecordFormat } from '../message/kafka-batch/keyed.ts';
 import { readHeaders } from '../message/properties.ts';

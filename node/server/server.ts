@@ -15,7 +15,7 @@ import type { DoorPort } from '../doors/door.ts';
 import type { Management } from '../doors/http/management.ts';
 import type { HttpAccess, HttpSources } from '../doors/http/sources.ts';
 import { doors } from '../doors/index.ts';
-import type { SqsDoor } from '../doors/sqs/door.ts';
+import type { SqsDoor } from '../doors/sqs/service.ts';
 import { healthOf, type Phase, readinessOf, type StatusView } from '../observe/health.ts';
 import type { ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
 import type { Finding } from '../observe/statistics/counts.ts';

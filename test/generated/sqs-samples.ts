@@ -1,7 +1,7 @@
 // A valid request for each operation of Amazon SQS, in both protocols. An operation without a row here gets the fields of all others.
 
-import { operations } from '../../node/doors/sqs/door.ts';
 import { needs } from '../../node/doors/sqs/rights.ts';
+import { operations } from '../../node/doors/sqs/service.ts';
 import type { Sample } from './http-samples.ts';
 import { encoded, type WireRequest } from './http-wire.ts';
 import { Embedded, type Fields, isBranch, jsonOf } from './json-trees.ts';

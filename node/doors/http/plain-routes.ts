@@ -5,12 +5,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Author, NodeEvent } from '../../access/changes.ts';
 import { type Access, accessOf } from '../../access/operations.ts';
+import { checkTag } from '../../access/roles.ts';
 import { type Health, healthOf, readinessOf, rebuildCommand, type StatusView } from '../../observe/health.ts';
 import { healthOfNode } from '../../observe/node-health.ts';
 import type { Finding } from '../../observe/statistics/counts.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { answerOf } from '../http-kit/error-answers.ts';
-import { checkTag } from '../http-kit/roles.ts';
 import type { PatternLimits } from '../http-kit/values.ts';
 import { answerMetrics, metricsProblem } from './metrics-answers.ts';
 import type { HttpSources } from './sources.ts';

@@ -6,7 +6,7 @@ import type { ProcessMetricsText } from '../../observe/metrics/joined-metrics.ts
 import type { KnownProcess } from '../../observe/node-health.ts';
 import type { Finding } from '../../observe/statistics/counts.ts';
 import type { Measures } from '../../observe/statistics/measures.ts';
-import type { SqsDoor } from '../sqs/door.ts';
+import type { SqsDoor } from '../sqs/service.ts';
 import type { Authentication } from './authentication.ts';
 import type { Management } from './management.ts';
 

@@ -30,7 +30,7 @@ import { Management } from '../../../node/doors/http/management.ts';
 import { messageRoutes } from '../../../node/doors/http/messages/routes.ts';
 import { plainRoutes } from '../../../node/doors/http/plain-routes.ts';
 import { Sessions } from '../../../node/doors/http/sessions.ts';
-import { operations as sqsOperations } from '../../../node/doors/sqs/door.ts';
+import { operations as sqsOperations } from '../../../node/doors/sqs/service.ts';
 import { OpenDoors } from '../../../node/server/open-doors.ts';
 import { createStatistics } from '../../../node/server/statistics.ts';
 import { createBroker } from '../../support/broker-client.ts';

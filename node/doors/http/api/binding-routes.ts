@@ -1,12 +1,12 @@
 // Routes for bindings. Each queue has an implicit binding: the default exchange routes to it by its name.
 
 import type { BindingRecord, QueueRecord } from '../../../../cluster/index.ts';
+import { only, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect } from '../../../base/turns.ts';
 import { keepsGroups } from '../../../broker/names.ts';
 import { list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { only, visibleVhosts } from '../../http-kit/roles.ts';
 import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
 import { readBinding } from './declarations.ts';

@@ -3,11 +3,11 @@
 // The header `x-missing-nodes` names the nodes that did not answer, so that clients can recognise a partial list.
 
 import type { Tag } from '../../../access/operations.ts';
+import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { columnOf, readColumns } from '../../http-kit/columns.ts';
 import { type Kind, list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { hasTag } from '../../http-kit/roles.ts';
 import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Description } from '../../http-kit/values.ts';
 import {

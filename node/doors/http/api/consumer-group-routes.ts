@@ -1,19 +1,19 @@
 // Routes for the readers of streams that have a name: consumer groups of Kafka's clients, and readers of AMQP that continue where they were.
 
 import type { TimeAnswer } from '../../../../cluster/index.ts';
+import { only, visibleOf } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
+import { moveReader, placeOfReader } from '../../../broker/admin/reader-moves.ts';
 import type { GroupOutcome } from '../../../broker/consumer-groups/api.ts';
 import { behind, type GroupLag, lagMaxOf, lagOf } from '../../../broker/consumer-groups/lags.ts';
 import { GroupQuestions, type ListedGroup } from '../../../broker/consumer-groups/questions.ts';
 import type { BrokerTopics, Topic, TopicPartition } from '../../../broker/topics/api.ts';
 import { type Kind, list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { only, visibleOf } from '../../http-kit/roles.ts';
 import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest, type Description } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { checkOffset, readPlace } from './places.ts';
-import { moveReader, placeOfReader } from './reader-moves.ts';
 
 export function groupRoutes(context: Context): Route[] {
   const groups = new GroupQuestions(context.cluster, context.options.askMilliseconds);

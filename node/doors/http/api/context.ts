@@ -16,6 +16,7 @@ import {
 } from '../../../../cluster/index.ts';
 import type { Changes } from '../../../access/changes.ts';
 import type { PasswordRules } from '../../../access/password-rules.ts';
+import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect, Turns } from '../../../base/turns.ts';
 import type { BrokerApi } from '../../../broker/api.ts';
@@ -26,7 +27,6 @@ import type { FindingLimits } from '../../../observe/statistics/findings.ts';
 import type { BodyLimits } from '../../http-kit/body.ts';
 import type { ListLimits } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { hasTag } from '../../http-kit/roles.ts';
 import { Shelf } from '../../http-kit/shelf.ts';
 import { badRequest, type PatternLimits } from '../../http-kit/values.ts';
 

@@ -5,12 +5,12 @@
 // Stateless. Counting takes no message from its queue.
 
 import { type Arguments, lastDeathOf, type QueueRecord, redrivePerSecondMax } from '../../../../cluster/index.ts';
+import { visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Peeked } from '../../../broker/api.ts';
 import { readStored } from '../../../message/stored.ts';
 import type { StoredMessage } from '../../../message/types.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { visibleVhosts } from '../../http-kit/roles.ts';
 import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import { asNumber, asText, badRequest, propertiesAsJson } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';

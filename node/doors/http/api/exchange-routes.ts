@@ -1,13 +1,13 @@
 // Routes for exchanges, and for publishing to them.
 
 import type { ExchangeRecord } from '../../../../cluster/index.ts';
+import { only, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { settleInTurns } from '../../../base/turns.ts';
 import { alarmed } from '../../../broker/unavailable.ts';
 import type { OutgoingMessage } from '../../../message/outgoing.ts';
 import { list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { only, visibleVhosts } from '../../http-kit/roles.ts';
 import { type Answer, created, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import {
   badRequest,

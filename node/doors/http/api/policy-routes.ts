@@ -8,12 +8,12 @@ import {
   type PolicyTarget,
   settingsComponent,
 } from '../../../../cluster/index.ts';
+import { visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../../broker/topology/redrive-policy.ts';
 import { clusterNameParameter, shownClusterName } from '../../../observe/cluster-name.ts';
 import { list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { visibleVhosts } from '../../http-kit/roles.ts';
 import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import {
   badRequest,

@@ -2,11 +2,11 @@
 
 import { isStream, type QueueRecord } from '../../../../cluster/index.ts';
 import { identityOf } from '../../../access/logins.ts';
+import { seesAll, visibleOf } from '../../../access/roles.ts';
 import type { Peeked, Settlement } from '../../../broker/api.ts';
 import { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
 import { list, Rows } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { seesAll, visibleOf } from '../../http-kit/roles.ts';
 import { type Answer, created, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest, type Description } from '../../http-kit/values.ts';
 import { consumersOf } from './client-routes.ts';

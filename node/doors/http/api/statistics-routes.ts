@@ -1,5 +1,6 @@
 // Routes for the cluster's statistics: the overview, and the findings.
 
+import { visibleVhosts } from '../../../access/roles.ts';
 import { exchangeTypes } from '../../../broker/names.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';
 import {
@@ -11,7 +12,6 @@ import {
 } from '../../../observe/statistics/findings.ts';
 import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.ts';
 import { releaseFindings } from '../../../observe/statistics/releases.ts';
-import { visibleVhosts } from '../../http-kit/roles.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Description } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';

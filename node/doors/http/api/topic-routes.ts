@@ -6,6 +6,7 @@ import {
   settingsComponent,
   type TopicState,
 } from '../../../../cluster/index.ts';
+import { visibleVhosts } from '../../../access/roles.ts';
 import { topicNameProblem } from '../../../base/topic-names.ts';
 import { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
 import type { TopicChange, TopicChanged } from '../../../broker/topics/api.ts';
@@ -13,7 +14,6 @@ import { noTopic } from '../../../broker/topics/changes.ts';
 import { partitionsBeforeGap } from '../../../broker/topics/table.ts';
 import { list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { visibleVhosts } from '../../http-kit/roles.ts';
 import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest, shortText } from '../../http-kit/values.ts';
 import type { Context, Requester } from './context.ts';

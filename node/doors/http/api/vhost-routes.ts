@@ -8,9 +8,9 @@ import {
   type VhostRecord,
   vhostLimits,
 } from '../../../../cluster/index.ts';
+import { hasTag, visibleVhosts } from '../../../access/roles.ts';
 import { statusByNode } from '../../../observe/statistics/nodes.ts';
 import { list } from '../../http-kit/lists.ts';
-import { hasTag, visibleVhosts } from '../../http-kit/roles.ts';
 import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import { asText, badRequest, type Description, isObject, shortText, textList } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';

@@ -10,13 +10,13 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { accessOf } from '../../../access/operations.ts';
+import { mayDo, tagRefusal } from '../../../access/roles.ts';
 import { callbackPath } from '../../../access/tokens/provider-login.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Principal } from '../../../broker/api.ts';
 import type { Health } from '../../../observe/health.ts';
 import { receive } from '../../http-kit/body.ts';
 import { senderOf } from '../../http-kit/origin.ts';
-import { mayDo, tagRefusal } from '../../http-kit/roles.ts';
 import type { Management } from '../management.ts';
 import type { Session } from '../sessions.ts';
 import { type Asset, assets } from './assets.ts';

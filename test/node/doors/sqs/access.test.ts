@@ -3,10 +3,10 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { isInForce } from '../../../../cluster/index.ts';
 import { redriveRefusal } from '../../../../node/broker/topology/redrive-policy.ts';
-import { operations } from '../../../../node/doors/sqs/door.ts';
 import { isLocalProgram } from '../../../../node/doors/sqs/local-programs.ts';
 import { originOf } from '../../../../node/doors/sqs/origin.ts';
 import { needs } from '../../../../node/doors/sqs/rights.ts';
+import { operations } from '../../../../node/doors/sqs/service.ts';
 import { HttpWorld } from '../../../support/http-world.ts';
 import type { AccessKeyPair } from '../../../support/sign-request.ts';
 

@@ -1,10 +1,10 @@
 // Moves a named reader of AMQP. The streams keep its places, so no coordinator of Kafka's groups knows them. Stateless.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cluster } from '../../../../cluster/index.ts';
-import { BrokerError } from '../../../base/errors.ts';
-import { readerSums } from '../../../broker/reader-sums.ts';
-import type { TopicPartition } from '../../../broker/topics/api.ts';
+import type { Cluster } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { readerSums } from '../reader-sums.ts';
+import type { TopicPartition } from '../topics/api.ts';
 
 /** Nodes store places once a second. After this time the last place of a reader that has just left is stored too. */
 const settleMilliseconds = 1_250;

@@ -1,9 +1,9 @@
 // What the tags of users allow, as in RabbitMQ. `access/operations.ts` says which operation takes which tag. Pure.
 
-import type { AccessView } from '../../../cluster/index.ts';
-import type { Access, Tag } from '../../access/operations.ts';
-import { BrokerError } from '../../base/errors.ts';
-import type { Principal } from '../../broker/api.ts';
+import type { AccessView } from '../../cluster/index.ts';
+import { BrokerError } from '../base/errors.ts';
+import type { Principal } from '../broker/api.ts';
+import type { Access, Tag } from './operations.ts';
 
 /** The other tags that include a tag. */
 const included: Readonly<Record<Tag, readonly string[]>> = {
