@@ -2,8 +2,8 @@
 
 import type { AccessView } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
-import type { Principal } from '../broker/api.ts';
 import type { Access, Tag } from './operations.ts';
+import type { Principal } from './principal.ts';
 
 /** The other tags that include a tag. */
 const included: Readonly<Record<Tag, readonly string[]>> = {

@@ -2,19 +2,27 @@
 //
 //   ports       from the settings alone, before anything starts: the port check, certificates, and whether other machines can come in
 //   open        joins the door to the node. Doors for requests open first, and answer while the node has no cluster yet, or no majority.
-//               Doors for connections open once there is a broker
+//               Once there is a broker they get it by `serve`, and doors for connections open
 //   listen      once for each address of each port; doors for connections as soon as the node serves clients
 //   stop        doors for connections stop accepting, and close after the node has given its leaderships to others; then the others close
 //
-// `access/operations.ts` says who may do what through every door. Doors reach queues by `broker/api.ts` alone. Its settings are a table of
-// `settings/index.ts`. An exception in a door ends its request or connection (`bulkhead/`).
+// `access/operations.ts` says who may do what through every door. Doors reach the cluster through the broker alone: its sessions
+// (`broker/api.ts`) and its administration (`broker/admin/`). A door's settings are a table of `settings/index.ts`. An exception in a door ends its
+// request or connection (`base/bulkhead.ts`).
 
 import type { ListenAddress, OsNet, Random } from '../../cluster/index.ts';
+import type { KeySealer } from '../access/access-keys.ts';
+import type { Entrance } from '../access/entrance.ts';
 import type { OperationName } from '../access/operations.ts';
+import type { Turns } from '../base/turns.ts';
+import type { Administration } from '../broker/admin/administration.ts';
+import type { BrokerApi } from '../broker/api.ts';
+import type { SharedClients } from '../broker/shared-clients.ts';
 import type { LoginCounts } from '../observe/statistics/counts.ts';
 import type { Settings } from '../settings/index.ts';
 import type { ListenPort } from '../settings/ports.ts';
 import type { HttpSources } from './http/sources.ts';
+import type { HttpGuest } from './http-kit/http-listener.ts';
 import type { Listener, ListenerNode } from './listener/listener.ts';
 
 export type Door = RequestDoor | ConnectionDoor;
@@ -38,7 +46,8 @@ interface WithPorts {
 /** A door whose requests stand alone: each says who asks. */
 export interface RequestDoor extends WithPorts {
   readonly kind: 'requests';
-  open(settings: Settings, node: HttpSources): Promise<OpenDoor>;
+  /** `guests`: the protocols that share the ports of the HTTP door; the list is complete before any door listens. */
+  open(settings: Settings, node: HttpSources, guests: readonly HttpGuest[]): Promise<OpenRequestDoor>;
 }
 
 /** Clients log in, and stay. `Listener` has what such protocols have in common: limits, timeouts, heartbeats, backpressure, counts. */
@@ -58,11 +67,36 @@ export interface ServingNode extends ListenerNode {
   readonly random: Random;
 }
 
-export interface OpenDoor {
-  /** The protocol's name in monitoring. */
-  readonly protocol: string;
-  /** Logins since the process began. */
-  readonly logins: LoginCounts;
+/** What every door for requests may know of the node, from its start on. */
+export type StartingNode = Pick<HttpSources, 'phase' | 'failed'>;
+
+/** What a door for requests gets of the node, once that has a broker. */
+export interface RequestNode {
+  readonly broker: BrokerApi;
+  readonly admin: Administration;
+  /** Sessions that requests share. */
+  readonly clients: SharedClients;
+  readonly entrance: Entrance;
+  /** Opens the secrets of access keys. */
+  readonly sealer: KeySealer;
+  /** All long work of requests runs through these turns. */
+  readonly turns: Turns;
+  /** Milliseconds since 1970. */
+  wall(): number;
+}
+
+export interface OpenRequestDoor {
+  readonly listener: DoorListener;
+  /** Takes its requests at the ports of the HTTP door, too. */
+  readonly guest?: HttpGuest;
+  /** Called once, when the node has a broker. Requests must be refused until its phase is `running`. */
+  serve?(node: RequestNode): void;
+  /** Logins since the process began, by the protocol's name in monitoring. */
+  logins?(): Readonly<Record<string, LoginCounts>>;
+}
+
+/** What listens for an open door. */
+export interface DoorListener {
   /** The most connections to the node at a time, for each address. */
   readonly connectionsMax: number;
   /** Listens at an address of the port, and returns the port's number. Rejects if the address is busy, or the machine lacks it. */

@@ -5,8 +5,9 @@ import { amqpDoor } from './amqp/door.ts';
 import type { Door, DoorPort } from './door.ts';
 import { httpDoor } from './http/door.ts';
 import { kafkaDoor } from './kafka/door.ts';
+import { sqsDoor } from './sqs/door.ts';
 
-export const doors: readonly Door[] = [amqpDoor, kafkaDoor, httpDoor];
+export const doors: readonly Door[] = [amqpDoor, kafkaDoor, httpDoor, sqsDoor];
 
 /** The ports of all doors, closed ones included. */
 export const doorPorts = (settings: Settings): DoorPort[] => doors.flatMap((door) => door.ports(settings));

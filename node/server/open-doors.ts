@@ -6,8 +6,18 @@
 import type { Server } from 'node:net';
 import { createNet, type ListenAddress, type OsNet, type StartListening, startListening } from '../../cluster/index.ts';
 import { isMissingAddress } from '../base/errors.ts';
-import type { ConnectionDoor, Door, DoorPort, OpenDoor, RequestDoor, ServingNode } from '../doors/door.ts';
+import type {
+  ConnectionDoor,
+  Door,
+  DoorListener,
+  DoorPort,
+  OpenRequestDoor,
+  RequestDoor,
+  RequestNode,
+  ServingNode,
+} from '../doors/door.ts';
 import type { HttpSources } from '../doors/http/sources.ts';
+import type { HttpGuest } from '../doors/http-kit/http-listener.ts';
 import type { ClientSocket } from '../doors/listener/client-socket.ts';
 import type { Listener } from '../doors/listener/listener.ts';
 import type { ListenerLog } from '../doors/listener/protocol.ts';
@@ -20,7 +30,7 @@ import { holdPort } from './listen-check.ts';
 import { ProxyFront } from './proxy-front.ts';
 import { type FileWatch, readTls, watchTls } from './tls.ts';
 
-interface Opened<D extends Door, O extends OpenDoor> {
+interface Opened<D extends Door, O> {
   readonly door: D;
   readonly open: O;
   endpoints: readonly Endpoint[];
@@ -40,7 +50,7 @@ export class OpenDoors {
   readonly #front: ProxyFront | null;
   /** Null: no port has TLS. */
   #tlsFiles: FileWatch | null = null;
-  readonly #forRequests: Opened<RequestDoor, OpenDoor>[] = [];
+  readonly #forRequests: Opened<RequestDoor, OpenRequestDoor>[] = [];
   readonly #forConnections: Opened<ConnectionDoor, Listener>[] = [];
   /** Configured hosts that this machine does not have, and that the log has already reported. */
   readonly #missingHosts = new Set<string>();
@@ -91,10 +101,19 @@ export class OpenDoors {
       });
     }
     for (const port of this.ports) if (port.port !== 0 && this.#optional.has(port.key)) await this.#hold(port);
-    for (const door of this.#doors)
-      if (door.kind === 'requests')
-        this.#forRequests.push({ door, open: await door.open(this.#settings, node), endpoints: [] });
-    for (const opened of this.#forRequests) await this.#listen(opened);
+    const guests: HttpGuest[] = [];
+    for (const door of this.#doors) {
+      if (door.kind !== 'requests') continue;
+      const open = await door.open(this.#settings, node, guests);
+      if (open.guest !== undefined) guests.push(open.guest);
+      this.#forRequests.push({ door, open, endpoints: [] });
+    }
+    for (const opened of this.#forRequests) await this.#listen(opened, opened.open.listener);
+  }
+
+  /** Gives the doors for requests the node's broker. */
+  serveRequests(node: RequestNode): void {
+    for (const { open } of this.#forRequests) open.serve?.(node);
   }
 
   async #hold(port: DoorPort): Promise<void> {
@@ -124,19 +143,19 @@ export class OpenDoors {
   }
 
   async listenForConnections(): Promise<void> {
-    for (const opened of this.#forConnections) await this.#listen(opened);
+    for (const opened of this.#forConnections) await this.#listen(opened, opened.open);
   }
 
-  async #listen(opened: Opened<Door, OpenDoor>): Promise<void> {
+  async #listen(opened: Opened<Door, unknown>, listener: DoorListener): Promise<void> {
     for (const port of this.#portsOf(opened.door)) {
       if (port.port === 0) continue;
-      const endpoints = await this.#listenOn(opened.open, port);
+      const endpoints = await this.#listenOn(listener, port);
       opened.endpoints = [...opened.endpoints, ...endpoints];
     }
   }
 
   /** Listens on all addresses of a port that this machine has. */
-  async #listenOn(door: OpenDoor, port: DoorPort): Promise<Endpoint[]> {
+  async #listenOn(door: DoorListener, port: DoorPort): Promise<Endpoint[]> {
     const { protocol, hasTls, isPerProcess = false } = port;
     const nets = isPerProcess ? this.#own : this.#shared;
     const net = hasTls ? nets.secure! : nets.plain;
@@ -179,7 +198,7 @@ export class OpenDoors {
   async close(): Promise<void> {
     this.#tlsFiles?.stop();
     for (const key of [...this.#held.keys()]) this.#release(key);
-    await Promise.all(this.#forRequests.splice(0).map(({ open }) => open.close()));
+    await Promise.all(this.#forRequests.splice(0).map(({ open }) => open.listener.close()));
   }
 
   /** Every address where clients can reach this node. */
@@ -205,8 +224,11 @@ export class OpenDoors {
 
   /** Logins by protocol. */
   get logins(): Readonly<Record<string, LoginCounts>> {
-    const all = [...this.#forConnections, ...this.#forRequests];
-    return Object.fromEntries(all.map(({ open }) => [open.protocol, { ...open.logins }]));
+    const all = [
+      ...this.listeners.map(({ protocol, logins }) => [protocol, logins] as const),
+      ...this.#forRequests.flatMap(({ open }) => Object.entries(open.logins?.() ?? {})),
+    ];
+    return Object.fromEntries(all.map(([protocol, logins]) => [protocol, { ...logins }]));
   }
 
   /** Connections of all doors together. */

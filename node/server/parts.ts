@@ -26,7 +26,10 @@ import { createProviderLogin, createTokens } from '../access/tokens/create.ts';
 import type { Provider } from '../access/tokens/provider.ts';
 import type { Bulkhead } from '../base/bulkhead.ts';
 import { isLoopbackHost } from '../base/hosts.ts';
+import { Turns } from '../base/turns.ts';
 import { readVersion } from '../base/version.ts';
+import { Administration } from '../broker/admin/administration.ts';
+import { answerDrains } from '../broker/admin/drain.ts';
 import { Broker } from '../broker/broker.ts';
 import { answerPeeks } from '../broker/consume/peek.ts';
 import { answerGroups } from '../broker/consumer-groups/questions.ts';
@@ -36,18 +39,14 @@ import { SharedClients } from '../broker/shared-clients.ts';
 import { clusterLimits, type JoinConfig, type NodeConfig, type Settings } from '../config/config.ts';
 import { doorAddresses } from '../doors/addresses.ts';
 import { defaultAmqpOptions } from '../doors/amqp/options.ts';
-import { accessKeyRoutes } from '../doors/http/api/access-key-routes.ts';
-import { answerAudits, auditRoutes } from '../doors/http/api/audit-routes.ts';
-import { answerForClients } from '../doors/http/api/client-answers.ts';
-import { answerDrains } from '../doors/http/api/drain-routes.ts';
+import type { RequestNode } from '../doors/door.ts';
 import { Authentication } from '../doors/http/authentication.ts';
 import type { DefinitionsFile } from '../doors/http/definitions/file.ts';
-import { Management } from '../doors/http/management.ts';
-import { messageRoutes } from '../doors/http/messages/routes.ts';
+import type { Management } from '../doors/http/management.ts';
 import { renderProcess } from '../doors/http/metrics-answers.ts';
 import { Sessions } from '../doors/http/sessions.ts';
 import type { HttpAccess } from '../doors/http/sources.ts';
-import { SqsDoor } from '../doors/sqs/service.ts';
+import { createManagement } from '../doors/http/wiring.ts';
 import { withDeath, withoutDeaths } from '../message/deaths.ts';
 import { createRecordFormat } from '../message/kafka-batch/keyed.ts';
 import { readHeaders } from '../message/properties.ts';
@@ -89,7 +88,6 @@ class Parts implements NodeParts {
   #broker: Broker | null = null;
   #access: HttpAccess | null = null;
   #management: Management | null = null;
-  #sqs: SqsDoor | null = null;
   #statistics: Statistics | null = null;
   #passwords: PasswordExchange | null = null;
   #sealer: KeySealer | null = null;
@@ -288,27 +286,6 @@ class Parts implements NodeParts {
     await this.#doors.openForConnections({ host: config.address.host, broker, bulkhead, clock, random, log });
     const forRequests = guardSessions(broker, bulkhead, 'http');
     const { product, version } = defaultAmqpOptions;
-    const limits = {
-      bodyBytesMax: settings['http.body.bytes.max'],
-      argumentsBytesMax: settings['arguments.bytes.max'],
-      valueBytesMax: settings['http.value.bytes.max'],
-      valuesMax: settings['http.body.values.max'] || Math.ceil(settings['http.body.bytes.max'] / 4),
-      depthMax: settings['http.body.depth.max'],
-      passwords: { lengthMin: settings['password.length.min'], pattern: settings['password.pattern'] },
-      patternSizeMax: settings['http.pattern.size.max'],
-      recordPropertiesBytesMax: settings['http.record.properties.bytes.max'],
-      findMilliseconds: settings['http.find.milliseconds'],
-      findMessagesMax: settings['http.find.messages.max'],
-      findBytesMax: settings['http.find.bytes.max'],
-      importPartitionsMax: settings['http.import.partitions.max'],
-      headerValuesMax: settings['http.headers.values.max'],
-      columnsMax: settings['http.columns.max'],
-      turnMilliseconds: settings['http.turn.milliseconds'],
-      askMilliseconds: settings['question.milliseconds'],
-      snapshotMilliseconds: settings['statistics.snapshot.milliseconds'],
-      queueMilliseconds: settings['findings.queue.milliseconds'],
-      queueMessages: settings['findings.queue.messages'],
-    };
     const changes = new Changes(log, () => ports.clock.wall(), audit?.note);
     const sessions = new Sessions({
       clusterId: folder.identity!.cluster.clusterId,
@@ -336,51 +313,33 @@ class Parts implements NodeParts {
       refusedFiles: () => this.#refusedFiles(),
     });
     this.#statistics = statistics;
-    const managementOptions = { ...limits, product, version };
-    const publishers = new SharedClients(forRequests, cluster, ports.clock, {
-      waitMilliseconds: settings['publish.deadline.milliseconds'],
-    });
-    const publishLimits = {
-      publishBytesMax: settings['http.publish.bytes.max'],
-      batchMessagesMax: settings['http.batch.messages.max'],
-      messageBytesMax: settings['amqp.message.bytes.max'],
-      restoredPropertiesBytesMax: settings['http.restore.properties.bytes.max'],
-      rawPropertiesBytesMax: settings['http.raw.properties.bytes.max'],
+    this.#sealer = new KeySealer(settings['cluster.secret'], log, otherSecrets(settings));
+    const node: RequestNode = {
+      broker: forRequests,
+      admin: new Administration(cluster, forRequests, changes, settings['question.milliseconds']),
+      clients: new SharedClients(forRequests, cluster, clock, {
+        waitMilliseconds: settings['publish.deadline.milliseconds'],
+      }),
+      entrance,
+      sealer: this.#sealer,
+      turns: new Turns(settings['http.turn.milliseconds']),
+      wall: () => clock.wall(),
     };
-    this.#management = new Management(
-      cluster,
-      forRequests,
-      managementOptions,
-      changes,
-      statistics.cluster,
-      authentication,
-      (context) => {
-        const sealer = new KeySealer(settings['cluster.secret'], log, otherSecrets(settings));
-        this.#sealer = sealer;
-        const wall = () => ports.clock.wall();
-        const sqsOptions = {
-          bodiesBytesMax: settings['http.publish.bytes.max'],
-          valuesMax: settings['sqs.request.values.max'],
-        };
-        this.#sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
-        return [
-          ...messageRoutes(context, publishers, publishLimits),
-          ...accessKeyRoutes(context, sealer),
-          ...auditRoutes(context),
-        ];
-      },
-    );
+    this.#doors.serveRequests(node);
+    this.#management = createManagement(settings, {
+      ...node,
+      ...{ name: nodeOfProcess(config.name), product, version, authentication, audit },
+      ...{ statistics: statistics.cluster, listeners: this.#doors.listeners },
+    });
     this.#siblings = new Siblings(cluster, settings['question.milliseconds'], (path, query) => {
       const { status: health } = healthOf('running', this.status());
       return renderProcess({ path, query: new URLSearchParams(query) }, this.measures(), health === 'ok');
     });
     answerPeeks(cluster);
-    answerAudits(cluster, audit);
     answerReaderSums(broker);
     answerGroups(broker);
     answerCheckups(cluster, folder.path, readVersion());
     answerDrains(cluster, () => this.#doors.measures().connections, log);
-    answerForClients(cluster, nodeOfProcess(config.name), this.#doors.listeners, this.#management.turns);
   }
 
   async join(): Promise<void> {
@@ -454,10 +413,6 @@ class Parts implements NodeParts {
 
   management(): Management | null {
     return this.#management;
-  }
-
-  sqs(): SqsDoor | null {
-    return this.#sqs;
   }
 
   isolate(on: boolean): void {

@@ -15,7 +15,6 @@ import type { DoorPort } from '../doors/door.ts';
 import type { Management } from '../doors/http/management.ts';
 import type { HttpAccess, HttpSources } from '../doors/http/sources.ts';
 import { doors } from '../doors/index.ts';
-import type { SqsDoor } from '../doors/sqs/service.ts';
 import { healthOf, type Phase, readinessOf, type StatusView } from '../observe/health.ts';
 import type { ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
 import type { Finding } from '../observe/statistics/counts.ts';
@@ -51,7 +50,6 @@ export interface NodeParts {
   /** Null before the end of `open`. */
   access(): HttpAccess | null;
   management(): Management | null;
-  sqs(): SqsDoor | null;
   /** True: cuts the node off from the other nodes. Available from the end of `open` on. */
   isolate(on: boolean): void;
   /** Rebuilds this node's replica of a group. Returns null if that has started, or the reason of a refusal. Available from the end of `open` on. */
@@ -219,7 +217,6 @@ class Server implements NodeServer {
       findings: () => (this.#opened ? (this.#parts?.findings() ?? []) : []),
       access: () => (this.#opened ? (this.#parts?.access() ?? null) : null),
       management: () => (this.#phase === 'running' ? (this.#parts?.management() ?? null) : null),
-      sqs: () => (this.#phase === 'running' ? (this.#parts?.sqs() ?? null) : null),
       view: async () => (this.#opened ? (this.#parts?.view() ?? null) : null),
       process: () => ((this.#context.parent?.others().length ?? 0) > 0 ? this.#context.parent!.process : null),
       metricsOfOthers: async (path, query) => (this.#opened ? this.#parts!.metricsOfOthers(path, query) : []),

@@ -134,7 +134,7 @@ const whoText = ({ who }: Pick<Access, 'who'>): string =>
 
 function httpPage(): string {
   // Routes use the cluster only when they are called.
-  const none = { cluster: { metadata: {} }, options: {}, turns: {} } as unknown as Context;
+  const none = { admin: { metadata: {} }, options: {}, turns: {} } as unknown as Context;
   const table = (rows: readonly Row[]) =>
     [
       '| method | path | answer | who |',

@@ -33,7 +33,7 @@ export interface Live {
 }
 
 // Routes use the cluster only when they are called.
-const none = { cluster: { metadata: {} }, options: {}, turns: {} } as unknown as Context;
+const none = { admin: { metadata: {} }, options: {}, turns: {} } as unknown as Context;
 const apiRoutes = managementRoutes(none, [
   ...messageRoutes(none, {} as SharedClients, {} as PublishLimits),
   ...accessKeyRoutes(none, {} as KeySealer),

@@ -36,7 +36,7 @@ const codeOf = (work: Promise<unknown>) =>
   );
 
 /** Routes are only described, never called. */
-const noContext = { cluster: {}, options: {} } as Context;
+const noContext = { admin: {}, options: {} } as Context;
 const everything = { configure: '.*', write: '.*', read: '.*' };
 
 describe('virtual hosts, users and rights', () => {

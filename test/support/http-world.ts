@@ -8,6 +8,8 @@ import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import { KeySealer } from '../../node/access/access-keys.ts';
 import { Changes } from '../../node/access/changes.ts';
 import { Entrance } from '../../node/access/entrance.ts';
+import { Turns } from '../../node/base/turns.ts';
+import { Administration } from '../../node/broker/admin/administration.ts';
 import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import { answerPeeks } from '../../node/broker/consume/peek.ts';
@@ -15,12 +17,13 @@ import { guardSessions } from '../../node/broker/guarded-broker.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
 import { queueCounts } from '../../node/broker/tallies.ts';
 import { accessKeyRoutes } from '../../node/doors/http/api/access-key-routes.ts';
+import { Context } from '../../node/doors/http/api/context.ts';
 import { Authentication } from '../../node/doors/http/authentication.ts';
 import { Management } from '../../node/doors/http/management.ts';
 import type { PublishLimits } from '../../node/doors/http/messages/publish-routes.ts';
 import { messageRoutes } from '../../node/doors/http/messages/routes.ts';
 import { isSqsRequest } from '../../node/doors/sqs/protocol.ts';
-import { SqsDoor } from '../../node/doors/sqs/service.ts';
+import { SqsService } from '../../node/doors/sqs/service.ts';
 import { withDeath, withoutDeaths } from '../../node/message/deaths.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
 import { readHeaders } from '../../node/message/properties.ts';
@@ -54,8 +57,6 @@ const options = {
   snapshotMilliseconds: 100,
   passwords: { lengthMin: 1, pattern: '' },
   argumentsBytesMax: 64 * 1024,
-  turnMilliseconds: 5,
-  askMilliseconds: 1000,
   queueMilliseconds: 60_000,
   queueMessages: 1000,
   product: 'Warren',
@@ -175,7 +176,7 @@ export class HttpWorld {
     this.brokers.push(createBroker(row, this.cluster));
     answerPeeks(row.cluster);
     const broker = guardSessions(this.brokers.at(-1)!, strictBulkhead(), 'http');
-    const publishers = new SharedClients(broker, row.cluster, this.cluster.clock, {
+    const clients = new SharedClients(broker, row.cluster, this.cluster.clock, {
       waitMilliseconds: 2000,
     });
     const changes = new Changes(
@@ -184,27 +185,23 @@ export class HttpWorld {
       (entry) => this.audit.push(entry),
     );
     const authentication = new Authentication(broker, {} as never, [], quietLog);
-    let sqs: SqsDoor | null = null;
-    const management = new Management(
-      row.cluster,
-      broker,
-      options,
-      changes,
-      noStatistics,
-      authentication,
-      (context) => {
-        const wall = () => this.cluster.clock.now();
-        const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
-        const sqsOptions = { bodiesBytesMax: 64 * 1024 * 1024, valuesMax: 10_000 };
-        sqs = new SqsDoor(context, publishers, entrance, sealer, sqsOptions, wall);
-        return [...messageRoutes(context, publishers, publishLimits), ...accessKeyRoutes(context, sealer)];
-      },
+    const admin = new Administration(row.cluster, broker, changes, 1000);
+    const turns = new Turns(5);
+    const context = new Context(admin, options, turns, noStatistics);
+    const management = new Management(context, authentication, [
+      ...messageRoutes(context, clients, publishLimits),
+      ...accessKeyRoutes(context, sealer),
+    ]);
+    const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
+    const sqs = new SqsService(
+      { ...options, bodiesBytesMax: 64 * 1024 * 1024, valuesMax: 10_000 },
+      { broker, admin, clients, entrance, sealer, turns, wall: () => this.cluster.clock.now() },
     );
     this.managements.push(management);
     const server = createServer((request, response) => {
       const { pathname, search, searchParams } = new URL(request.url!, 'http://node');
       const answered = isSqsRequest(request, search.slice(1))
-        ? sqs!.answer(request, response)
+        ? sqs.answer(request, response)
         : management.answer(request, response, pathname, searchParams);
       answered.catch((error) => {
         unexpected(error);

@@ -10,6 +10,11 @@ import type { TopicPartition } from '../topics/api.ts';
 const settleMilliseconds = 1_250;
 const triesMax = 4;
 
+export interface ReaderMove {
+  readonly place: TopicPartition;
+  readonly offset: number;
+}
+
 /** Returns the offset at which a reader continues in a partition; null: it has no place there. */
 export function placeOfReader(cluster: Cluster, name: string, partition: TopicPartition): Promise<number | null> {
   return new Promise((resolve, reject) =>
@@ -21,11 +26,7 @@ export function placeOfReader(cluster: Cluster, name: string, partition: TopicPa
 }
 
 /** Resolves once the streams have the new places. Throws if the reader is connected, because it would replace them. */
-export async function moveReader(
-  cluster: Cluster,
-  name: string,
-  moves: readonly { readonly place: TopicPartition; readonly offset: number }[],
-): Promise<void> {
+export async function moveReader(cluster: Cluster, name: string, moves: readonly ReaderMove[]): Promise<void> {
   const streams = moves.map(({ place }) => place.uid);
   for (let tries = 0; tries < triesMax; tries++) {
     if ([...(await readerSums(cluster, streams)).values()].some(({ names }) => names.includes(name)))

@@ -1,18 +1,14 @@
 // The management API: the routes of RabbitMQ under /api/ that tools and people use most.
 //
-//   request ──► authentication ──► route ──► handler ──► the cluster's metadata, or a session of the broker (`broker/client.ts`)
+//   request ──► authentication ──► route ──► handler ──► the broker's administration (`broker/admin/`), or a session (`broker/client.ts`)
 //
 // Stateless. A `BrokerError` that a handler throws becomes the answer.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Cluster } from '../../../cluster/index.ts';
-import type { Changes } from '../../access/changes.ts';
 import { identityOf } from '../../access/logins.ts';
 import { changeableVhosts, checkTag, seesAll, visibleVhosts } from '../../access/roles.ts';
 import { BrokerError } from '../../base/errors.ts';
-import type { Turns } from '../../base/turns.ts';
-import type { BrokerApi, Principal } from '../../broker/api.ts';
-import type { ClusterStatistics } from '../../observe/statistics/cluster-statistics.ts';
+import type { Principal } from '../../broker/api.ts';
 import { readDocument, readObject, receive } from '../http-kit/body.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { pick, readColumns } from '../http-kit/columns.ts';
@@ -29,7 +25,7 @@ import { checkupRoutes } from './api/checkup-routes.ts';
 import { clientRoutes } from './api/client-routes.ts';
 import { clusterRoutes } from './api/cluster-routes.ts';
 import { groupRoutes } from './api/consumer-group-routes.ts';
-import { Context, type ManagementOptions } from './api/context.ts';
+import type { Context } from './api/context.ts';
 import { deadLetterRoutes } from './api/dead-letter-routes.ts';
 import { drainRoutes } from './api/drain-routes.ts';
 import { exchangeRoutes } from './api/exchange-routes.ts';
@@ -89,24 +85,11 @@ export class Management {
   readonly authentication: Authentication;
 
   /** `more`: routes below /api/ from other folders. */
-  constructor(
-    cluster: Cluster,
-    broker: BrokerApi,
-    options: ManagementOptions,
-    changes: Changes,
-    statistics: ClusterStatistics,
-    authentication: Authentication,
-    more: (context: Context) => readonly Route[] = () => [],
-  ) {
-    const context = new Context(cluster, broker, options, changes, statistics);
+  constructor(context: Context, authentication: Authentication, more: readonly Route[] = []) {
     answerChanges(context);
     this.#context = context;
     this.authentication = authentication;
-    this.#routes = new RouteTable(managementRoutes(context, more(context)));
-  }
-
-  get turns(): Turns {
-    return this.#context.turns;
+    this.#routes = new RouteTable(managementRoutes(context, more));
   }
 
   /** Returns the importer for a file with definitions (`definitions/file.ts`). */
@@ -140,7 +123,7 @@ export class Management {
   audienceOf(principal: Principal, path: string): string {
     const { tags } = principal;
     if (seesAll(principal) && this.#isForAll(path)) return `tags ${[...tags].sort().join(' ')}`;
-    return `user ${identityOf(principal)} ${this.#context.cluster.metadata.access.version}`;
+    return `user ${identityOf(principal)} ${this.#context.admin.metadata.access.version}`;
   }
 
   /** False if the path requires a permission on a single queue. Users who may see all lists may lack that permission. */
@@ -247,7 +230,7 @@ export class Management {
     const { vhost, ...others } = names;
     const failed = (error: unknown) => {
       const target = { vhost, object: Object.values(others)[0] };
-      this.#context.changes.refused(request, `${method} /api/${words.join('/')}`, error, target);
+      this.#context.admin.changes.refused(request, `${method} /api/${words.join('/')}`, error, target);
     };
     try {
       checkTag(request.principal, access);
@@ -267,7 +250,7 @@ export class Management {
    */
   #checkVhost(principal: Principal, method: string | undefined, vhost: string | undefined): void {
     if (vhost === undefined) return;
-    const { access } = this.#context.cluster.metadata;
+    const { access } = this.#context.admin.metadata;
     const mayEnter = method === 'GET' ? visibleVhosts(access, principal) : changeableVhosts(access, principal);
     if (!mayEnter(vhost))
       throw new BrokerError('not-authorised', `user '${principal.user}' has no permissions in vhost '${vhost}'`);

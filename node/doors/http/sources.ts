@@ -6,7 +6,6 @@ import type { ProcessMetricsText } from '../../observe/metrics/joined-metrics.ts
 import type { KnownProcess } from '../../observe/node-health.ts';
 import type { Finding } from '../../observe/statistics/counts.ts';
 import type { Measures } from '../../observe/statistics/measures.ts';
-import type { SqsDoor } from '../sqs/service.ts';
 import type { Authentication } from './authentication.ts';
 import type { Management } from './management.ts';
 
@@ -34,7 +33,6 @@ export interface HttpSources {
   findings(): readonly Finding[];
   /** The management API; null while the node does not serve clients. */
   management(): Management | null;
-  sqs(): SqsDoor | null;
   /** Returns what the new cluster still waits for, or null. */
   formingWith(): string | null;
   /** Available earlier than `management`, also without a majority. Null: the node does not know its users yet. */

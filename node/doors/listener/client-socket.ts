@@ -4,7 +4,7 @@
 // State owned: the socket, timers, the reasons why reading is paused, the bytes that wait for the socket, and whether the socket takes any.
 // Invariants: at most one flush is scheduled. Buffers given to the socket are never changed. Deliveries wait while `socketBufferBytesMax` is reached;
 // reading pauses only when as many replies wait beyond that (a slow consumer's acks are always read, or it could never continue). A peer whose socket
-// is not read does not count as silent. The protocol's code runs within the connection's compartment (`bulkhead/`).
+// is not read does not count as silent. The protocol's code runs within the connection's compartment (`base/bulkhead.ts`).
 
 import type { CertifiedName, Clock, Connection as Socket, Timer } from '../../../cluster/index.ts';
 import { type Bulkhead, Compartment, internalError } from '../../base/bulkhead.ts';

@@ -7,7 +7,7 @@
 //
 // State owned: the attempts of the last five minutes, at most `attemptsMax`.
 
-import type { Cluster } from '../../../cluster/index.ts';
+import type { Administration } from '../../broker/admin/administration.ts';
 
 export interface Attempt {
   /** The queue's name and the client's id for this attempt. */
@@ -28,15 +28,15 @@ const attemptsMax = 10_000;
 const tellMilliseconds = 200;
 
 export class Attempts {
-  readonly #cluster: Pick<Cluster, 'ask' | 'answer'>;
+  readonly #admin: Pick<Administration, 'ask' | 'answer'>;
   readonly #wall: () => number;
   /** Remembered attempts, the oldest first. */
   readonly #attempts = new Map<string, { readonly attempt: Attempt; readonly until: number }>();
 
-  constructor(cluster: Pick<Cluster, 'ask' | 'answer'>, wall: () => number) {
-    this.#cluster = cluster;
+  constructor(admin: Pick<Administration, 'ask' | 'answer'>, wall: () => number) {
+    this.#admin = admin;
     this.#wall = wall;
-    cluster.answer(question, (attempt) => this.#keep(attempt as Attempt));
+    admin.answer(question, (attempt) => this.#keep(attempt as Attempt));
   }
 
   find(key: string): Attempt | null {
@@ -50,7 +50,7 @@ export class Attempts {
 
   /** Resolves when the nodes know of the attempt, this one included. Nodes that do not answer in time may not know of it. */
   async tell(attempt: Attempt): Promise<void> {
-    await this.#cluster.ask(question, attempt, { milliseconds: tellMilliseconds });
+    await this.#admin.ask(question, attempt, { milliseconds: tellMilliseconds });
   }
 
   #keep(attempt: Attempt): void {

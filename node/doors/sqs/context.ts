@@ -1,9 +1,8 @@
 // The context that operations of SQS get. Types only.
 
-import type { Cluster } from '../../../cluster/index.ts';
 import type { Turns } from '../../base/turns.ts';
+import type { Administration } from '../../broker/admin/administration.ts';
 import type { Principal } from '../../broker/api.ts';
-import type { RequestClient } from '../../broker/client.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
 import type { QueueName } from '../../broker/topology/redrive-policy.ts';
 import type { Attempts } from './attempts.ts';
@@ -27,7 +26,7 @@ export interface Caller {
 }
 
 export interface SqsContext {
-  readonly cluster: Cluster;
+  readonly admin: Administration;
   readonly clients: SharedClients;
   readonly queues: Queues;
   readonly rights: QueueRights;
@@ -37,8 +36,6 @@ export interface SqsContext {
   readonly turns: Turns;
   /** Milliseconds since 1970. */
   wall(): number;
-  /** Runs an operation as a client of the virtual host. When it resolves, every node sees the result. */
-  as<T>(caller: Caller, vhost: string, act: (client: RequestClient) => Promise<T>): Promise<T>;
   /** Stores what SQS knows of a queue. */
   note(caller: Caller, queue: QueueName, value: unknown): Promise<void>;
 }

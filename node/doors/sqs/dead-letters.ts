@@ -48,7 +48,7 @@ export async function withoutDead(
   const dead = policy === null ? [] : received.filter(({ receives }) => receives > policy.maxReceiveCount);
   if (policy === null || dead.length === 0) return received;
   const { vhost, name } = context.queues.nameInArn(policy.deadLetterTargetArn);
-  const record = context.cluster.metadata.queue(vhost, name);
+  const record = context.admin.metadata.queue(vhost, name);
   if (record === undefined) return received;
   const target = context.queues.describe(record);
   const moves = move(context, caller, queue, target, client, dead);

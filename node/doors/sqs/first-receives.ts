@@ -5,7 +5,7 @@
 //
 // State owned: the times of messages that were received here and not deleted here, the last `timesMax`.
 
-import type { Cluster } from '../../../cluster/index.ts';
+import type { Administration } from '../../broker/admin/administration.ts';
 import type { LeasedMessage } from '../../broker/api.ts';
 import { readHandle } from '../../broker/consume/handles.ts';
 
@@ -18,15 +18,15 @@ const askMilliseconds = 200;
 type Received = Pick<LeasedMessage, 'handle' | 'receives'>;
 
 export class FirstReceives {
-  readonly #cluster: Pick<Cluster, 'ask' | 'answer'>;
+  readonly #admin: Pick<Administration, 'ask' | 'answer'>;
   readonly #wall: () => number;
   /** Milliseconds since 1970 by message, oldest first. */
   readonly #times = new Map<string, number>();
 
-  constructor(cluster: Pick<Cluster, 'ask' | 'answer'>, wall: () => number) {
-    this.#cluster = cluster;
+  constructor(admin: Pick<Administration, 'ask' | 'answer'>, wall: () => number) {
+    this.#admin = admin;
     this.#wall = wall;
-    cluster.answer(question, (keys) => (keys as string[]).map((key) => this.#times.get(key) ?? null));
+    admin.answer(question, (keys) => (keys as string[]).map((key) => this.#times.get(key) ?? null));
   }
 
   /** Returns the time of each message, in their order; null: no node knows it. */
@@ -49,7 +49,7 @@ export class FirstReceives {
   }
 
   async #ask(keys: readonly string[]): Promise<void> {
-    const { answers } = await this.#cluster.ask(question, keys, { milliseconds: askMilliseconds });
+    const { answers } = await this.#admin.ask(question, keys, { milliseconds: askMilliseconds });
     for (const [i, key] of keys.entries()) {
       const times = answers
         .map(({ value }) => (value as (number | null)[])[i])

@@ -2,7 +2,6 @@
 
 import type { RedriveStatus } from '../../../cluster/index.ts';
 import type { QueueName } from '../../broker/topology/redrive-policy.ts';
-import { statusOf } from '../http/api/objects.ts';
 import type { Operation, SqsContext } from './context.ts';
 import { invalid, SqsError } from './errors.ts';
 import type { Output } from './protocol.ts';
@@ -24,7 +23,7 @@ export const moveOperations: { readonly [name: string]: Operation } = {
     if (to !== null && to.vhost !== vhost)
       throw invalid(`Value ${target} for parameter DestinationArn is invalid. Reason: Must be of the same account.`);
     const perSecond = numberIn(input, 'MaxNumberOfMessagesPerSecond', 1, perSecondMax) ?? perSecondMax;
-    await context.as(caller, vhost, (client) =>
+    await context.admin.as(caller, vhost, (client) =>
       client.ask<void>((channel, reply) => channel.redriveQueue(name, to?.name ?? null, perSecond, reply)),
     );
     const task = await redriveOf(context, queue);
@@ -58,13 +57,13 @@ export const moveOperations: { readonly [name: string]: Operation } = {
     const [uid, startedAt] = Buffer.from(textIn(input, 'TaskHandle'), 'base64url').toString().split(' ').map(Number);
     if (!Number.isSafeInteger(uid) || !Number.isSafeInteger(startedAt))
       throw invalid('Value for parameter TaskHandle is invalid.');
-    const record = context.cluster.metadata.queueByUid(uid!);
+    const record = context.admin.metadata.queueByUid(uid!);
     const queue = record === undefined ? null : context.queues.describe(record);
     const task = queue === null ? null : await redriveOf(context, queue);
     if (queue === null || task?.state !== 'running' || task.startedAt !== startedAt)
       throw new SqsError('ResourceNotFoundException', 'Task does not exist.');
     const { vhost, name } = queue.record;
-    await context.as(caller, vhost, (client) =>
+    await context.admin.as(caller, vhost, (client) =>
       client.ask<void>((channel, reply) => channel.cancelRedrive(name, reply)),
     );
     return { ApproximateNumberOfMessagesMoved: (await redriveOf(context, queue))?.moved ?? task.moved };
@@ -86,5 +85,5 @@ const handleOf = ({ record }: SqsQueue, { startedAt }: RedriveStatus): string =>
   Buffer.from(`${record.uid} ${startedAt}`).toString('base64url');
 
 /** The redrive of a queue, running or the last one. Null: there was none, or the queue does not answer. */
-const redriveOf = async ({ cluster }: SqsContext, { record }: SqsQueue): Promise<RedriveStatus | null> =>
-  (await statusOf(cluster, record))?.redrive ?? null;
+const redriveOf = async ({ admin }: SqsContext, { record }: SqsQueue): Promise<RedriveStatus | null> =>
+  (await admin.queueStatus(record))?.redrive ?? null;

@@ -1,7 +1,6 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
 import { notesArgument, type QueueName, unknownAccountRefusal } from '../../broker/topology/redrive-policy.ts';
-import { statusOf } from '../http/api/objects.ts';
 import { asText, isObject } from '../http-kit/values.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
 import { invalid, missing, SqsError } from './errors.ts';
@@ -39,7 +38,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
         'The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix, and needs the attribute FifoQueue.',
       );
     const attributes = withPolicies(context, caller, named, readAttributes(given, isFifo));
-    const existing = context.cluster.metadata.queue(vhost, name);
+    const existing = context.admin.metadata.queue(vhost, name);
     if (existing !== undefined) {
       const queue = context.queues.describe(existing);
       const differing = Object.keys(attributes).find(
@@ -66,7 +65,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
         ...(isFifo ? { 'x-message-groups': true } : {}),
       },
     };
-    await context.as(caller, vhost, (client) =>
+    await context.admin.as(caller, vhost, (client) =>
       client.ask((channel, reply) => channel.declareQueue(declaration, reply)),
     );
     return { QueueUrl: caller.origin + context.queues.pathOf(context.queues.find(named)) };
@@ -102,7 +101,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
 
   async DeleteQueue(context, caller, _input, named) {
     const { vhost, name } = context.queues.find(named).record;
-    await context.as(caller, vhost, (client) =>
+    await context.admin.as(caller, vhost, (client) =>
       client.ask((channel, reply) => channel.deleteQueue(name, false, false, reply)),
     );
     return {};
@@ -110,7 +109,9 @@ export const queueOperations: { readonly [name: string]: Operation } = {
 
   async PurgeQueue(context, caller, _input, named) {
     const { vhost, name } = context.queues.find(named).record;
-    await context.as(caller, vhost, (client) => client.ask((channel, reply) => channel.purgeQueue(name, reply, true)));
+    await context.admin.as(caller, vhost, (client) =>
+      client.ask((channel, reply) => channel.purgeQueue(name, reply, true)),
+    );
     return {};
   },
 
@@ -124,7 +125,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
       LastModifiedTimestamp: `${notes.changedAt}`,
     };
     if ([...wanted].some((name) => name.startsWith('Approximate'))) {
-      const status = await statusOf(context.cluster, record);
+      const status = await context.admin.queueStatus(record);
       all.ApproximateNumberOfMessages = `${status?.ready ?? 0}`;
       all.ApproximateNumberOfMessagesNotVisible = `${status?.unsettled ?? 0}`;
       all.ApproximateNumberOfMessagesDelayed = `${status?.delayed ?? 0}`;
@@ -268,9 +269,9 @@ function withPolicies(
   const named = context.queues.nameInArn(policy.deadLetterTargetArn);
   context.rights.check(principal, 'read', source);
   context.rights.check(principal, 'write', named);
-  const refused = unknownAccountRefusal(context.cluster.metadata, principal, policy.deadLetterTargetArn);
+  const refused = unknownAccountRefusal(context.admin.metadata, principal, policy.deadLetterTargetArn);
   if (refused !== null) throw refused;
-  const record = context.cluster.metadata.queue(named.vhost, named.name);
+  const record = context.admin.metadata.queue(named.vhost, named.name);
   if (record === undefined) throw refuse('Dead letter target does not exist');
   const target = context.queues.describe(record);
   if (target.isFifo !== source.name.endsWith('.fifo'))

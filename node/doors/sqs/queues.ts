@@ -2,7 +2,8 @@
 //
 // The argument `x-sqs` of a queue has the attributes and tags that only SQS uses. Later changes are stored in a parameter of the component `sqs`.
 
-import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
+import type { QueueRecord } from '../../../cluster/index.ts';
+import type { Administration } from '../../broker/admin/administration.ts';
 import { keepsGroups } from '../../broker/names.ts';
 import {
   firstVhost,
@@ -32,12 +33,12 @@ export interface SqsQueue {
 const accountDigits = 12;
 
 export class Queues {
-  readonly #cluster: Pick<Cluster, 'metadata'>;
+  readonly #admin: Pick<Administration, 'metadata'>;
   /** Notes by the arguments or the parameter that they were read from. */
   readonly #notes = new WeakMap<object, QueueNotes>();
 
-  constructor(cluster: Pick<Cluster, 'metadata'>) {
-    this.#cluster = cluster;
+  constructor(admin: Pick<Administration, 'metadata'>) {
+    this.#admin = admin;
   }
 
   /** The queue that a request names in this field. */
@@ -59,14 +60,14 @@ export class Queues {
   }
 
   nameInArn(arn: string): QueueName {
-    const named = queueInArn(this.#cluster.metadata, arn);
+    const named = queueInArn(this.#admin.metadata, arn);
     if (named === null) throw noQueue();
     return named;
   }
 
   /** Throws if there is no such queue. */
   find({ vhost, name }: QueueName): SqsQueue {
-    const record = this.#cluster.metadata.queue(vhost, name);
+    const record = this.#admin.metadata.queue(vhost, name);
     if (record === undefined) throw noQueue();
     return this.describe(record);
   }
@@ -76,7 +77,7 @@ export class Queues {
   }
 
   *list(vhost: string, prefix: string): Generator<SqsQueue> {
-    for (const record of this.#cluster.metadata.queues())
+    for (const record of this.#admin.metadata.queues())
       if (record.vhost === vhost && record.exclusive === null && record.name.startsWith(prefix) && !keepsGroups(record))
         yield this.describe(record);
   }
@@ -90,19 +91,19 @@ export class Queues {
   }
 
   accountOf(vhost: string): string {
-    const uid = vhost === firstVhost ? 0 : (this.#cluster.metadata.vhost(vhost)?.uid ?? 0);
+    const uid = vhost === firstVhost ? 0 : (this.#admin.metadata.vhost(vhost)?.uid ?? 0);
     return `${uid}`.padStart(accountDigits, '0');
   }
 
   /** Throws if the text is no account. */
   vhostOf(account: string): string {
-    const vhost = vhostOfAccount(this.#cluster.metadata, account);
+    const vhost = vhostOfAccount(this.#admin.metadata, account);
     if (vhost === null) throw noQueue();
     return vhost;
   }
 
   #notesOf({ vhost, name, uid, arguments: declared }: QueueRecord): QueueNotes {
-    const changed = this.#cluster.metadata.parameters.parameter(vhost, notesComponent, name)?.value;
+    const changed = this.#admin.metadata.parameters.parameter(vhost, notesComponent, name)?.value;
     // An earlier queue of this name may have left its notes.
     const isChanged = isObject(changed) && changed.uid === uid;
     const source = isChanged ? changed : declared;

@@ -3,10 +3,11 @@
 //
 // State owned: the rights of users in virtual hosts, cached.
 
-import { type Cluster, Memo } from '../../../cluster/index.ts';
+import { Memo } from '../../../cluster/index.ts';
 import { identityOf } from '../../access/logins.ts';
 import { accessOf } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
+import type { Administration } from '../../broker/admin/administration.ts';
 import type { Principal } from '../../broker/api.ts';
 import { Rights } from '../../broker/rights.ts';
 import type { QueueName } from '../../broker/topology/redrive-policy.ts';
@@ -57,15 +58,15 @@ export const needs: { readonly [operation: string]: readonly [QueueField, Need] 
 );
 
 export class QueueRights {
-  readonly #cluster: Pick<Cluster, 'metadata'>;
+  readonly #admin: Pick<Administration, 'metadata'>;
   readonly #rights = new Memo<string, Rights>(1_000);
 
-  constructor(cluster: Pick<Cluster, 'metadata'>) {
-    this.#cluster = cluster;
+  constructor(admin: Pick<Administration, 'metadata'>) {
+    this.#admin = admin;
   }
 
   has(principal: Principal, need: Need, queue: QueueName): boolean {
-    const { metadata } = this.#cluster;
+    const { metadata } = this.#admin;
     const { vhost, name } = queue;
     const key = `${identityOf(principal)}\0${vhost}`;
     const rights = this.#rights.get(key, () => new Rights(() => metadata.access, principal, vhost));

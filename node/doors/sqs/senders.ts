@@ -6,10 +6,9 @@
 // State owned: signing keys; whether the guest can log in.
 
 import type { IncomingMessage } from 'node:http';
-import type { KeySealer } from '../../access/access-keys.ts';
 import type { Entrance } from '../../access/entrance.ts';
 import type { Principal } from '../../broker/api.ts';
-import type { Context } from '../http/api/context.ts';
+import type { RequestNode } from '../door.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { SqsError } from './errors.ts';
 import { isLocalProgram } from './local-programs.ts';
@@ -31,15 +30,16 @@ export interface Claim {
 }
 
 export class Senders {
-  readonly #context: Pick<Context, 'cluster' | 'broker'>;
+  readonly #node: Pick<RequestNode, 'admin' | 'broker'>;
   readonly #entrance: Entrance;
   readonly #keys: SigningKeys;
   readonly #wall: () => number;
   /** The version of the users in which the guest could not log in. */
   #withoutGuest = -1;
 
-  constructor(context: Pick<Context, 'cluster' | 'broker'>, entrance: Entrance, sealer: KeySealer, wall: () => number) {
-    this.#context = context;
+  constructor(node: RequestNode) {
+    const { entrance, sealer, wall } = node;
+    this.#node = node;
     this.#entrance = entrance;
     this.#keys = new SigningKeys(sealer);
     this.#wall = wall;
@@ -50,8 +50,7 @@ export class Senders {
     const signature = readSignature(head);
     const remoteAddress = clientAddress(request);
     const region = signature?.region ?? usualRegion;
-    const user =
-      signature === null ? undefined : this.#context.cluster.metadata.access.userByAccessKey(signature.keyId);
+    const user = signature === null ? undefined : this.#node.admin.metadata.access.userByAccessKey(signature.keyId);
     if (signature === null || user === undefined) {
       const isLocal = isLocalProgram(request, signature?.isInQuery === true);
       const principal = isLocal ? await this.#guest(remoteAddress) : null;
@@ -85,10 +84,10 @@ export class Senders {
 
   /** The guest, if that user still has its first password. A failure counts until the users change, so that it is no series of failed logins. */
   async #guest(remoteAddress: string): Promise<Principal | null> {
-    const { version } = this.#context.cluster.metadata.access;
+    const { version } = this.#node.admin.metadata.access;
     if (this.#withoutGuest === version) return null;
     const principal = await new Promise<Principal | null>((resolve) =>
-      this.#context.broker.login(guest, guest, remoteAddress, (outcome) => resolve(outcome.ok ? outcome.value : null)),
+      this.#node.broker.login(guest, guest, remoteAddress, (outcome) => resolve(outcome.ok ? outcome.value : null)),
     );
     if (principal === null) this.#withoutGuest = version;
     return principal;

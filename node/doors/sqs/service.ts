@@ -8,14 +8,11 @@
 
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { KeySealer } from '../../access/access-keys.ts';
-import type { Entrance } from '../../access/entrance.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Turns } from '../../base/turns.ts';
 import type { Principal } from '../../broker/api.ts';
-import type { SharedClients } from '../../broker/shared-clients.ts';
 import { notesComponent, type QueueName } from '../../broker/topology/redrive-policy.ts';
-import type { Context } from '../http/api/context.ts';
+import type { RequestNode } from '../door.ts';
 import { BodyMemory, receive } from '../http-kit/body.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { writePieces } from '../http-kit/writing.ts';
@@ -45,48 +42,35 @@ import { type Claim, Senders } from './senders.ts';
 const bodyBytesMax = 4 * 1024 * 1024;
 const usualVhost = '/';
 
-export interface SqsOptions {
+export interface SqsOptions extends CallLimits {
   /** Bytes of request bodies in memory, of all requests together. */
   readonly bodiesBytesMax: number;
-  /** Values in the JSON of one request. */
-  readonly valuesMax: number;
 }
 
 export const operations = { ...queueOperations, ...messageOperations, ...moveOperations };
 
-export class SqsDoor {
-  readonly #context: Context;
+export class SqsService {
   readonly #senders: Senders;
   readonly #memory: BodyMemory;
   readonly #limits: CallLimits;
   readonly #work: SqsContext;
 
-  constructor(
-    context: Context,
-    clients: SharedClients,
-    entrance: Entrance,
-    sealer: KeySealer,
-    options: SqsOptions,
-    wall: () => number,
-  ) {
-    this.#context = context;
-    this.#senders = new Senders(context, entrance, sealer, wall);
+  constructor(options: SqsOptions, node: RequestNode) {
+    const { admin, clients, turns, wall } = node;
+    this.#senders = new Senders(node);
     this.#memory = new BodyMemory(options.bodiesBytesMax);
-    this.#limits = { ...context.options, valuesMax: options.valuesMax };
+    this.#limits = options;
     this.#work = {
-      cluster: context.cluster,
+      admin,
       clients,
-      queues: new Queues(context.cluster),
-      rights: new QueueRights(context.cluster),
-      attempts: new Attempts(context.cluster, wall),
-      firstReceives: new FirstReceives(context.cluster, wall),
-      turns: context.turns,
+      queues: new Queues(admin),
+      rights: new QueueRights(admin),
+      attempts: new Attempts(admin, wall),
+      firstReceives: new FirstReceives(admin, wall),
+      turns,
       wall,
-      as: ({ principal, remoteAddress }, vhost, act) => context.as({ principal, remoteAddress }, vhost, act),
-      note: ({ principal, remoteAddress }, { vhost, name }, value) => {
-        const parameter = { vhost, component: notesComponent, name, value: value as never };
-        return context.change({ principal, remoteAddress }, { kind: 'setParameter', ...parameter });
-      },
+      note: (caller, { vhost, name }, value) =>
+        admin.change(caller, { kind: 'setParameter', vhost, component: notesComponent, name, value: value as never }),
     };
   }
 
@@ -162,7 +146,7 @@ export class SqsDoor {
       return await act(this.#work, caller, input, queue);
     } catch (error) {
       const target = { vhost: queue?.vhost, object: queue?.name || undefined };
-      this.#context.changes.refused(caller, operation, error, target);
+      this.#work.admin.changes.refused(caller, operation, error, target);
       throw error;
     } finally {
       response.off('close', closed);
@@ -178,7 +162,7 @@ export class SqsDoor {
 
   /** The virtual host for requests that name no queue: '/', or the only one that the user has permissions in. */
   #vhostOf({ user }: Principal): string {
-    const { access } = this.#context.cluster.metadata;
+    const { access } = this.#work.admin.metadata;
     if (access.permission(user, usualVhost) !== undefined) return usualVhost;
     const [only, another] = access.permissions({ user });
     return only !== undefined && another === undefined ? only.vhost : usualVhost;

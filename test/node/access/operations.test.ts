@@ -17,6 +17,8 @@ import {
   type RequestKind,
 } from '../../../node/access/operations.ts';
 import { BrokerError } from '../../../node/base/errors.ts';
+import { Turns } from '../../../node/base/turns.ts';
+import { Administration } from '../../../node/broker/admin/administration.ts';
 import type { AuditEntry } from '../../../node/broker/api.ts';
 import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { commands } from '../../../node/cli/commands.ts';
@@ -25,6 +27,7 @@ import { amqpDoor } from '../../../node/doors/amqp/door.ts';
 import { methodNames } from '../../../node/doors/amqp/methods.ts';
 import { accessKeyRoutes } from '../../../node/doors/http/api/access-key-routes.ts';
 import { auditRoutes } from '../../../node/doors/http/api/audit-routes.ts';
+import { Context } from '../../../node/doors/http/api/context.ts';
 import { Authentication } from '../../../node/doors/http/authentication.ts';
 import { Management } from '../../../node/doors/http/management.ts';
 import { messageRoutes } from '../../../node/doors/http/messages/routes.ts';
@@ -147,7 +150,7 @@ async function serve(): Promise<void> {
       passwords: { lengthMin: 1, pattern: '' },
       argumentsBytesMax: 1000,
     },
-    ...{ turnMilliseconds: 5, askMilliseconds: 100, queueMilliseconds: 100, queueMessages: 9 },
+    ...{ queueMilliseconds: 100, queueMessages: 9 },
     ...{ product: 'Warren', version: '0' },
   };
   const { clock } = cluster;
@@ -158,7 +161,9 @@ async function serve(): Promise<void> {
     processes: () => null,
     refusedFiles: () => [],
   });
-  management = new Management(row.cluster, broker, options, changes, statistics.cluster, authentication, (context) => [
+  const admin = new Administration(row.cluster, broker, changes, 100);
+  const context = new Context(admin, options, new Turns(5), statistics.cluster);
+  management = new Management(context, authentication, [
     ...messageRoutes(context, clients, limits),
     ...accessKeyRoutes(context, new KeySealer('s')),
     ...auditRoutes(context),
@@ -172,7 +177,6 @@ async function serve(): Promise<void> {
       findings: () => [],
       management: () => management,
       access: () => ({ authentication, changes }),
-      sqs: () => null,
       view: async () => ({ ready: true, groups: [] }),
       process: () => null,
       metricsOfOthers: async () => [],

@@ -6,7 +6,7 @@ import { done, ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
 
 export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
-  const { metadata } = context.cluster;
+  const { metadata } = context.admin;
   const userOf = (name: string) => {
     const user = metadata.access.user(name);
     if (user === undefined) throw new BrokerError('not-found', `no user '${name}'`);
@@ -23,7 +23,7 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
       async (request, { user }) => {
         const record = userOf(user);
         const { key, secret } = sealer.create();
-        await context.change(request, keyCommand(record, { kind: 'add', ...key }, metadata.machineVersion));
+        await context.admin.change(request, keyCommand(record, { kind: 'add', ...key }, metadata.machineVersion));
         return { status: 201, body: { id: key.id, secret } };
       },
     ),
@@ -35,7 +35,7 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
         const record = userOf(user);
         if (!record.accessKeys.some((key) => key.id === id))
           throw new BrokerError('not-found', `user '${user}' has no access key '${id}'`);
-        await context.change(request, keyCommand(record, { kind: 'remove', id }, metadata.machineVersion));
+        await context.admin.change(request, keyCommand(record, { kind: 'remove', id }, metadata.machineVersion));
         return done;
       },
     ),

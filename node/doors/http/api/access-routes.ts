@@ -86,8 +86,8 @@ export function readPermission(given: { readonly [name: string]: unknown }, what
 }
 
 export function accessRoutes(context: Context): Route[] {
-  const { cluster, options, turns } = context;
-  const access = () => cluster.metadata.access;
+  const { admin, options, turns } = context;
+  const access = () => admin.metadata.access;
   const rows = <T extends object>(
     records: Iterable<T>,
     query: URLSearchParams,
@@ -102,14 +102,14 @@ export function accessRoutes(context: Context): Route[] {
     return found;
   };
   const permission = (vhost: string, name: string): PermissionRecord => {
-    const found = access().permission(name, context.vhost(vhost));
+    const found = access().permission(name, context.admin.vhost(vhost));
     if (found === undefined)
       throw new BrokerError('not-found', `user '${name}' has no permissions in vhost '${vhost}'`);
     return found;
   };
   const topicPermission = (names: { readonly vhost: string; readonly user: string; readonly exchange: string }) => {
     const exchange = context.exchangeName(names.exchange);
-    const known = access().topicPermissionsOf(user(names.user).name, context.vhost(names.vhost));
+    const known = access().topicPermissionsOf(user(names.user).name, context.admin.vhost(names.vhost));
     const found = known.find((one) => one.exchange === exchange);
     if (found === undefined)
       throw new BrokerError('not-found', `user '${names.user}' has no topic permissions at exchange '${exchange}'`);
@@ -128,7 +128,8 @@ export function accessRoutes(context: Context): Route[] {
     }),
     route('POST', 'users/bulk-delete', 'deletes several users: `users`, a list of names', async (request) => {
       const names = textList((await request.body()).users, 'users');
-      for (const { uid, name } of names.map(user)) await context.change(request, { kind: 'deleteUser', uid }, name);
+      for (const { uid, name } of names.map(user))
+        await context.admin.change(request, { kind: 'deleteUser', uid }, name);
       return done;
     }),
     route('GET', 'users/:user', 'one user', (_, names) => ok(describeUser(user(names.user)))),
@@ -139,7 +140,7 @@ export function accessRoutes(context: Context): Route[] {
       async (request, names) => {
         const name = shortText(names.user, 'user');
         const isNew = access().user(name) === undefined;
-        await context.change(request, {
+        await context.admin.change(request, {
           kind: 'setUser',
           name,
           ...(await readUser(await request.body(), 'user', context.options.passwords)),
@@ -149,7 +150,7 @@ export function accessRoutes(context: Context): Route[] {
     ),
     route('DELETE', 'users/:user', 'deletes a user; connections of this user end', async (request, names) => {
       const { uid, name } = user(names.user);
-      await context.change(request, { kind: 'deleteUser', uid }, name);
+      await context.admin.change(request, { kind: 'deleteUser', uid }, name);
       return done;
     }),
     route('GET', 'users/:user/permissions', 'permissions of a user', (_, names) =>
@@ -168,10 +169,10 @@ export function accessRoutes(context: Context): Route[] {
       'sets the permissions of a user in a virtual host: `configure`, `write`, `read`',
       async (request, names) => {
         const { name } = user(names.user);
-        const vhost = context.vhost(names.vhost);
+        const vhost = context.admin.vhost(names.vhost);
         const isNew = access().permission(name, vhost) === undefined;
         const patterns = readPermission(await request.body(), 'permission', options);
-        await context.change(request, { kind: 'setPermission', user: name, vhost, ...patterns });
+        await context.admin.change(request, { kind: 'setPermission', user: name, vhost, ...patterns });
         return isNew ? created : done;
       },
     ),
@@ -181,13 +182,13 @@ export function accessRoutes(context: Context): Route[] {
       'takes the permissions of a user in a virtual host away',
       async (request, names) => {
         const { user: name, vhost } = permission(names.vhost, names.user);
-        await context.change(request, { kind: 'clearPermission', user: name, vhost });
+        await context.admin.change(request, { kind: 'clearPermission', user: name, vhost });
         return done;
       },
     ),
     route('GET', 'topic-permissions', 'all topic permissions', ({ query }) => rows(access().topicPermissions(), query)),
     route('GET', 'topic-permissions/:vhost/:user', 'topic permissions of a user in a virtual host', (_, names) => {
-      const found = access().topicPermissionsOf(user(names.user).name, context.vhost(names.vhost));
+      const found = access().topicPermissionsOf(user(names.user).name, context.admin.vhost(names.vhost));
       // Terraform's provider fails on an empty list, so answer with an error instead.
       if (found.length === 0)
         throw new BrokerError('not-found', `user '${names.user}' has no topic permissions in vhost '${names.vhost}'`);
@@ -199,7 +200,7 @@ export function accessRoutes(context: Context): Route[] {
       'limits the routing keys of a user at a topic exchange: `exchange`, `write`, `read`',
       async (request, names) => {
         const { name } = user(names.user);
-        const vhost = context.vhost(names.vhost);
+        const vhost = context.admin.vhost(names.vhost);
         const { exchange, write, read } = await request.body();
         const command: AccessCommand = {
           kind: 'setTopicPermission',
@@ -212,7 +213,7 @@ export function accessRoutes(context: Context): Route[] {
         const isNew = !access()
           .topicPermissionsOf(name, vhost)
           .some((known) => known.exchange === command.exchange);
-        await context.change(request, command);
+        await context.admin.change(request, command);
         return isNew ? created : done;
       },
     ),
@@ -221,9 +222,9 @@ export function accessRoutes(context: Context): Route[] {
       'topic-permissions/:vhost/:user',
       'takes the topic permissions of a user in a virtual host away; `?exchange=NAME`: those at one exchange',
       async (request, names) => {
-        const [{ name }, vhost] = [user(names.user), context.vhost(names.vhost)];
+        const [{ name }, vhost] = [user(names.user), context.admin.vhost(names.vhost)];
         const exchange = request.query.get('exchange');
-        await context.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
+        await context.admin.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
         return done;
       },
     ),
@@ -239,7 +240,7 @@ export function accessRoutes(context: Context): Route[] {
       'takes the topic permissions of a user at one exchange away',
       async (request, names) => {
         const { user: name, vhost, exchange } = topicPermission(names);
-        await context.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
+        await context.admin.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
         return done;
       },
     ),
@@ -251,19 +252,24 @@ export function accessRoutes(context: Context): Route[] {
       `sets a limit of a user, ${listed(userLimits)}: \`value\`, negative for none`,
       async (request, names) => {
         const { value } = await request.body();
-        const limit = readLimit(cluster.metadata, userLimits, names.limit, value, 'value');
+        const limit = readLimit(admin.metadata, userLimits, names.limit, value, 'value');
         if (access().user(names.user) === undefined)
           throw new BrokerError(
             'not-found',
             `no user '${names.user}'. To limit the holder of a token, add a user of that name without a password`,
           );
-        await context.change(request, { kind: 'setUserLimit', user: names.user, ...limit });
+        await context.admin.change(request, { kind: 'setUserLimit', user: names.user, ...limit });
         return done;
       },
     ),
     route('DELETE', 'user-limits/:user/:limit', 'takes a limit of a user away', async (request, names) => {
       const limit = limitNamed(userLimits, names.limit);
-      await context.change(request, { kind: 'setUserLimit', user: user(names.user).name, name: limit, value: null });
+      await context.admin.change(request, {
+        kind: 'setUserLimit',
+        user: user(names.user).name,
+        name: limit,
+        value: null,
+      });
       return done;
     }),
   ];

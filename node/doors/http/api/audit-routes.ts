@@ -1,9 +1,9 @@
 // The route of the audit log: one query for all nodes.
 
-import type { Cluster } from '../../../../cluster/index.ts';
 import type { Audit, AuditFilter, AuditLine } from '../../../access/audit.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { readTime, timesAllowed } from '../../../base/quantities.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
@@ -12,11 +12,11 @@ const question = 'audit';
 const limitMax = 1_000;
 
 /** Answers the questions of other nodes. `audit`: null if this node keeps no log. */
-export const answerAudits = (cluster: Cluster, audit: Audit | null): void =>
-  cluster.answer(question, async (filter) => (audit === null ? null : audit.read(filter as AuditFilter)));
+export const answerAudits = (admin: Administration, audit: Audit | null): void =>
+  admin.answer(question, async (filter) => (audit === null ? null : audit.read(filter as AuditFilter)));
 
 export function auditRoutes(context: Context): Route[] {
-  const { cluster, options } = context;
+  const { admin } = context;
   return [
     route(
       'GET',
@@ -24,7 +24,7 @@ export function auditRoutes(context: Context): Route[] {
       'who did what, from where, and with which result, latest first: `user`, `event`, `vhost`, `object`, `since`, `until`, `limit` choose entries',
       async ({ query }) => {
         const filter = readFilter(query);
-        const { answers, missing } = await cluster.ask(question, filter, { milliseconds: options.askMilliseconds });
+        const { answers, missing } = await admin.ask(question, filter);
         const kept = answers.flatMap(({ value }) => (value === null ? [] : [value as readonly AuditLine[]]));
         if (kept.length === 0 && missing.length > 0) {
           const nodes = missing.map(({ node }) => node).join(', ');

@@ -33,8 +33,8 @@ interface Ends {
 }
 
 export function bindingRoutes(context: Context): Route[] {
-  const { cluster, options, turns } = context;
-  const { metadata } = cluster;
+  const { admin, options, turns } = context;
+  const { metadata } = admin;
   function* bindingsOf(isWanted: (vhost: string) => boolean): Generator<BindingRecord> {
     for (const queue of metadata.queues()) if (isWanted(queue.vhost) && !keepsGroups(queue)) yield implied(queue);
     for (const binding of metadata.bindings()) if (isWanted(binding.vhost)) yield binding;
@@ -51,7 +51,7 @@ export function bindingRoutes(context: Context): Route[] {
       answer(request, bindingsOf(visibleVhosts(metadata.access, request.principal))),
     ),
     route('GET', 'bindings/:vhost', 'bindings of a virtual host', (request, { vhost }) =>
-      answer(request, bindingsOf(only(context.vhost(vhost)))),
+      answer(request, bindingsOf(only(context.admin.vhost(vhost)))),
     ),
     route('GET', 'queues/:vhost/:queue/bindings', 'bindings of a queue', (request, { vhost, queue }) => {
       const record = context.queue(vhost, queue);
@@ -102,7 +102,9 @@ export function bindingRoutes(context: Context): Route[] {
             const given = await request.body();
             const ends = { kind, name: nameOf({ vhost, source, name }) };
             const binding = readBinding(context.exchange(vhost, source).name, ends, given, 'binding');
-            await context.as(request, vhost, (client) => client.ask((channel, reply) => channel.bind(binding, reply)));
+            await context.admin.as(request, vhost, (client) =>
+              client.ask((channel, reply) => channel.bind(binding, reply)),
+            );
             const key = bindingKey({ vhost, ...binding });
             return { status: 201, location: `${encodeURIComponent(ends.name)}/${encodeURIComponent(key)}` };
           },
@@ -112,7 +114,7 @@ export function bindingRoutes(context: Context): Route[] {
         ),
         route('DELETE', `${path}/:key`, 'deletes it', async (request, names) => {
           const binding = await one(names);
-          await context.as(request, names.vhost, (client) =>
+          await context.admin.as(request, names.vhost, (client) =>
             client.ask((channel, reply) => channel.unbind(binding, reply)),
           );
           return done;

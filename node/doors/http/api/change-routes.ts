@@ -9,17 +9,17 @@ const question = 'changes';
 const shownMax = 1_000;
 
 /** Answers the questions of other nodes for the changes made here. */
-export const answerChanges = ({ cluster, changes }: Context): void => cluster.answer(question, () => changes.latest);
+export const answerChanges = ({ admin }: Context): void => admin.answer(question, () => admin.changes.latest);
 
 export function changeRoutes(context: Context): Route[] {
-  const { cluster, options, turns } = context;
+  const { admin, options, turns } = context;
   return [
     route(
       'GET',
       'changes',
       'changes of users, virtual hosts, permissions, policies and parameters: by which user, from where and when; latest first',
       async ({ query }) => {
-        const { answers } = await cluster.ask(question, null, { milliseconds: options.askMilliseconds });
+        const { answers } = await admin.ask(question, null);
         const all = answers.flatMap(({ value }) => value as readonly Change[]).sort((a, b) => b.at - a.at);
         const describe = ({ at, user, remoteAddress, event, details }: Change) => ({
           time: new Date(at).toISOString(),

@@ -15,19 +15,15 @@ export const checkupRoutes = (context: Context): Route[] => [
 ];
 
 async function checkUp(context: Context) {
-  const { cluster, options } = context;
-  const asking = { milliseconds: options.askMilliseconds };
-  const { nodes } = cluster.status();
+  const { admin } = context;
+  const { nodes } = admin.status();
   const nameOf = (number: number) => nodes.find(({ node }) => node === number)?.name ?? `${number}`;
   const up = nodes.filter((node) => node.up);
   // Read the clocks first, because answers take longer while the disks are measured.
   const clocks = new Map(
     await Promise.all(up.map(async ({ node }) => [node, await readClock(context, node)] as const)),
   );
-  const { answers, missing } = await cluster.ask(checkupQuestion, null, {
-    ...asking,
-    nodes: up.map(({ node }) => node),
-  });
+  const { answers, missing } = await admin.ask(checkupQuestion, null, { nodes: up.map(({ node }) => node) });
   const rows = answers.map(({ node, value }) => {
     const { connected, syncMilliseconds: times, diskProblem, ...versions } = value as Checkup;
     return {
@@ -49,9 +45,9 @@ async function checkUp(context: Context) {
 }
 
 /** Returns how far a node's clock is ahead of this node's, and the largest error of that: half of the time that the answer took. */
-async function readClock({ cluster, options }: Context, node: number) {
+async function readClock({ admin }: Context, node: number) {
   const [wall, begun] = [Date.now(), performance.now()];
-  const { answers } = await cluster.ask(clockQuestion, null, { milliseconds: options.askMilliseconds, nodes: [node] });
+  const { answers } = await admin.ask(clockQuestion, null, { nodes: [node] });
   const half = (performance.now() - begun) / 2;
   const told = answers[0]?.value;
   return typeof told === 'number' ? { ahead_milliseconds: told - wall - half, accuracy_milliseconds: half + 1 } : null;

@@ -6,14 +6,14 @@
 // Listeners know their clients; `byte-rates.ts` remembers the last look at them. Invariant: a page is short, however many clients there are, and
 // however much data they sent about themselves.
 
-import type { Cluster, QueueRecord, QueueStatus } from '../../../../cluster/index.ts';
+import type { QueueRecord, QueueStatus } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Turns } from '../../../base/turns.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
 import { type Description, isObject } from '../../http-kit/values.ts';
 import type { ClientFacts, ClientSocket } from '../../listener/client-socket.ts';
 import { ByteRates } from './byte-rates.ts';
 import { type ClientList, clientLists, connectionName, type RowContext, rowsOf } from './client-rows.ts';
-import { statusOf } from './objects.ts';
 
 export const listQuestion = 'clients';
 export const closeQuestion = 'close clients';
@@ -56,20 +56,20 @@ interface WithClients {
 
 /** Answers the questions of other nodes about the clients of these listeners. */
 export function answerForClients(
-  cluster: Cluster,
+  admin: Administration,
   node: string,
   listeners: readonly WithClients[],
   turns: Turns,
 ): void {
   const rates = new ByteRates();
-  cluster.answer(listQuestion, (body) => {
+  admin.answer(listQuestion, (body) => {
     const request = readRequest(body);
-    const actives = new ActiveConsumers(cluster);
-    const context = { node, hasAlarm: cluster.alarm !== null, isActive: actives.has };
+    const actives = new ActiveConsumers(admin);
+    const context = { node, hasAlarm: admin.alarm !== null, isActive: actives.has };
     const look = (facts: ClientFacts) => (request.list === 'consumers' ? actives.look(facts) : undefined);
-    return pageOf(listeners, request, queuesOf(cluster, request), context, rates, turns, look);
+    return pageOf(listeners, request, queuesOf(admin, request), context, rates, turns, look);
   });
-  cluster.answer(closeQuestion, (body) => {
+  admin.answer(closeQuestion, (body) => {
     const { reason, ...selection } = Object(body) as { readonly reason?: unknown } & Selection;
     if (selection.connection === undefined && selection.user === undefined)
       throw new Error('nothing says which connections are to be closed');
@@ -92,23 +92,26 @@ function readRequest(body: unknown): PageRequest {
 }
 
 /** The names of the queues whose consumers a request wants; null: all. */
-function queuesOf({ metadata }: Cluster, { vhost = '', queue, topic }: PageRequest): ReadonlySet<unknown> | null {
+function queuesOf(
+  { metadata }: Administration,
+  { vhost = '', queue, topic }: PageRequest,
+): ReadonlySet<unknown> | null {
   if (topic === undefined) return queue === undefined ? null : new Set([queue]);
   return new Set(metadata.topics.find(vhost, topic)?.partitions.map(({ stream }) => stream.name));
 }
 
 /** Which consumers get the messages of queues with a single active consumer: the shards of the queues know. */
 class ActiveConsumers {
-  readonly #cluster: Cluster;
+  readonly #admin: Administration;
   readonly #found = new Map<number, QueueStatus['active']>();
 
-  constructor(cluster: Cluster) {
-    this.#cluster = cluster;
+  constructor(admin: Administration) {
+    this.#admin = admin;
   }
 
   /** Asks about the queues of a client's consumers. Returns nothing if there is nothing to ask. */
   look(client: ClientFacts): Promise<unknown> | undefined {
-    const { metadata } = this.#cluster;
+    const { metadata } = this.#admin;
     const unknown = new Set<QueueRecord>();
     for (const { consumers } of client.channels())
       for (const { queue } of consumers) {
@@ -119,15 +122,15 @@ class ActiveConsumers {
       }
     if (unknown.size === 0) return undefined;
     const asked = [...unknown].map(async (queue) => {
-      this.#found.set(queue.uid, (await statusOf(this.#cluster, queue))?.active);
+      this.#found.set(queue.uid, (await this.#admin.queueStatus(queue))?.active);
     });
     return Promise.all(asked);
   }
 
   readonly has = (vhost: string, queue: string, consumer: number): boolean => {
-    const uid = this.#found.size === 0 ? undefined : this.#cluster.metadata.queue(vhost, queue)?.uid;
+    const uid = this.#found.size === 0 ? undefined : this.#admin.metadata.queue(vhost, queue)?.uid;
     const active = uid === undefined ? undefined : this.#found.get(uid);
-    return active === undefined || (active.consumer === consumer && active.node === this.#cluster.status().node);
+    return active === undefined || (active.consumer === consumer && active.node === this.#admin.status().node);
   };
 }
 

@@ -71,7 +71,7 @@ export function clientRoutes(context: Context): Route[] {
       return listed(request, { list: 'channels', connection });
     }),
     route('GET', 'vhosts/:vhost/connections', 'connections to a virtual host', (request, { vhost }) =>
-      listed(request, { list: 'connections', vhost: context.vhost(vhost) }),
+      listed(request, { list: 'connections', vhost: context.admin.vhost(vhost) }),
     ),
     route('GET', 'channels', 'channels of all connections', (request) => listed(request, { list: 'channels' })),
     route('GET', 'channels/:channel', 'one channel, with its consumers', async (request, { channel }) => {
@@ -84,11 +84,11 @@ export function clientRoutes(context: Context): Route[] {
       return ok({ ...row, consumer_details: its });
     }),
     route('GET', 'vhosts/:vhost/channels', 'channels of a virtual host', (request, { vhost }) =>
-      listed(request, { list: 'channels', vhost: context.vhost(vhost) }),
+      listed(request, { list: 'channels', vhost: context.admin.vhost(vhost) }),
     ),
     route('GET', 'consumers', 'consumers of all queues', (request) => listed(request, { list: 'consumers' })),
     route('GET', 'consumers/:vhost', 'consumers of a virtual host', (request, { vhost }) =>
-      listed(request, { list: 'consumers', vhost: context.vhost(vhost) }),
+      listed(request, { list: 'consumers', vhost: context.admin.vhost(vhost) }),
     ),
   ];
 }
@@ -127,9 +127,8 @@ export const consumersOfTopic = async (
 ): Promise<readonly Description[]> => (await find(context, { list: 'consumers', vhost, topic })).rows;
 
 /** Returns the rows of all nodes, by node and then in the order in which clients connected. */
-async function find({ cluster, options, turns }: Context, wanted: PageRequest): Promise<Found> {
-  const { askMilliseconds: milliseconds } = options;
-  const first = await cluster.ask(listQuestion, wanted, { milliseconds });
+async function find({ admin, turns }: Context, wanted: PageRequest): Promise<Found> {
+  const first = await admin.ask(listQuestion, wanted);
   const missing = [...first.missing];
   const lists = await Promise.all(
     first.answers.map(async ({ node, value }) => {
@@ -141,18 +140,14 @@ async function find({ cluster, options, turns }: Context, wanted: PageRequest): 
       };
       for (let after = take(value); after !== undefined; ) {
         if (turns.isOver) await turns.next();
-        const { answers, missing: gone } = await cluster.ask(
-          listQuestion,
-          { ...wanted, after },
-          { milliseconds, nodes: [node] },
-        );
+        const { answers, missing: gone } = await admin.ask(listQuestion, { ...wanted, after }, { nodes: [node] });
         missing.push(...gone);
         after = answers.length === 0 ? undefined : take(answers[0]!.value);
       }
       return rows;
     }),
   );
-  return { rows: lists.flat(), ...describeMissing(cluster.status().nodes, missing) };
+  return { rows: lists.flat(), ...describeMissing(admin.status().nodes, missing) };
 }
 
 function describeMissing(
@@ -176,15 +171,10 @@ function one({ rows, missing, isPartial }: Found, what: string, name: string): D
 }
 
 /** Clients that disconnected in between count as closed. */
-async function close(context: Context, selection: Selection, request: ApiRequest): Promise<Answer> {
-  const { cluster, options } = context;
+async function close({ admin }: Context, selection: Selection, request: ApiRequest): Promise<Answer> {
   const reason = request.header('x-reason') ?? reasonDefault;
-  const { missing } = await cluster.ask(
-    closeQuestion,
-    { ...selection, reason },
-    { milliseconds: options.askMilliseconds },
-  );
-  const open = describeMissing(cluster.status().nodes, missing);
+  const { missing } = await admin.ask(closeQuestion, { ...selection, reason });
+  const open = describeMissing(admin.status().nodes, missing);
   if (!open.isPartial) return done;
   throw new BrokerError('unavailable', `connections may be open at nodes that did not answer: ${open.missing}`);
 }

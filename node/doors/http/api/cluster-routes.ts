@@ -17,18 +17,18 @@ function one(all: readonly Description[], name: string, what: string): Answer {
 }
 
 export function clusterRoutes(context: Context): Route[] {
-  const { cluster, options, statistics, turns } = context;
+  const { admin, options, statistics, turns } = context;
   const listed = async (query: URLSearchParams, rows: readonly Description[]): Promise<Answer> =>
     ok(await list(rows, describedKind, query, options, turns));
   return [
     route('GET', 'cluster-name', 'the name of the cluster', () =>
-      ok({ name: shownClusterName(cluster.metadata, cluster.status()) }),
+      ok({ name: shownClusterName(admin.metadata, admin.status()) }),
     ),
     route('PUT', 'cluster-name', 'changes the name under which tools show the cluster: `name`', async (request) => {
       const { name } = await request.body();
       if (typeof name !== 'string' || name === '') throw badRequest('name must be a text');
       const parameter = { vhost: null, component: '', name: clusterNameParameter, value: shortText(name, 'name') };
-      await context.change(request, { kind: 'setParameter', ...parameter });
+      await context.admin.change(request, { kind: 'setParameter', ...parameter });
       return done;
     }),
     route(
@@ -36,9 +36,9 @@ export function clusterRoutes(context: Context): Route[] {
       'upgrade',
       'where an [upgrade](upgrade.md#hold-an-upgrade) stands: `state` is `none`, `replacing`, `held` or `finishing`; `older_nodes`; the `hold` with its `hours` and its end, `until`',
       () => {
-        const { state, older, hold } = upgradeOf(cluster.metadata);
+        const { state, older, hold } = upgradeOf(admin.metadata);
         const until = hold?.wait ? new Date(hold.wait.until).toISOString() : null;
-        const { machineVersion } = cluster.metadata;
+        const { machineVersion } = admin.metadata;
         return ok({
           state,
           machine_version: machineVersion,
@@ -48,10 +48,10 @@ export function clusterRoutes(context: Context): Route[] {
       },
     ),
     route('GET', 'nodes', 'all nodes', async ({ query }) =>
-      listed(query, describeNodes(cluster, await statistics.figures())),
+      listed(query, describeNodes(admin, await statistics.figures())),
     ),
     route('GET', 'nodes/:node', 'one node; `rabbit@NAME` is understood as well', async (_, { node }) => {
-      const nodes = describeNodes(cluster, await statistics.figures());
+      const nodes = describeNodes(admin, await statistics.figures());
       const isKnown = nodes.some(({ name }) => name === node);
       return one(nodes, isKnown ? node : node.replace(/^rabbit@/, ''), 'node');
     }),
@@ -60,7 +60,7 @@ export function clusterRoutes(context: Context): Route[] {
       'nodes/:node/memory',
       'what takes the memory of a node, by the kinds of RabbitMQ',
       async (_, { node }) => {
-        const nodes = figuresByNode(cluster.status(), await statistics.figures());
+        const nodes = figuresByNode(admin.status(), await statistics.figures());
         const found = [...nodes.values()].find(({ name }) => name === node || `rabbit@${name}` === node);
         if (found === undefined) throw new BrokerError('not-found', `no node '${node}' answers`);
         return ok({ memory: describeMemory(found) });

@@ -3,10 +3,9 @@
 import type { TimeAnswer } from '../../../../cluster/index.ts';
 import { only, visibleOf } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { moveReader, placeOfReader } from '../../../broker/admin/reader-moves.ts';
 import type { GroupOutcome } from '../../../broker/consumer-groups/api.ts';
 import { behind, type GroupLag, lagMaxOf, lagOf } from '../../../broker/consumer-groups/lags.ts';
-import { GroupQuestions, type ListedGroup } from '../../../broker/consumer-groups/questions.ts';
+import type { GroupQuestions, ListedGroup } from '../../../broker/consumer-groups/questions.ts';
 import type { BrokerTopics, Topic, TopicPartition } from '../../../broker/topics/api.ts';
 import { type Kind, list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
@@ -16,10 +15,10 @@ import type { Context } from './context.ts';
 import { checkOffset, readPlace } from './places.ts';
 
 export function groupRoutes(context: Context): Route[] {
-  const groups = new GroupQuestions(context.cluster, context.options.askMilliseconds);
+  const { groups } = context.admin;
   const listed = async (request: ApiRequest, isWanted: (vhost: string) => boolean): Promise<Answer> => {
     const { groups: all } = await groups.list(context.options.snapshotMilliseconds);
-    const visible = [...visibleOf(all, context.cluster.metadata.access, request.principal)];
+    const visible = [...visibleOf(all, context.admin.metadata.access, request.principal)];
     const wanted = visible.filter(({ vhost }) => isWanted(vhost));
     return ok(await list(wanted, listKind, request.query, context.options, context.turns));
   };
@@ -31,13 +30,13 @@ export function groupRoutes(context: Context): Route[] {
       (request) => listed(request, () => true),
     ),
     route('GET', 'consumer-groups/:vhost', 'those of one virtual host', (request, { vhost }) =>
-      listed(request, only(context.vhost(vhost))),
+      listed(request, only(context.admin.vhost(vhost))),
     ),
     route(
       'GET',
       'consumer-groups/:vhost/:group',
       'one group: its members, and its place in each partition',
-      async (_, { vhost, group }) => ok(describeGroup(await find(groups, context.vhost(vhost), group))),
+      async (_, { vhost, group }) => ok(describeGroup(await find(groups, context.admin.vhost(vhost), group))),
     ),
     route(
       'POST',
@@ -50,7 +49,7 @@ export function groupRoutes(context: Context): Route[] {
       'consumer-groups/:vhost/:group',
       'deletes a group without members, and its offsets',
       (request, names) =>
-        context.as(request, names.vhost, async ({ topics }) => {
+        context.admin.as(request, names.vhost, async ({ topics }) => {
           const refused = topics.groupRefusal(names.group);
           if (refused !== null) throw refused;
           checkOutcome(await groups.remove(names.vhost, names.group), names.group, names.vhost);
@@ -180,7 +179,7 @@ async function moveGroup(
   name: string,
 ): Promise<readonly Description[]> {
   const { target, topic, partition, protocol, isTrial } = await readMove(request);
-  return context.as(request, vhost, async ({ topics }) => {
+  return context.admin.as(request, vhost, async ({ topics }) => {
     const refused = topics.groupRefusal(name);
     if (refused !== null) throw refused;
     const placesIn = (read: readonly string[]) =>
@@ -226,7 +225,7 @@ async function moveGroup(
     }));
     if (isTrial) return rows;
     const offsets = moves.map(({ place, offset }) => [place.uid, offset, ''] as const);
-    if (isReader) await moveReader(context.cluster, name, moves);
+    if (isReader) await context.admin.moveReader(name, moves);
     else checkOutcome(await groups.setOffsets(vhost, name, offsets), name, vhost);
     topics.noteGroup('resetGroup', name);
     return rows;
@@ -239,13 +238,9 @@ async function topicsOfReader({ options }: Context, groups: GroupQuestions, vhos
 }
 
 /** Returns those of the partitions in which a named reader has a place. */
-async function partsOfReader(
-  { cluster }: Context,
-  name: string,
-  all: readonly Omit<Part, 'before'>[],
-): Promise<Part[]> {
+async function partsOfReader({ admin }: Context, name: string, all: readonly Omit<Part, 'before'>[]): Promise<Part[]> {
   const parts = await Promise.all(
-    all.map(async (part) => ({ ...part, before: await placeOfReader(cluster, name, part.place) })),
+    all.map(async (part) => ({ ...part, before: await admin.placeOfReader(name, part.place) })),
   );
   return parts.filter(({ before }) => before !== null);
 }

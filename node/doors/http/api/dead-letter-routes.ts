@@ -14,7 +14,7 @@ import type { ApiRequest } from '../../http-kit/requests.ts';
 import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import { asNumber, asText, badRequest, propertiesAsJson } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
-import { describeRedrive, statusOf } from './objects.ts';
+import { describeRedrive } from './objects.ts';
 
 /** Dead letters are read from at most this many queues, the fullest ones. */
 const queuesMax = 50;
@@ -80,7 +80,7 @@ export function deadLetterRoutes(context: Context): Route[] {
           const target = to === undefined ? origin : asText(to);
           return target === name ? null : target;
         };
-        const moved = await context.as(request, vhost, (client) => client.move(name, count as number, targetOf));
+        const moved = await context.admin.as(request, vhost, (client) => client.move(name, count as number, targetOf));
         return ok({ moved });
       },
     ),
@@ -94,7 +94,7 @@ export function deadLetterRoutes(context: Context): Route[] {
         if (!Number.isInteger(perSecond) || (perSecond as number) < 1 || (perSecond as number) > redrivePerSecondMax)
           throw badRequest(`per_second must be a whole number from 1 to ${redrivePerSecondMax}`);
         const { name } = context.queue(vhost, queue);
-        await context.as(request, vhost, (client) =>
+        await context.admin.as(request, vhost, (client) =>
           client.ask<void>((channel, reply) => channel.redriveQueue(name, to, perSecond as number, reply)),
         );
         return created;
@@ -102,9 +102,9 @@ export function deadLetterRoutes(context: Context): Route[] {
     ),
     route('GET', 'queues/:vhost/:queue/redrive', 'how far the redrive is', async (request, { vhost, queue }) => {
       const record = context.queue(vhost, queue);
-      if (!visibleVhosts(context.cluster.metadata.access, request.principal)(vhost))
+      if (!visibleVhosts(context.admin.metadata.access, request.principal)(vhost))
         throw new BrokerError('not-authorised', `vhost '${vhost}' is not yours`);
-      const status = await statusOf(context.cluster, record);
+      const status = await context.admin.queueStatus(record);
       if (status === undefined) throw new BrokerError('unavailable', `the shard of queue '${queue}' does not answer`);
       if (status.redrive === undefined) throw new BrokerError('not-found', `queue '${queue}' had no redrive`);
       return ok(describeRedrive(status.redrive));
@@ -115,7 +115,7 @@ export function deadLetterRoutes(context: Context): Route[] {
       'cancels the redrive. Messages that have left arrive all the same',
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
-        await context.as(request, vhost, (client) =>
+        await context.admin.as(request, vhost, (client) =>
           client.ask<void>((channel, reply) => channel.cancelRedrive(name, reply)),
         );
         return done;
@@ -143,9 +143,9 @@ function deathOf(message: StoredMessage): Death | null {
 }
 
 async function groupsOf(context: Context, request: ApiRequest): Promise<readonly Group[]> {
-  const { cluster, statistics } = context;
+  const { admin, statistics } = context;
   await statistics.objects();
-  const isVisible = visibleVhosts(cluster.metadata.access, request.principal);
+  const isVisible = visibleVhosts(admin.metadata.access, request.principal);
   const waiting = [...(await targetsOf(context))]
     .filter(({ vhost }) => isVisible(vhost))
     .map((queue) => ({ queue, ready: statistics.depth(queue)?.ready ?? 0 }))
@@ -161,7 +161,7 @@ async function groupsOf(context: Context, request: ApiRequest): Promise<readonly
 /** Omits queues that this user may not read, and queues without an answering replica. */
 async function lookInto(context: Context, request: ApiRequest, queue: QueueRecord): Promise<readonly Peeked[]> {
   try {
-    return await context.as(request, queue.vhost, (client) =>
+    return await context.admin.as(request, queue.vhost, (client) =>
       client.ask<readonly Peeked[]>((channel, reply) => channel.peekQueue(queue.name, messagesMax, bytesMax, reply)),
     );
   } catch (error) {
@@ -193,7 +193,7 @@ function grouped({ vhost, name }: QueueRecord, ready: number, messages: readonly
 }
 
 /** Returns the queues that dead letters may reach, whatever their routing keys. */
-async function targetsOf({ cluster: { metadata }, turns }: Context): Promise<ReadonlySet<QueueRecord>> {
+async function targetsOf({ admin: { metadata }, turns }: Context): Promise<ReadonlySet<QueueRecord>> {
   const targets = new Set<QueueRecord>();
   const seen = new Set<string>();
   const add = (vhost: string, name: string): void => {

@@ -26,8 +26,8 @@ import { exchangeKind } from './objects.ts';
 const messagesMax = 1_000;
 
 export function exchangeRoutes(context: Context): Route[] {
-  const { cluster, options, statistics, turns } = context;
-  const { metadata } = cluster;
+  const { admin, options, statistics, turns } = context;
+  const { metadata } = admin;
   function* exchangesOf(isWanted: (vhost: string) => boolean): Generator<ExchangeRecord> {
     for (const vhost of metadata.vhosts()) if (isWanted(vhost)) yield context.exchange(vhost, '');
     for (const exchange of metadata.exchanges()) if (exchange.name !== '' && isWanted(exchange.vhost)) yield exchange;
@@ -37,7 +37,7 @@ export function exchangeRoutes(context: Context): Route[] {
       ok(
         await list(
           exchangesOf(visibleVhosts(metadata.access, principal)),
-          exchangeKind(cluster, statistics),
+          exchangeKind(admin, statistics),
           query,
           options,
           turns,
@@ -45,10 +45,18 @@ export function exchangeRoutes(context: Context): Route[] {
       ),
     ),
     route('GET', 'exchanges/:vhost', 'exchanges of a virtual host', async ({ query }, { vhost }) =>
-      ok(await list(exchangesOf(only(context.vhost(vhost))), exchangeKind(cluster, statistics), query, options, turns)),
+      ok(
+        await list(
+          exchangesOf(only(context.admin.vhost(vhost))),
+          exchangeKind(admin, statistics),
+          query,
+          options,
+          turns,
+        ),
+      ),
     ),
     route('GET', 'exchanges/:vhost/:exchange', 'one exchange', async (_, { vhost, exchange }) => {
-      const [description] = await exchangeKind(cluster, statistics).more!.describe([context.exchange(vhost, exchange)]);
+      const [description] = await exchangeKind(admin, statistics).more!.describe([context.exchange(vhost, exchange)]);
       return ok(description);
     }),
     route(
@@ -58,7 +66,7 @@ export function exchangeRoutes(context: Context): Route[] {
       async (request, { vhost, exchange }) => {
         const wanted = readExchange(context.exchangeName(exchange), await request.body(), 'exchange');
         const isNew = metadata.exchange(vhost, wanted.name) === undefined;
-        await context.as(request, vhost, (client) =>
+        await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.declareExchange(wanted, reply)),
         );
         return isNew ? created : done;
@@ -71,7 +79,7 @@ export function exchangeRoutes(context: Context): Route[] {
       async (request, { vhost, exchange }) => {
         const { name } = context.exchange(vhost, exchange);
         const ifUnused = request.query.get('if-unused') === 'true';
-        await context.as(request, vhost, (client) =>
+        await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.deleteExchange(name, ifUnused, reply)),
         );
         return done;
@@ -112,14 +120,14 @@ async function publish(context: Context, request: ApiRequest, vhost: string, exc
   const body = await request.body();
   const { messages } = body;
   const {
-    cluster: { alarm },
+    admin: { alarm },
     options,
     turns,
   } = context;
   if (messages === undefined) {
     const message = readMessage(body, exchange, options.headerValuesMax);
     if (alarm !== null) throw alarmed(alarm);
-    return ok({ routed: await context.as(request, vhost, (client) => client.publish(message)) });
+    return ok({ routed: await context.admin.as(request, vhost, (client) => client.publish(message)) });
   }
   if (!Array.isArray(messages) || messages.length > messagesMax || !messages.every(isObject))
     throw badRequest(`messages must be a list of at most ${messagesMax} objects`);
@@ -128,7 +136,7 @@ async function publish(context: Context, request: ApiRequest, vhost: string, exc
   );
   if (alarm !== null) throw alarmed(alarm);
   // Publishes of one client stay in order, and those of one turn share log entries.
-  const outcomes = await context.as(request, vhost, (client) =>
+  const outcomes = await context.admin.as(request, vhost, (client) =>
     settleInTurns(all, (message) => client.publish(message), turns),
   );
   return ok({ messages: outcomes.map(describeOutcome) });

@@ -74,7 +74,7 @@ async function find(
     milliseconds: options.findMilliseconds,
     propertiesBytesMax: options.recordPropertiesBytesMax,
   };
-  const { matches, position, isDone } = await context.as(request, vhost, (client) =>
+  const { matches, position, isDone } = await context.admin.as(request, vhost, (client) =>
     client.ask<SearchResult>((channel, reply) => channel.search(wanted, reply)),
   );
   const described: Description[] = [];
@@ -150,9 +150,9 @@ async function replay(context: Context, request: ApiRequest, vhost: string, path
   if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
   const targetOf = (message: StoredMessage) => {
     const target = to ?? originOf(message);
-    return target !== null && context.cluster.metadata.queue(vhost, target) !== undefined ? target : null;
+    return target !== null && context.admin.metadata.queue(vhost, target) !== undefined ? target : null;
   };
-  const outcomes = await context.as(request, vhost, (client) => client.moveChosen(name, ids, targetOf));
+  const outcomes = await context.admin.as(request, vhost, (client) => client.moveChosen(name, ids, targetOf));
   const reasons = {
     'not ready': 'it is not ready in the queue: a consumer has it, or it has left',
     'no target': 'it did not die in another queue that still exists: name a queue to move it to',

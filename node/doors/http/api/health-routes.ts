@@ -11,7 +11,7 @@ import { checkHealth, inService, queuesWithoutLeader, untilExpiry } from './heal
 const leaderless = 'health/checks/quorum-queues-without-elected-leaders';
 
 export function healthRoutes(context: Context): Route[] {
-  const { cluster, statistics } = context;
+  const { admin, statistics } = context;
   const answer = (reason: string | null, status = 503): Answer =>
     reason === null
       ? ok({ status: 'ok' })
@@ -22,15 +22,15 @@ export function healthRoutes(context: Context): Route[] {
     return queues.length === 0 ? failed : { ...failed, body: { ...(failed.body as object), queues } };
   };
   // The older checks report a failure only in the body, with status 200.
-  const older = () => answer(inService(cluster) ?? cluster.alarm, 200);
+  const older = () => answer(inService(admin) ?? admin.alarm, 200);
   return [
     route('GET', 'aliveness-test/:vhost', '200 if clients are served, else 503', (_, { vhost }) => {
-      context.vhost(vhost);
-      return answer(inService(cluster));
+      context.admin.vhost(vhost);
+      return answer(inService(admin));
     }),
     route('GET', 'healthchecks/node', '`status` is `ok`, or `failed` with the reason', older),
     route('GET', 'healthchecks/node/:node', 'the same of one node', async (_, { node }) => {
-      const status = cluster.status();
+      const status = admin.status();
       const { nodes, name: self } = statusByNode(status);
       const found = nodes.find(({ name }) => name === node) ?? nodes.find(({ name }) => `rabbit@${name}` === node);
       if (found === undefined) throw new BrokerError('not-found', `no node '${node}'`);
@@ -67,7 +67,7 @@ export function healthRoutes(context: Context): Route[] {
       (_, { pattern }) => withoutLeader(null, pattern),
     ),
     route('GET', `${leaderless}/vhost/:vhost/pattern/:pattern`, 'the same in one virtual host', (_, names) =>
-      withoutLeader(context.vhost(names.vhost), names.pattern),
+      withoutLeader(context.admin.vhost(names.vhost), names.pattern),
     ),
   ];
 }

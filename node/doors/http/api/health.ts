@@ -1,8 +1,8 @@
 // Answers RabbitMQ's health checks with what this node knows. Asks no other node.
 
-import type { Cluster } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect } from '../../../base/turns.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
 import { healthOf } from '../../../observe/health.ts';
 import type { NodeStatistics } from '../../../observe/statistics/node-statistics.ts';
 import { named } from '../../http-kit/lists.ts';
@@ -16,18 +16,18 @@ const unitDays: Readonly<Record<string, number>> = { days: 1, weeks: 7, months: 
 const queuesMax = 1_000;
 
 /** Returns the problem, or null. `words`: the check's name and its argument. Throws for an unknown check. */
-export function checkHealth({ cluster, statistics }: Context, [check = '', about]: readonly string[]): string | null {
+export function checkHealth({ admin, statistics }: Context, [check = '', about]: readonly string[]): string | null {
   switch (check) {
     case 'alarms':
-      return cluster.alarm;
+      return admin.alarm;
     case 'local-alarms':
-      return cluster.status().disk.room === 'ok' ? null : 'this node is low on disk space';
+      return admin.status().disk.room === 'ok' ? null : 'this node is low on disk space';
     case 'virtual-hosts':
     case 'is-in-service':
     case 'ready-to-serve-clients':
-      return inService(cluster);
+      return inService(admin);
     case 'node-is-quorum-critical':
-      return quorumCritical(cluster);
+      return quorumCritical(admin);
     case 'node-is-mirror-sync-critical':
       // There are no mirrored classic queues, so this check always succeeds. The check above covers all queues.
       return null;
@@ -36,7 +36,7 @@ export function checkHealth({ cluster, statistics }: Context, [check = '', about
       return used < limit ? null : `the node has ${used} connections, and takes ${limit}`;
     }
     case 'reached-target-cluster-size': {
-      const down = cluster.status().nodes.filter(({ up }) => !up);
+      const down = admin.status().nodes.filter(({ up }) => !up);
       return down.length === 0 ? null : `not there: ${down.map(({ name }) => name).join(', ')}`;
     }
     case 'port-listener':
@@ -51,15 +51,15 @@ export function checkHealth({ cluster, statistics }: Context, [check = '', about
 }
 
 /** The result of GET /health. Without a majority nothing can be declared, which shows earlier than an election does. */
-export function inService(cluster: Cluster): string | null {
-  const { reasons } = healthOf('running', cluster.status());
+export function inService(admin: Administration): string | null {
+  const { reasons } = healthOf('running', admin.status());
   if (reasons.length > 0) return reasons.join('; ');
-  return cluster.isFresh ? null : 'the cluster has no majority of its nodes at the moment';
+  return admin.isFresh ? null : 'the cluster has no majority of its nodes at the moment';
 }
 
 /** Returns a problem if shards would lose their majority when this node stops now; else null. */
-function quorumCritical(cluster: Cluster): string | null {
-  const { node, nodes, placements } = cluster.status();
+function quorumCritical(admin: Administration): string | null {
+  const { node, nodes, placements } = admin.status();
   const isUp = (one: number) => nodes.some((known) => known.node === one && known.up);
   const critical = placements.filter(({ voters }) => {
     const others = voters.filter((one) => one !== node && isUp(one)).length;
@@ -87,10 +87,10 @@ export function untilExpiry(ends: number | null, within: string, unit: string): 
 }
 
 /** Durable queues whose shard has no leader. `pattern`: a regular expression for names. `vhost` null: all. */
-export async function queuesWithoutLeader({ cluster, turns }: Context, vhost: string | null, pattern: string) {
-  const led = new Set(cluster.status().placements.flatMap(({ group, leader }) => (leader === 0 ? [] : [group])));
+export async function queuesWithoutLeader({ admin, turns }: Context, vhost: string | null, pattern: string) {
+  const led = new Set(admin.status().placements.flatMap(({ group, leader }) => (leader === 0 ? [] : [group])));
   const queues = await collect(
-    cluster.metadata.queues(),
+    admin.metadata.queues(),
     (queue) => queue.home === null && !led.has(queue.shard) && (vhost === null || queue.vhost === vhost),
     turns,
   );

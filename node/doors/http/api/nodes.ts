@@ -1,6 +1,7 @@
 // Describes nodes and their listeners in RabbitMQ's words. Reads the cluster; stateless.
 
-import type { Cluster, ClusterStatus } from '../../../../cluster/index.ts';
+import type { ClusterStatus } from '../../../../cluster/index.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Figures } from '../../../observe/statistics/cluster-statistics.ts';
 import type { Endpoint } from '../../../observe/statistics/connections.ts';
 import type { NodeFigures } from '../../../observe/statistics/counts.ts';
@@ -22,8 +23,8 @@ const builtIn = [
 /** The kind of records that are descriptions already. */
 export const describedKind: Kind<Description> = { nameOf: ({ name }) => `${name}`, describe: (row) => row };
 
-export function describeNodes(cluster: Cluster, figures: Figures): Description[] {
-  const status = cluster.status();
+export function describeNodes(admin: Administration, figures: Figures): Description[] {
+  const status = admin.status();
   const nodes = figuresByNode(status, figures);
   const releases = releasesOf(figures);
   return statusByNode(status).nodes.map(({ node, name, up, pid, state, peer, amqp, http, processes }) => ({

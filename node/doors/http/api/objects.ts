@@ -5,7 +5,6 @@ import {
   type AppliedPolicies,
   type Arguments,
   type BindingRecord,
-  type Cluster,
   type ClusterStatus,
   type ExchangeRecord,
   isStream,
@@ -15,9 +14,8 @@ import {
   type QueueStatus,
   type RedriveStatus,
   type Retention,
-  type StreamStatus,
 } from '../../../../cluster/index.ts';
-import { readerSums } from '../../../broker/reader-sums.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
 import { type QueueArgument, queueArguments } from '../../../broker/topology/queue-arguments.ts';
 import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
 import { type Depth, messagesIn } from '../../../observe/statistics/counts.ts';
@@ -55,27 +53,27 @@ const statusFields: ReadonlySet<string> = new Set([
 ]);
 
 /** Create one for each request: it looks up the places of shards once. */
-export function queueKind(cluster: Cluster, statistics: ClusterStatistics): Kind<QueueRecord> {
+export function queueKind(admin: Administration, statistics: ClusterStatistics): Kind<QueueRecord> {
   let placeOf: ReturnType<typeof placesIn> | null = null;
-  const describe = (queue: QueueRecord) => describeDeclared(cluster, queue);
+  const describe = (queue: QueueRecord) => describeDeclared(admin, queue);
   return {
     nameOf: ({ name }) => name,
-    isThere: ({ uid }) => cluster.metadata.queueByUid(uid) !== undefined,
+    isThere: ({ uid }) => admin.metadata.queueByUid(uid) !== undefined,
     describe,
     more: {
       fields: statusFields,
       describe: async (queues) => {
-        const place = (placeOf ??= placesIn(cluster.status()));
+        const place = (placeOf ??= placesIn(admin.status()));
         const { missing } = await statistics.objects();
         const now = Date.now();
-        const streams = queues.flatMap(({ shard, uid }) => (isStream(cluster.metadata, shard) ? [uid] : []));
-        const readers = await readerSums(cluster, streams);
+        const streams = queues.flatMap(({ shard, uid }) => (isStream(admin.metadata, shard) ? [uid] : []));
+        const readers = await admin.readerSums(streams);
         return Promise.all(
           queues.map(async (queue) => ({
             ...describe(queue),
-            ...(isStream(cluster.metadata, queue.shard)
-              ? describeStream(await streamStatusOf(cluster, queue), readers.get(queue.uid))
-              : describeStatus(await statusOf(cluster, queue))),
+            ...(isStream(admin.metadata, queue.shard)
+              ? describeStream(await admin.streamStatus(queue), readers.get(queue.uid))
+              : describeStatus(await admin.queueStatus(queue))),
             ...depthFields(statistics.depth(queue), now),
             message_stats: queueStats(statistics.queue(queue.uid), missing.length === 0),
             ...place(queue),
@@ -115,13 +113,7 @@ const depthColumns: Readonly<Record<string, (depth: Depth) => number>> = {
   oldest_message_seconds: ({ oldest }) => (oldest === 0 ? 0 : Number.MAX_SAFE_INTEGER - oldest),
 };
 
-export const statusOf = (cluster: Cluster, { shard, uid }: QueueRecord): Promise<QueueStatus | undefined> =>
-  new Promise((resolve) => cluster.queueStatus(shard, uid, resolve));
-
-export const streamStatusOf = (cluster: Cluster, { shard, uid }: QueueRecord): Promise<StreamStatus | undefined> =>
-  new Promise((resolve) => cluster.streamStatus(shard, uid, resolve));
-
-function describeDeclared({ metadata }: Cluster, queue: QueueRecord): Description {
+function describeDeclared({ metadata }: Administration, queue: QueueRecord): Description {
   const terms = metadata.effectiveArguments(queue.uid) ?? queue.arguments;
   const { definition, ...policies } = metadata.policies.appliedToQueue(queue.uid);
   const inForce = isStream(metadata, queue.shard) ? ofStreams(definition) : definition;
@@ -257,7 +249,7 @@ export function bindingKey({ routingKey, arguments: declared }: BindingRecord): 
   return `${key}~${createHash('sha256').update(JSON.stringify(names)).digest('base64url').slice(0, 22)}`;
 }
 
-export function exchangeKind({ metadata }: Cluster, statistics: ClusterStatistics): Kind<ExchangeRecord> {
+export function exchangeKind({ metadata }: Administration, statistics: ClusterStatistics): Kind<ExchangeRecord> {
   const describe = (exchange: ExchangeRecord) => ({
     ...exchangeDefinition(exchange),
     arguments: shownArguments(exchange),

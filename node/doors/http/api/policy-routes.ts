@@ -93,11 +93,11 @@ function routesOf(
   isOperator: boolean,
   what: string,
 ): Route[] {
-  const { cluster, options, turns } = context;
-  const { metadata } = cluster;
+  const { admin, options, turns } = context;
+  const { metadata } = admin;
   const kind = { nameOf: ({ name }: PolicyRecord) => name, describe: describePolicy };
   const policy = (vhost: string, name: string): PolicyRecord => {
-    const found = metadata.policies.policy(context.vhost(vhost), name, isOperator);
+    const found = metadata.policies.policy(context.admin.vhost(vhost), name, isOperator);
     if (found === undefined) throw new BrokerError('not-found', `no policy '${name}' in vhost '${vhost}'`);
     return found;
   };
@@ -108,7 +108,7 @@ function routesOf(
       return ok(await list(visible, kind, query, options, turns));
     }),
     route('GET', `${path}/:vhost`, `${what} of a virtual host`, async ({ query }, { vhost }) =>
-      ok(await list(metadata.policies.policies(isOperator, context.vhost(vhost)), kind, query, options, turns)),
+      ok(await list(metadata.policies.policies(isOperator, context.admin.vhost(vhost)), kind, query, options, turns)),
     ),
     route('GET', `${path}/:vhost/:policy`, `one of the ${what}`, (_, names) =>
       ok(describePolicy(policy(names.vhost, names.policy))),
@@ -118,24 +118,24 @@ function routesOf(
       `${path}/:vhost/:policy`,
       `sets one of the ${what}: \`pattern\`, \`definition\`, \`priority\`, \`apply-to\``,
       async (request, names) => {
-        const vhost = context.vhost(names.vhost);
+        const vhost = context.admin.vhost(names.vhost);
         const name = shortText(names.policy, 'policy');
         const isNew = metadata.policies.policy(vhost, name, isOperator) === undefined;
         const wanted = readPolicy(await request.body(), isOperator, 'policy', options);
-        await context.change(request, { kind: 'setPolicy', vhost, name, ...wanted });
+        await context.admin.change(request, { kind: 'setPolicy', vhost, name, ...wanted });
         return isNew ? created : done;
       },
     ),
     route('DELETE', `${path}/:vhost/:policy`, `deletes one of the ${what}`, async (request, names) => {
       const { vhost, name } = policy(names.vhost, names.policy);
-      await context.change(request, { kind: 'clearPolicy', vhost, name, isOperator });
+      await context.admin.change(request, { kind: 'clearPolicy', vhost, name, isOperator });
       return done;
     }),
   ];
 }
 
 function parameterRoutes(context: Context): Route[] {
-  const { metadata } = context.cluster;
+  const { metadata } = context.admin;
   const find = (vhost: string | null, component: string, name: string): ParameterRecord | undefined => {
     const isOfTopic = vhost !== null && component === settingsComponent && metadata.topics.hasRecords;
     return isOfTopic
@@ -154,7 +154,7 @@ function parameterRoutes(context: Context): Route[] {
   };
   /** Global parameters that each cluster has, as in RabbitMQ. */
   const ownParameters = (): Description[] => {
-    const status = context.cluster.status();
+    const status = context.admin.status();
     return [
       { name: clusterNameParameter, value: shownClusterName(metadata, status) },
       { name: 'internal_cluster_id', value: status.clusterId },
@@ -184,17 +184,17 @@ function parameterRoutes(context: Context): Route[] {
       'GET',
       'parameters/:component/:vhost',
       'parameters of a component in a virtual host',
-      (_, { component, vhost }) => ok(ofVhost(context.vhost(vhost)).filter((one) => one.component === component)),
+      (_, { component, vhost }) => ok(ofVhost(context.admin.vhost(vhost)).filter((one) => one.component === component)),
     ),
     route('GET', 'parameters/:component/:vhost/:name', 'one parameter', (_, { component, vhost, name }) =>
-      ok(describeParameter(parameter(context.vhost(vhost), component, name))),
+      ok(describeParameter(parameter(context.admin.vhost(vhost), component, name))),
     ),
     route(
       'PUT',
       'parameters/:component/:vhost/:name',
       'sets a parameter: `value`',
       async (request, { component, vhost: of, name }) => {
-        const vhost = context.vhost(of);
+        const vhost = context.admin.vhost(of);
         const problem = parameterProblem(component);
         if (problem !== null) throw badRequest(problem);
         const isNew = find(vhost, component, name) === undefined;
@@ -203,7 +203,7 @@ function parameterRoutes(context: Context): Route[] {
         const refused = redriveRefusal(metadata, request.principal, { vhost, name }, notes);
         if (refused !== null) throw refused;
         if (component === settingsComponent) await configure(request, vhost, name, value);
-        else await context.change(request, { kind: 'setParameter', vhost, component, name, value });
+        else await context.admin.change(request, { kind: 'setParameter', vhost, component, name, value });
         return isNew ? created : done;
       },
     ),
@@ -212,10 +212,10 @@ function parameterRoutes(context: Context): Route[] {
       'parameters/:component/:vhost/:name',
       'deletes a parameter',
       async (request, { component, vhost, name }) => {
-        const { vhost: of } = parameter(context.vhost(vhost), component, name);
+        const { vhost: of } = parameter(context.admin.vhost(vhost), component, name);
         const isOfTopic = component === settingsComponent && metadata.topics.find(vhost, name) !== undefined;
         if (isOfTopic) await configure(request, vhost, name, {});
-        else await context.change(request, { kind: 'clearParameter', vhost: of, component, name });
+        else await context.admin.change(request, { kind: 'clearParameter', vhost: of, component, name });
         return done;
       },
     ),
@@ -230,12 +230,12 @@ function parameterRoutes(context: Context): Route[] {
     route('PUT', 'global-parameters/:name', 'sets a global parameter: `value`', async (request, { name }) => {
       const isNew = metadata.parameters.parameter(null, '', name) === undefined;
       const value = await readValue(request);
-      await context.change(request, { kind: 'setParameter', vhost: null, component: '', name, value });
+      await context.admin.change(request, { kind: 'setParameter', vhost: null, component: '', name, value });
       return isNew ? created : done;
     }),
     route('DELETE', 'global-parameters/:name', 'deletes a global parameter', async (request, { name }) => {
       parameter(null, '', name);
-      await context.change(request, { kind: 'clearParameter', vhost: null, component: '', name });
+      await context.admin.change(request, { kind: 'clearParameter', vhost: null, component: '', name });
       return done;
     }),
   ];

@@ -20,8 +20,8 @@ export async function choose(
   all: Iterable<QueueRecord>,
   only: string | null,
 ): Promise<Iterable<QueueRecord>> {
-  const { cluster, statistics } = context;
-  const { metadata } = cluster;
+  const { admin, statistics } = context;
+  const { metadata } = admin;
   const [, choice] = /^queue,([a-z-]+)$/.exec(only ?? '') ?? [];
   if (choice !== undefined) return choose(context, await choose(context, all, 'queue'), choice);
   const queues = pick(all, (queue) => !keepsGroups(queue));

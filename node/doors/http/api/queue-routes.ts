@@ -4,7 +4,6 @@ import { isStream, type QueueRecord } from '../../../../cluster/index.ts';
 import { identityOf } from '../../../access/logins.ts';
 import { seesAll, visibleOf } from '../../../access/roles.ts';
 import type { Peeked, Settlement } from '../../../broker/api.ts';
-import { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
 import { list, Rows } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { type Answer, created, done, ok, type Route, route } from '../../http-kit/routes.ts';
@@ -14,7 +13,7 @@ import type { Context } from './context.ts';
 import { readQueue } from './declarations.ts';
 import { queueHistory, rangeOf } from './figures.ts';
 import { describeMessage, readExtent } from './message-rows.ts';
-import { queueKind, streamStatusOf } from './objects.ts';
+import { queueKind } from './objects.ts';
 import { choose } from './queue-choice.ts';
 import { readStream } from './stream-routes.ts';
 import { describeGroups, describeReaders } from './stream-rows.ts';
@@ -34,22 +33,22 @@ function* inVhost(queues: Iterable<QueueRecord>, vhost: string): Generator<Queue
 }
 
 export function queueRoutes(context: Context): Route[] {
-  const { cluster, options, queuePages, statistics, turns } = context;
-  const { metadata } = cluster;
-  const groups = new GroupQuestions(cluster, options.askMilliseconds);
+  const { admin, options, queuePages, statistics, turns } = context;
+  const { metadata } = admin;
+  const { groups } = admin;
   return [
     route('GET', 'queues', `all queues; ${onlyHelp}`, async ({ query, principal }) => {
       const only = query.get('only');
       const queues = await choose(context, visibleOf(metadata.queues(), metadata.access, principal), only);
       const viewer = seesAll(principal) ? '' : `user ${identityOf(principal)} ${metadata.access.version}`;
       const pages = queuePages.of(`${only ?? ''} ${viewer}`);
-      return ok(await list(queues, queueKind(cluster, statistics), query, options, turns, pages));
+      return ok(await list(queues, queueKind(admin, statistics), query, options, turns, pages));
     }),
     route('GET', 'queues/:vhost', 'queues of a virtual host, likewise', async ({ query }, { vhost }) => {
       const only = query.get('only');
-      const queues = await choose(context, inVhost(metadata.queues(), context.vhost(vhost)), only);
+      const queues = await choose(context, inVhost(metadata.queues(), context.admin.vhost(vhost)), only);
       const pages = queuePages.of(`${only ?? ''} vhost ${vhost}`);
-      return ok(await list(queues, queueKind(cluster, statistics), query, options, turns, pages));
+      return ok(await list(queues, queueKind(admin, statistics), query, options, turns, pages));
     }),
     route(
       'GET',
@@ -57,10 +56,10 @@ export function queueRoutes(context: Context): Route[] {
       'one queue; takes `lengths_age` and so on, like the overview',
       async ({ query }, names) => {
         const queue = context.queue(names.vhost, names.queue);
-        const [described] = await queueKind(cluster, statistics).more!.describe([queue]);
+        const [described] = await queueKind(admin, statistics).more!.describe([queue]);
         // A queue without consumers needs no question to other nodes.
         const consumers = described!.consumers === 0 ? [] : await consumersOf(context, queue.vhost, queue.name);
-        const status = isStream(metadata, queue.shard) ? await streamStatusOf(cluster, queue) : undefined;
+        const status = isStream(metadata, queue.shard) ? await admin.streamStatus(queue) : undefined;
         const readers =
           status === undefined
             ? {}
@@ -81,7 +80,7 @@ export function queueRoutes(context: Context): Route[] {
       async (request, { vhost, queue }) => {
         const wanted = readQueue(queue, await request.body(), 'queue');
         const isNew = metadata.queue(vhost, wanted.name) === undefined;
-        await context.as(request, vhost, (client) =>
+        await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.declareQueue(wanted, reply)),
         );
         return isNew ? created : done;
@@ -94,7 +93,7 @@ export function queueRoutes(context: Context): Route[] {
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
         const isAsked = (condition: string) => request.query.get(condition) === 'true';
-        await context.as(request, vhost, (client) =>
+        await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.deleteQueue(name, isAsked('if-unused'), isAsked('if-empty'), reply)),
         );
         return done;
@@ -106,7 +105,7 @@ export function queueRoutes(context: Context): Route[] {
       'deletes the ready messages of a queue; the header `x-purged-messages` tells how many',
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
-        const { messages } = await context.as(request, vhost, (client) =>
+        const { messages } = await context.admin.as(request, vhost, (client) =>
           client.ask<{ readonly messages: number }>((channel, reply) => channel.purgeQueue(name, reply)),
         );
         return { ...done, headers: { 'x-purged-messages': `${messages}` } };
@@ -134,7 +133,9 @@ async function get(context: Context, request: ApiRequest, vhost: string, path: s
   if (settlement === undefined) throw badRequest(`ackmode must be one of ${[...settlements.keys()].join(', ')}`);
   const wanted = readExtent(count, encoding, truncate);
   const { name: queue } = context.queue(vhost, path);
-  const got = await context.as(request, vhost, (client) => client.get(queue, wanted.count, bodyBytesMax, settlement));
+  const got = await context.admin.as(request, vhost, (client) =>
+    client.get(queue, wanted.count, bodyBytesMax, settlement),
+  );
   return ok(
     new Rows(async function* () {
       for (const message of got) yield [describeMessage(message, encoding === 'auto', wanted.shownBytes)];
@@ -148,11 +149,11 @@ async function look(context: Context, request: ApiRequest, vhost: string, path: 
   const encoding = query.get('encoding') ?? 'auto';
   const wanted = readExtent(query.get('count') ?? 20, encoding, query.get('truncate'));
   const queue = context.queue(vhost, path);
-  if (isStream(context.cluster.metadata, queue.shard))
+  if (isStream(context.admin.metadata, queue.shard))
     return readStream(context, request, queue, wanted, encoding === 'auto');
   const { name } = queue;
   if (query.has('offset')) throw badRequest(`queue '${name}' is no stream, so its messages have no offsets`);
-  const found = await context.as(request, vhost, (client) =>
+  const found = await context.admin.as(request, vhost, (client) =>
     client.ask<readonly Peeked[]>((channel, reply) => channel.peekQueue(name, wanted.count, bodyBytesMax, reply)),
   );
   return ok(

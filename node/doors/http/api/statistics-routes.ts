@@ -31,7 +31,7 @@ export function statisticsRoutes(context: Context): Route[] {
       'findings',
       'what is wrong: severity, since when, why, and what to do; the worst first',
       async ({ principal }) => {
-        const isVisible = visibleVhosts(context.cluster.metadata.access, principal);
+        const isVisible = visibleVhosts(context.admin.metadata.access, principal);
         const { findings, missing } = await findingsOf(context);
         const shown = findings.filter(({ object: { vhost } }) => vhost === undefined || isVisible(vhost));
         return ok({ findings: shown, missing_nodes: missing });
@@ -41,12 +41,12 @@ export function statisticsRoutes(context: Context): Route[] {
 }
 
 async function overview(context: Context, query: URLSearchParams): Promise<Description> {
-  const { cluster, statistics, options } = context;
+  const { admin, statistics, options } = context;
   const { product, version } = options;
   const rates = rangeOf(query, 'msg_rates');
   const lengths = rangeOf(query, 'lengths');
   const figures = await statistics.figures();
-  const status = cluster.status();
+  const status = admin.status();
   const { name, nodes } = statusByNode(status);
   const byNode = figuresByNode(status, figures);
   const isComplete = figures.missing.length === 0;
@@ -62,10 +62,10 @@ async function overview(context: Context, query: URLSearchParams): Promise<Descr
     product_version: version,
     rates_mode: ratesMode,
     exchange_types: [...exchangeTypes].sort().map((type) => ({ name: type, enabled: true })),
-    cluster_name: shownClusterName(cluster.metadata, status),
+    cluster_name: shownClusterName(admin.metadata, status),
     node: name,
     ...clusterSums(figures, statistics, rates),
-    queue_totals: queueTotals(figures, statistics, cluster.metadata.firstShards, lengths),
+    queue_totals: queueTotals(figures, statistics, admin.metadata.firstShards, lengths),
     object_totals: {
       ...total('channels'),
       ...total('connections'),
@@ -79,19 +79,19 @@ async function overview(context: Context, query: URLSearchParams): Promise<Descr
   };
 }
 
-async function findingsOf({ cluster, statistics, options }: Context) {
+async function findingsOf({ admin, statistics, options }: Context) {
   const figures = await statistics.objects();
   const { nodes, missing } = figures;
   const now = Date.now();
   const found = [...nodes.values()].flatMap(({ findings }) => findings);
   for (const depth of statistics.depths()) {
     const [areStuck, isWaiting] = [isStuck(depth, now, options), isSuspicious(depth, now, options)];
-    const queue = areStuck || isWaiting ? cluster.metadata.queueByUid(depth.uid) : undefined;
+    const queue = areStuck || isWaiting ? admin.metadata.queueByUid(depth.uid) : undefined;
     if (queue === undefined) continue;
     if (areStuck) found.push(findingOfStuck(queue, depth));
     const finding = isWaiting ? findingOfQueue(queue, depth, statistics.queue(depth.uid)) : null;
     if (finding !== null) found.push(finding);
   }
-  found.push(...releaseFindings(cluster.status().clusterName, figures, now));
+  found.push(...releaseFindings(admin.status().clusterName, figures, now));
   return { findings: mergeFindings(found), missing };
 }

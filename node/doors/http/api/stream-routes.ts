@@ -12,7 +12,6 @@ import { type Answer, ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest, type Description, readArguments } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { describeMessage } from './message-rows.ts';
-import { streamStatusOf } from './objects.ts';
 import { checkOffset, readPlace, timeHint } from './places.ts';
 import { readPartitions } from './topic-definitions.ts';
 import { changeTopic, declared } from './topic-routes.ts';
@@ -32,14 +31,14 @@ export function streamRoutes(context: Context): Route[] {
       'topics/:vhost/:topic/partitions',
       "the stream of each partition, and the routing key by which the topic's exchange reaches it; `is_queue`: a queue or plain stream has the name too",
       (request, { vhost, topic }) =>
-        context.as(request, vhost, async ({ topics }) => ok(describePlaces(context, topics, vhost, topic))),
+        context.admin.as(request, vhost, async ({ topics }) => ok(describePlaces(context, topics, vhost, topic))),
     ),
   ];
 }
 
 /** Commands ask this of every name, so a topic that the user may not see is missing here, and no refusal in the audit log. */
 function describePlaces(
-  { cluster: { metadata } }: Context,
+  { admin: { metadata } }: Context,
   topics: BrokerTopics,
   vhost: string,
   name: string,
@@ -84,7 +83,9 @@ export async function readStream(
     propertiesBytesMax: context.options.recordPropertiesBytesMax,
     waitMilliseconds: waitSeconds * 1000,
   };
-  const { records, next } = await context.as(request, vhost, (client) => client.readRecords(wanted, hungUp.signal));
+  const { records, next } = await context.admin.as(request, vhost, (client) =>
+    client.readRecords(wanted, hungUp.signal),
+  );
   const describe = ({ offset, time, message }: ReadRecord): Description => ({
     offset,
     time,
@@ -97,12 +98,12 @@ export async function readStream(
 }
 
 /** `-10` names the last ten offsets. */
-async function readStart({ cluster }: Context, queue: QueueRecord, text: string): Promise<StreamStart> {
+async function readStart({ admin }: Context, queue: QueueRecord, text: string): Promise<StreamStart> {
   if (text === 'first' || text === 'last' || text === 'next') return text;
   const what = `offset is '${text}'`;
   const place = /^-[1-9]\d{0,14}$/.test(text) ? Number(text) : readPlace(text, what, 'first, last, next');
   if (typeof place !== 'number' || (place >= 0 && timeHint(place) === null)) return place;
-  const status = await streamStatusOf(cluster, queue);
+  const status = await admin.streamStatus(queue);
   if (status === undefined) throw new BrokerError('unavailable', `stream '${queue.name}' does not answer: try again`);
   if (place < 0) return Math.max(status.first, status.next + place);
   // This replica may be behind the one that gave the client its offset, but not by half of all records.

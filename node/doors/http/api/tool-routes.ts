@@ -32,8 +32,8 @@ const emptyLists = [
 /** Converts a name to RabbitMQ's style: `modulusHash` to `modulus_hash`. */
 const flagOf = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
-export function toolRoutes({ cluster, statistics }: Context): Route[] {
-  const isOn = (feature: Feature) => isInForce(feature, cluster.metadata.machineVersion);
+export function toolRoutes({ admin, statistics }: Context): Route[] {
+  const isOn = (feature: Feature) => isInForce(feature, admin.metadata.machineVersion);
   const names = Object.keys(features) as Feature[];
   return [
     route('GET', 'feature-flags', 'what a new version brings once every node runs it: `enabled` or `disabled`', () =>
@@ -55,7 +55,7 @@ export function toolRoutes({ cluster, statistics }: Context): Route[] {
       (_, { name: flag }) => {
         const feature = names.find((name) => flagOf(name) === flag);
         if (feature === undefined) throw new BrokerError('not-found', `no feature flag '${flag}'`);
-        if (!isOn(feature)) throw badRequest(notYetInForce(feature, flag, cluster.metadata));
+        if (!isOn(feature)) throw badRequest(notYetInForce(feature, flag, admin.metadata));
         return done;
       },
     ),
@@ -67,7 +67,7 @@ export function toolRoutes({ cluster, statistics }: Context): Route[] {
       'auth/attempts/:node',
       'logins by protocol since the start of a node, and how many failed',
       async (_, { node }) => {
-        const found = [...figuresByNode(cluster.status(), await statistics.figures()).values()].find(
+        const found = [...figuresByNode(admin.status(), await statistics.figures()).values()].find(
           ({ name }) => name === node || `rabbit@${name}` === node,
         );
         if (found?.logins === undefined) throw new BrokerError('not-found', `no node '${node}' answers`);

@@ -3,7 +3,6 @@
 import type { StreamStatus, TopicState } from '../../../../cluster/index.ts';
 import { type PartitionLag, type TopicLag, topicLagOf } from '../../../broker/consumer-groups/lags.ts';
 import type { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
-import { readerSums } from '../../../broker/reader-sums.ts';
 import type { Description } from '../../http-kit/values.ts';
 import { consumersOfTopic } from './client-routes.ts';
 import type { Context } from './context.ts';
@@ -51,11 +50,8 @@ async function amqpReaders(
   topic: TopicState,
   statuses: readonly (StreamStatus | undefined)[],
 ): Promise<TopicReader[]> {
-  const { cluster, turns } = context;
-  const sums = await readerSums(
-    cluster,
-    topic.partitions.map(({ stream }) => stream.uid),
-  );
+  const { admin, turns } = context;
+  const sums = await admin.readerSums(topic.partitions.map(({ stream }) => stream.uid));
   const consumers = sums.size === 0 ? [] : await consumersOfTopic(context, topic.vhost, topic.name);
   const byStream = new Map<unknown, Description[]>(topic.partitions.map(({ stream }) => [stream.name, []]));
   for (const consumer of consumers) byStream.get((consumer.queue as Description).name)?.push(consumer);

@@ -6,9 +6,9 @@ import {
   settingsComponent,
   type TopicState,
 } from '../../../../cluster/index.ts';
+import type { Author } from '../../../access/changes.ts';
 import { visibleVhosts } from '../../../access/roles.ts';
 import { topicNameProblem } from '../../../base/topic-names.ts';
-import { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
 import type { TopicChange, TopicChanged } from '../../../broker/topics/api.ts';
 import { noTopic } from '../../../broker/topics/changes.ts';
 import { partitionsBeforeGap } from '../../../broker/topics/table.ts';
@@ -16,14 +16,14 @@ import { list } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest, shortText } from '../../http-kit/values.ts';
-import type { Context, Requester } from './context.ts';
+import type { Context } from './context.ts';
 import { readChanges, readPartitions, readSettings, topicsIn } from './topic-definitions.ts';
 import { showTopic, topicKind } from './topic-rows.ts';
 
 export function topicRoutes(context: Context): Route[] {
-  const { cluster, options, turns } = context;
-  const { metadata } = cluster;
-  const groups = new GroupQuestions(cluster, options.askMilliseconds);
+  const { admin, options, turns } = context;
+  const { metadata } = admin;
+  const { groups } = admin;
   const listed = async ({ query }: ApiRequest, vhosts: readonly string[]) => {
     const pages = context.queuePages.of(`topics ${JSON.stringify(vhosts)}`);
     return ok(await list(topicsIn(metadata, vhosts), topicKind(context), query, options, turns, pages));
@@ -33,7 +33,7 @@ export function topicRoutes(context: Context): Route[] {
       listed(request, [...metadata.vhosts()].filter(visibleVhosts(metadata.access, request.principal))),
     ),
     route('GET', 'topics/:vhost', 'topics of a virtual host', (request, { vhost }) =>
-      listed(request, [context.vhost(vhost)]),
+      listed(request, [context.admin.vhost(vhost)]),
     ),
     route(
       'GET',
@@ -62,11 +62,11 @@ export function topicRoutes(context: Context): Route[] {
 
 export const changeTopic = (
   context: Context,
-  request: Requester,
+  request: Author,
   vhost: string,
   change: TopicChange,
 ): Promise<TopicChanged> =>
-  context.as(request, vhost, (client) => client.ask((channel, reply) => channel.changeTopic(change, reply)));
+  context.admin.as(request, vhost, (client) => client.ask((channel, reply) => channel.changeTopic(change, reply)));
 
 /** The answer to a declaration. */
 export const declared = ({ isNew, added }: TopicChanged): Answer => ({
@@ -91,7 +91,7 @@ export const settingsAsParameter = (topic: TopicState | undefined): ParameterRec
     : { vhost: topic.vhost, component: settingsComponent, name: topic.name, value: topic.settings };
 
 function topicNamed(context: Context, vhost: string, name: string): TopicState {
-  const topic = context.cluster.metadata.topics.find(context.vhost(vhost), name);
+  const topic = context.admin.metadata.topics.find(context.admin.vhost(vhost), name);
   if (topic === undefined) throw noTopic(vhost, name);
   return topic;
 }
@@ -113,7 +113,7 @@ async function putTopic(context: Context, request: ApiRequest, vhost: string, na
     settings: readSettings(settings, 'settings'),
     isOfKafka: false,
   } as const;
-  const topic = context.cluster.metadata.topics.find(context.vhost(vhost), name);
+  const topic = context.admin.metadata.topics.find(context.admin.vhost(vhost), name);
   const problem = topic === undefined ? topicNameProblem(name) : null;
   if (problem !== null) throw badRequest(problem);
   const present = partitionsBeforeGap(topic).length;

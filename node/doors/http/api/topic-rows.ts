@@ -8,7 +8,7 @@ import { ratesOf, type TopicLine } from '../../../observe/statistics/topic-histo
 import { described, type Key, type Kind } from '../../http-kit/lists.ts';
 import { badRequest, type Description } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
-import { describeRetention, queueKind, streamStatusOf } from './objects.ts';
+import { describeRetention, queueKind } from './objects.ts';
 import { readersOf, type TopicReader } from './topic-readers.ts';
 
 type Statuses = readonly (StreamStatus | undefined)[];
@@ -17,8 +17,8 @@ type Statuses = readonly (StreamStatus | undefined)[];
 const streamsAtOnce = 100;
 
 export function topicKind(context: Context): Kind<TopicState> {
-  const { cluster, statistics, turns } = context;
-  const { metadata } = cluster;
+  const { admin, statistics, turns } = context;
+  const { metadata } = admin;
   /** A sorted list may be some seconds old, and its rows must not be. */
   const present = (topic: TopicState): TopicState => {
     const found = metadata.topics.find(topic.vhost, topic.name);
@@ -59,17 +59,17 @@ export async function showTopic(
   topic: TopicState,
   query: URLSearchParams,
 ): Promise<Description> {
-  const { cluster, statistics, turns } = context;
+  const { admin, statistics, turns } = context;
   const { settings, partitions } = topic;
   const from = readCount(query, 'streams_from') ?? 0;
   const wanted = partitions.filter(({ number }) => number >= from).slice(0, readCount(query, 'streams_count'));
-  const replicas = cluster.metadata.replicas(partitions[0]!.stream.shard).length;
-  const shown = settingsShown(settings, retentionOfAll(cluster.metadata, partitions), replicas);
+  const replicas = admin.metadata.replicas(partitions[0]!.stream.shard).length;
+  const shown = settingsShown(settings, retentionOfAll(admin.metadata, partitions), replicas);
   await statistics.objects();
   const statuses = await statusesOf(context, [topic]);
   const streams: Description[] = [];
   const records = wanted.map(({ stream }) => stream);
-  for await (const rows of described(records, queueKind(cluster, statistics), null, turns))
+  for await (const rows of described(records, queueKind(admin, statistics), null, turns))
     for (const row of rows) streams.push({ ...row, partition: wanted[streams.length]!.number });
   const found = query.get('readers') === 'true' ? await readersOf(context, groups, topic, statuses) : null;
   const times = statuses.flatMap((status) => (status && status.next > status.first ? (status.firstTime ?? []) : []));
@@ -92,13 +92,13 @@ const describeDeclared = ({ name, vhost, partitions, isPartitioned, settings }: 
 });
 
 /** `records` and `bytes` are null while the state of a stream is unknown. */
-function describeTopic({ cluster, statistics }: Context, topic: TopicState, statuses: Statuses): Description {
+function describeTopic({ admin, statistics }: Context, topic: TopicState, statuses: Statuses): Description {
   const sum = (measure: (status: StreamStatus) => number) =>
     statuses.includes(undefined) ? null : statuses.reduce((total, status) => total + measure(status!), 0);
   const rate = (field: keyof typeof sampled) => Math.round(sumOf(statistics, topic, field) * 100) / 100;
   return {
     ...describeDeclared(topic),
-    retention: describeRetention(retentionOfAll(cluster.metadata, topic.partitions)),
+    retention: describeRetention(retentionOfAll(admin.metadata, topic.partitions)),
     records: sum(({ first, next }) => next - first),
     bytes: sum(({ bytes }) => bytes),
     publish_rate: rate('publish_rate'),
@@ -118,13 +118,13 @@ const sumOf = (statistics: ClusterStatistics, { partitions }: TopicState, field:
   partitions.reduce((sum, { stream }) => sum + sampled[field](statistics, stream), 0);
 
 /** Returns the states of all partitions in order. A shard that does not answer is not asked again, so its timeout counts once. */
-async function statusesOf({ cluster, turns }: Context, topics: readonly TopicState[]): Promise<Statuses> {
+async function statusesOf({ admin, turns }: Context, topics: readonly TopicState[]): Promise<Statuses> {
   const partitions = ([] as TopicState['partitions']).concat(...topics.map((topic) => topic.partitions));
   const statuses: (StreamStatus | undefined)[] = [];
   const silent = new Set<number>();
   const statusOf = async ({ stream }: (typeof partitions)[number]) => {
-    const status = silent.has(stream.shard) ? undefined : await streamStatusOf(cluster, stream);
-    if (status === undefined && cluster.leaderOf(stream.shard) === 0) silent.add(stream.shard);
+    const status = silent.has(stream.shard) ? undefined : await admin.streamStatus(stream);
+    if (status === undefined && !admin.hasLeader(stream)) silent.add(stream.shard);
     return status;
   };
   for (let at = 0; at < partitions.length; at += streamsAtOnce) {

@@ -65,8 +65,8 @@ function refuseMissing({ tracing, protected_from_deletion: own, metadata }: Desc
 }
 
 export function vhostRoutes(context: Context): Route[] {
-  const { cluster, options, turns } = context;
-  const { metadata } = cluster;
+  const { admin, options, turns } = context;
+  const { metadata } = admin;
   const describe = ({ name, description, tags, defaultQueueType }: VhostRecord): Description => ({
     name,
     description,
@@ -75,14 +75,14 @@ export function vhostRoutes(context: Context): Route[] {
     metadata: { description, tags, ...(defaultQueueType === null ? {} : { default_queue_type: defaultQueueType }) },
     tracing: false,
     cluster_state: Object.fromEntries(
-      statusByNode(cluster.status()).nodes.map((node) => [node.name, node.up ? 'running' : 'nodedown']),
+      statusByNode(admin.status()).nodes.map((node) => [node.name, node.up ? 'running' : 'nodedown']),
     ),
   });
   const limited = (records: Iterable<VhostRecord>): Description[] =>
     [...records]
       .filter(({ limits }) => Object.keys(limits).length > 0)
       .map(({ name, limits }) => ({ vhost: name, value: limits }));
-  const record = (name: string): VhostRecord => metadata.vhost(context.vhost(name))!;
+  const record = (name: string): VhostRecord => metadata.vhost(context.admin.vhost(name))!;
   return [
     route('GET', 'vhosts', 'all virtual hosts', async ({ query, principal }) => {
       const isVisible = visibleVhosts(metadata.access, principal);
@@ -99,24 +99,28 @@ export function vhostRoutes(context: Context): Route[] {
         const given = await request.body();
         refuseMissing(given);
         // Missing fields are cleared, as in RabbitMQ, except the default queue type.
-        await context.change(request, { description: '', tags: [], ...readVhost(vhost, given, queueTypes(metadata)) });
+        await context.admin.change(request, {
+          description: '',
+          tags: [],
+          ...readVhost(vhost, given, queueTypes(metadata)),
+        });
         const { user, uid, grant } = request.principal;
         const all = { configure: '.*', write: '.*', read: '.*' };
         // What a token allows stands in it alone.
         if (isNew && uid !== null && grant === undefined)
-          await context.change(request, { kind: 'setPermission', user, vhost, ...all });
+          await context.admin.change(request, { kind: 'setPermission', user, vhost, ...all });
         return isNew ? created : done;
       },
     ),
     route('DELETE', 'vhosts/:vhost', 'deletes a virtual host with everything in it', async (request, { vhost }) => {
-      await context.change(request, { kind: 'deleteVhost', uid: record(vhost).uid }, vhost);
+      await context.admin.change(request, { kind: 'deleteVhost', uid: record(vhost).uid }, vhost);
       return done;
     }),
     route('GET', 'vhosts/:vhost/permissions', 'permissions in a virtual host', (_, { vhost }) =>
-      ok([...metadata.access.permissions({ vhost: context.vhost(vhost) })]),
+      ok([...metadata.access.permissions({ vhost: context.admin.vhost(vhost) })]),
     ),
     route('GET', 'vhosts/:vhost/topic-permissions', 'topic permissions in a virtual host', (_, { vhost }) =>
-      ok([...metadata.access.topicPermissions({ vhost: context.vhost(vhost) })]),
+      ok([...metadata.access.topicPermissions({ vhost: context.admin.vhost(vhost) })]),
     ),
     route('GET', 'vhost-limits', 'limits of all virtual hosts', ({ principal }) => {
       const isVisible = visibleVhosts(metadata.access, principal);
@@ -130,7 +134,7 @@ export function vhostRoutes(context: Context): Route[] {
       async (request, { vhost, limit }) => {
         const { value } = await request.body();
         const wanted = readLimit(metadata, vhostLimits, limit, value, 'value');
-        await context.change(request, { kind: 'setVhostLimit', vhost: context.vhost(vhost), ...wanted });
+        await context.admin.change(request, { kind: 'setVhostLimit', vhost: context.admin.vhost(vhost), ...wanted });
         return done;
       },
     ),
@@ -140,7 +144,12 @@ export function vhostRoutes(context: Context): Route[] {
       'takes a limit of a virtual host away',
       async (request, { vhost, limit }) => {
         const name = limitNamed(vhostLimits, limit);
-        await context.change(request, { kind: 'setVhostLimit', vhost: context.vhost(vhost), name, value: null });
+        await context.admin.change(request, {
+          kind: 'setVhostLimit',
+          vhost: context.admin.vhost(vhost),
+          name,
+          value: null,
+        });
         return done;
       },
     ),

@@ -2,7 +2,6 @@
 
 import {
   type BindingRecord,
-  type Cluster,
   type ExchangeRecord,
   holdParameters,
   type MetadataView,
@@ -12,6 +11,7 @@ import {
   type VhostRecord,
 } from '../../../../cluster/index.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
 import { keepsGroups } from '../../../broker/names.ts';
 import type { BodyLimits } from '../../http-kit/body.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
@@ -46,7 +46,7 @@ export const importedFileParameter = 'definitions_file_sha256';
 
 /** Exports all durable objects of one virtual host or of all, without messages. */
 export async function exportDefinitions(
-  { metadata }: Cluster,
+  { metadata }: Administration,
   vhost: string | null,
   { valueBytesMax }: Pick<BodyLimits, 'valueBytesMax'>,
   turns: Turns,

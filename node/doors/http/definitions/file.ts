@@ -92,12 +92,12 @@ export class DefinitionsFile {
   }
 
   get #isNewCluster(): boolean {
-    const { metadata } = this.#context.cluster;
+    const { metadata } = this.#context.admin;
     return !metadata.access.hadUsers && metadata.queues()[Symbol.iterator]().next().done === true;
   }
 
   get #hasTenants(): boolean {
-    return isInForce('tenants', this.#context.cluster.metadata.machineVersion);
+    return isInForce('tenants', this.#context.admin.metadata.machineVersion);
   }
 
   /** Waits for this node's turn. Nodes that start together mostly have the same file, and the first one imports it. */
@@ -110,7 +110,7 @@ export class DefinitionsFile {
   }
 
   #isTaken({ hash }: Files): boolean {
-    return this.#context.cluster.metadata.parameters.parameter(null, '', importedFileParameter)?.value === hash;
+    return this.#context.admin.metadata.parameters.parameter(null, '', importedFileParameter)?.value === hash;
   }
 
   async #takeFirst(): Promise<void> {
@@ -169,10 +169,10 @@ export class DefinitionsFile {
   async #carryOut({ hash }: Files, plan: ImportPlan, isFirst: boolean): Promise<void> {
     const context = this.#context;
     const { path, log } = this.#options;
-    if (isFirst) await carryOut(context, request, plan, (command) => context.changeAtOnce(request, command));
+    if (isFirst) await carryOut(context, request, plan, (command) => context.admin.changeAtOnce(request, command));
     else await carryOut(context, request, plan);
     const parameter = { vhost: null, component: '', name: importedFileParameter, value: hash };
-    await context.change(request, { kind: 'setParameter', ...parameter });
+    await context.admin.change(request, { kind: 'setParameter', ...parameter });
     log.info({ path, imported: plan.counts }, 'definitions were imported');
   }
 
@@ -190,8 +190,9 @@ export class DefinitionsFile {
 
   /** Returns this node's position among the running nodes. */
   #rank(): number {
-    const { cluster } = this.#context;
-    return cluster.status().nodes.filter(({ node, up }) => up && node < cluster.node).length;
+    const { admin } = this.#context;
+    const { nodes, node: own } = admin.status();
+    return nodes.filter(({ node, up }) => up && node < own).length;
   }
 
   #files(): string[] {

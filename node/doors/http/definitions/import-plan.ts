@@ -126,7 +126,7 @@ export class ImportPlan {
 
   private constructor(context: Context, vhost: string | null) {
     this.#context = context;
-    this.#metadata = context.cluster.metadata;
+    this.#metadata = context.admin.metadata;
     this.#vhost = vhost;
     this.partitions = new PartitionPlan(this.#metadata);
     this.#topics = new TopicPlan(this.#metadata, context.options);

@@ -63,7 +63,7 @@ export async function carryOut(
   context: Context,
   request: ApiRequest,
   plan: ImportPlan,
-  change: (command: TenantCommand) => Promise<void> = (command) => context.change(request, command),
+  change: (command: TenantCommand) => Promise<void> = (command) => context.admin.change(request, command),
 ): Promise<void> {
   // Steps are made when they are due: all at once would take a long turn.
   function* stepsOf<T extends object>(
@@ -71,7 +71,7 @@ export async function carryOut(
     declare: (client: RequestClient, wanted: T, vhost: string) => Promise<unknown>,
   ) {
     for (const { vhost, what, wanted } of items) {
-      const run = () => context.as(request, vhost, (client) => declare(client, wanted, vhost), true);
+      const run = () => context.admin.as(request, vhost, (client) => declare(client, wanted, vhost), true);
       yield { what, length: JSON.stringify(wanted).length + partitionsIn(wanted) * partitionLength, run };
     }
   }
@@ -82,8 +82,8 @@ export async function carryOut(
     }
   }
   const changeTopic = (client: RequestClient, wanted: TopicChange, vhost: string) =>
-    applyTopic(client, wanted, () => context.cluster.metadata.topics.inPartitions(vhost, wanted.name) !== undefined);
-  const stages = await bindingStages(context.cluster.metadata, plan, context.turns);
+    applyTopic(client, wanted, () => context.admin.metadata.topics.inPartitions(vhost, wanted.name) !== undefined);
+  const stages = await bindingStages(context.admin.metadata, plan, context.turns);
   const bindings = (items: ImportPlan['bindings']) =>
     stepsOf(items, (client, wanted) => client.ask<unknown>((channel, reply) => channel.bind(wanted, reply)));
   function* together(lists: readonly ImportPlan['bindings'][]) {
@@ -93,7 +93,7 @@ export async function carryOut(
           yield { ...step, set: `${list} ${at}` };
   }
   const staged = new Set(plan.partitions.joining.map(({ item }) => item));
-  const early = await earlySettings(context.cluster.metadata, plan, context.turns);
+  const early = await earlySettings(context.admin.metadata, plan, context.turns);
   /** Groups of steps in the order in which they run, because each group needs the ones before it. */
   const groups: readonly Iterable<Step>[] = [
     stepsOf(early, changeTopic),

@@ -1,17 +1,22 @@
 // Routes that export and import definitions.
 
+import type { Author } from '../../../access/changes.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
-import type { Context, Requester } from '../api/context.ts';
+import type { Context } from '../api/context.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';
 
 export function definitionRoutes(context: Context): Route[] {
-  const { cluster, options, turns } = context;
+  const { admin, options, turns } = context;
   const { product, version } = options;
   const versions = { rabbitmq_version: version, product_name: product, product_version: version };
-  const exported = async (request: Requester, vhost: string | null) => {
-    context.changes.note(request, { event: 'exportDefinitions', ...(vhost === null ? {} : { vhost }), result: 'ok' });
-    return ok({ ...versions, ...(await exportDefinitions(cluster, vhost, options, turns)) });
+  const exported = async (request: Author, vhost: string | null) => {
+    context.admin.changes.note(request, {
+      event: 'exportDefinitions',
+      ...(vhost === null ? {} : { vhost }),
+      result: 'ok',
+    });
+    return ok({ ...versions, ...(await exportDefinitions(admin, vhost, options, turns)) });
   };
   return [
     route(
@@ -24,7 +29,7 @@ export function definitionRoutes(context: Context): Route[] {
       'GET',
       'definitions/:vhost',
       'policies, queues, exchanges and bindings of one virtual host',
-      async (request, { vhost }) => exported(request, context.vhost(vhost)),
+      async (request, { vhost }) => exported(request, context.admin.vhost(vhost)),
     ),
     route(
       'POST',
@@ -33,7 +38,7 @@ export function definitionRoutes(context: Context): Route[] {
       async (request) => ok(await importDefinitions(context, request, await request.document(), null)),
     ),
     route('POST', 'definitions/:vhost', 'imports definitions into one virtual host', async (request, { vhost }) =>
-      ok(await importDefinitions(context, request, await request.document(), context.vhost(vhost))),
+      ok(await importDefinitions(context, request, await request.document(), context.admin.vhost(vhost))),
     ),
   ];
 }

@@ -83,7 +83,7 @@ async function publish(
   { properties, body }: Incoming,
 ): Promise<Description> {
   const queue = queueName(context, vhost, path);
-  const refusal = delayRefusal(context.cluster.metadata, properties);
+  const refusal = delayRefusal(context.admin.metadata, properties);
   if (refusal !== null) throw refusal;
   const message = { routingKey: queue, properties, body };
   const { isRouted, place } = await clients.publish(principal, vhost, message);

@@ -5,7 +5,7 @@ import type { Context } from '../api/context.ts';
 
 /** The queue need not exist. Throws if there is no such vhost. */
 export function queueName(context: Context, vhost: string, path: string): string {
-  const { metadata } = context.cluster;
+  const { metadata } = context.admin;
   // Line breaks are removed from declared names.
-  return metadata.queue(context.vhost(vhost), path) === undefined ? withoutLineBreaks(path) : path;
+  return metadata.queue(context.admin.vhost(vhost), path) === undefined ? withoutLineBreaks(path) : path;
 }

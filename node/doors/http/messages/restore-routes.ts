@@ -3,10 +3,10 @@
 //
 // State owned: the number of bytes that bodies of running requests take.
 
-import type { Cluster, QueueRecord } from '../../../../cluster/index.ts';
+import type { QueueRecord } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
 import type { PublishRequest } from '../../../broker/api.ts';
-import { takesWhole } from '../../../broker/publish/whole-commits.ts';
 import type { SharedClients } from '../../../broker/shared-clients.ts';
 import { alarmed, shardUnavailable } from '../../../broker/unavailable.ts';
 import { hasMoreBesideBodies, readMoved } from '../../../message/moved.ts';
@@ -14,7 +14,6 @@ import { BodyMemory } from '../../http-kit/body.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest, shortText } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
-import { statusOf } from '../api/objects.ts';
 import type { PublishLimits } from './publish-routes.ts';
 
 export function restoreRoutes(context: Context, clients: SharedClients, limits: PublishLimits): Route[] {
@@ -34,7 +33,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
         if (!/^\d{1,15}$/.test(first)) throw badRequest('first must be a whole number: that of the first message');
         const record = context.queue(vhost, queue);
         const { name, uid } = record;
-        const { alarm } = context.cluster;
+        const { alarm } = context.admin;
         if (alarm !== null) throw alarmed(alarm);
         const body = await bytes(memory, bytesMax);
         try {
@@ -48,13 +47,13 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
             bodyBytes: content.length,
             traits,
           }));
-          if (query.get('whole') === 'true') await checkWhole(context.cluster, record, publishes);
+          if (query.get('whole') === 'true') await checkWhole(context.admin, record, publishes);
           // The other broker checked permissions when the messages were published, so they are not checked again.
           await clients
             .use({ ...principal, uid: null, isImporting: true }, vhost, name, (client) =>
               client.ask<void>((channel, reply) => channel.commit(publishes, [], reply)),
             )
-            .catch((error: unknown) => later(error, context.cluster, record));
+            .catch((error: unknown) => later(error, context.admin, record));
           // A commit drops messages that have no queue, and the caller would then delete their only copies.
           if (context.queue(vhost, name).uid !== uid)
             throw new BrokerError('not-found', `queue '${name}' in vhost '${vhost}' was deleted meanwhile`);
@@ -77,18 +76,22 @@ function checkProperties(batch: Buffer, bytesMax: number): void {
 }
 
 /** Throws if the queue could refuse only some of these messages, or would refuse one and make it a dead letter. */
-async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: readonly PublishRequest[]): Promise<void> {
+async function checkWhole(
+  admin: Administration,
+  queue: QueueRecord,
+  publishes: readonly PublishRequest[],
+): Promise<void> {
   const [first, second] = publishes;
-  if (first === undefined || takesWhole(cluster, queue.shard, publishes, [])) return;
-  const terms = cluster.metadata.effectiveArguments(queue.uid) ?? queue.arguments;
+  if (first === undefined || admin.takesWhole(queue, publishes)) return;
+  const terms = admin.metadata.effectiveArguments(queue.uid) ?? queue.arguments;
   const { 'x-overflow': overflow = 'drop-head', 'x-max-length': lengthMax, 'x-max-length-bytes': bytesMax } = terms;
   const isLimited = overflow !== 'drop-head' && (lengthMax ?? bytesMax) !== undefined;
   if (second !== undefined) {
-    const status = isLimited ? undefined : await statusOf(cluster, queue);
+    const status = isLimited ? undefined : await admin.queueStatus(queue);
     if (status === undefined || status.isShortOfIds)
       throw new BrokerError('content-too-large', 'the queue could take only a part of this batch: send smaller ones');
   } else if (isLimited && overflow === 'reject-publish-dlx') {
-    const status = await statusOf(cluster, queue);
+    const status = await admin.queueStatus(queue);
     if (status === undefined) throw shardUnavailable(queue.shard);
     // Unacknowledged messages count, because they may return meanwhile.
     const messages = status.ready + status.unsettled + (status.delayed ?? 0);
@@ -98,9 +101,9 @@ async function checkWhole(cluster: Cluster, queue: QueueRecord, publishes: reado
 }
 
 /** Changes the error for a refused message to one that says to try again later. */
-async function later(error: unknown, cluster: Cluster, queue: QueueRecord): Promise<never> {
+async function later(error: unknown, admin: Administration, queue: QueueRecord): Promise<never> {
   if (!(error instanceof BrokerError) || error.code !== 'precondition-failed') throw error;
-  throw noRoom(queue, (await statusOf(cluster, queue))?.isShortOfIds === true);
+  throw noRoom(queue, (await admin.queueStatus(queue))?.isShortOfIds === true);
 }
 
 const noRoom = ({ name }: QueueRecord, isShortOfIds: boolean) =>

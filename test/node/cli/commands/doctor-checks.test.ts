@@ -1,9 +1,9 @@
 // What `warren doctor` makes of facts, and which shards depend on a node that is to be stopped.
 
 import { describe, expect, it } from 'vitest';
+import { needed } from '../../../../node/broker/admin/drain.ts';
 import { type Checkup, diagnose, type Facts } from '../../../../node/cli/commands/doctor-checks.ts';
 import type { NodeRow } from '../../../../node/cli/commands/status.ts';
-import { needed } from '../../../../node/doors/http/api/drain-routes.ts';
 
 const numbers = [1, 2, 3];
 const GiB = 2 ** 30;

@@ -147,7 +147,6 @@ describe('the HTTP port', () => {
     const port = await freeHttpPort();
     const phase = () => 'running' as const;
     const management = () => null;
-    const sqs = () => null;
     const formingWith = () => null;
     const findings = () => found;
     const sources = {
@@ -157,7 +156,6 @@ describe('the HTTP port', () => {
       measures,
       findings,
       management,
-      sqs,
       view: async () => status(),
       process: () => null,
       metricsOfOthers: async () => [],
@@ -381,7 +379,6 @@ describe('the HTTP port', () => {
     measures: () => null,
     findings: () => [],
     management: () => null,
-    sqs: () => null,
     view: async () => fine,
     process: () => null,
     metricsOfOthers: async () => [],

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { AnswerQuestion, Answers, Cluster, MissingReason } from '../../../../../cluster/index.ts';
 import { createClock, createNet, createRandom } from '../../../../../cluster/os/index.ts';
 import { Turns } from '../../../../../node/base/turns.ts';
+import { Administration } from '../../../../../node/broker/admin/administration.ts';
 import type { Principal } from '../../../../../node/broker/api.ts';
 import { createAmqpServer } from '../../../../../node/doors/amqp/server.ts';
 import { ByteRates } from '../../../../../node/doors/http/api/byte-rates.ts';
@@ -22,6 +23,7 @@ import { quietLog } from '../../amqp/harness.ts';
 
 type Row = { readonly [name: string]: unknown };
 const turns = new Turns(2);
+const adminOf = (cluster: object) => new Administration(cluster as Cluster, {} as never, {} as never, 100);
 type WithClients = Pick<Listener, 'clients'>;
 
 /** Nodes that only ask each other: n1, n2, … `missing`: errors of further nodes. */
@@ -43,11 +45,12 @@ function nodesWith(listeners: readonly WithClients[], missing: readonly MissingR
         done({ active: { node: 9, consumer: 1 } }),
       answer: (name: string, answer: AnswerQuestion) => answers.set(name, answer),
     };
-    answerForClients(cluster as unknown as Cluster, `n${i + 1}`, [listener], turns);
+    answerForClients(adminOf(cluster), `n${i + 1}`, [listener], turns);
     return answers;
   });
   const names = [...listeners, ...missing].map((_, i) => ({ node: i + 1, name: `n${i + 1}` }));
   const cluster = {
+    metadata: { vhostExists: () => true },
     status: () => ({ nodes: names }),
     async ask(name: string, body: unknown, { nodes }: { nodes?: readonly number[] }): Promise<Answers> {
       const wanted = names.filter(({ node }) => nodes === undefined || nodes.includes(node));
@@ -61,8 +64,8 @@ function nodesWith(listeners: readonly WithClients[], missing: readonly MissingR
       return { answers, missing: silent.map(({ node }) => ({ node, reason: missing[node - listeners.length - 1]! })) };
     },
   };
-  const options = { columnsMax: 10, askMilliseconds: 1_000 };
-  const context = { cluster, options, turns, vhost: (name: string) => name } as unknown as Context;
+  const options = { columnsMax: 10 };
+  const context = { admin: adminOf(cluster), options, turns } as unknown as Context;
   const call = async (
     method: string,
     path: string,
@@ -305,7 +308,7 @@ describe('a node with many clients', () => {
       metadata: {},
       answer: (name: string, answer: AnswerQuestion) => answers.set(name, answer),
     };
-    answerForClients(cluster as unknown as Cluster, 'n1', [listener], turns);
+    answerForClients(adminOf(cluster), 'n1', [listener], turns);
     const ask = answers.get(listQuestion)!;
     const first = (await ask({ list: 'connections' })) as Page;
     const last = [...clients].find(({ arrival }) => arrival.number === first.next![1])!;

@@ -3,7 +3,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { answerGroups, GroupQuestions } from '../../../../../node/broker/consumer-groups/questions.ts';
 import { answerReaderSums } from '../../../../../node/broker/reader-sums.ts';
-import { streamStatusOf } from '../../../../../node/doors/http/api/objects.ts';
 import { describeGroups, describeReaders, describeStream } from '../../../../../node/doors/http/api/stream-rows.ts';
 import { Coordinator } from '../../../../../node/doors/kafka/groups/coordinator.ts';
 import { unexpected } from '../../../../support/bulkhead.ts';
@@ -262,7 +261,8 @@ describe('a consumer group', () => {
 describe('a named reader of AMQP', () => {
   const placeOf = async (name: string) => {
     const { cluster } = world.brokers[0]!;
-    return (await streamStatusOf(cluster, cluster.metadata.queue('/', 'orders-1')!))?.places[name];
+    const { shard, uid } = cluster.metadata.queue('/', 'orders-1')!;
+    return new Promise((resolve) => cluster.streamStatus(shard, uid, (status) => resolve(status?.places[name])));
   };
   async function store(name: string, next: number): Promise<void> {
     const { cluster } = world.brokers[1]!;

@@ -1,0 +1,174 @@
+// The cluster as doors know it beside their sessions. Doors that manage it read its metadata and status, change users and policies, and ask the other
+// nodes. They get no `Cluster` of their own, so every change passes the broker's checks and the audit log.
+//
+// State owned: the last list of consumer groups.
+
+import type {
+  AnswerQuestion,
+  Answers,
+  AskOptions,
+  Cluster,
+  ClusterStatus,
+  CommandReply,
+  MetadataView,
+  QueueRecord,
+  QueueStatus,
+  StreamStatus,
+  TenantCommand,
+} from '../../../cluster/index.ts';
+import {
+  isInForce,
+  notYetInForce,
+  ResultCode,
+  refusalText,
+  retryKeys,
+  tenantCommandProblem,
+} from '../../../cluster/index.ts';
+import type { Author, Changes } from '../../access/changes.ts';
+import { hasTag } from '../../access/roles.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { BrokerApi, PublishRequest } from '../api.ts';
+import { RequestClient } from '../client.ts';
+import { GroupQuestions } from '../consumer-groups/questions.ts';
+import { takesWhole } from '../publish/whole-commits.ts';
+import type { ReaderSum } from '../reader-sums.ts';
+import { readerSums } from '../reader-sums.ts';
+import type { TopicPartition } from '../topics/api.ts';
+import { type Drain, type DrainedNode, drain } from './drain.ts';
+import type { ReaderMove } from './reader-moves.ts';
+import { moveReader, placeOfReader } from './reader-moves.ts';
+
+const firstUserMilliseconds = 10_000;
+const lookMilliseconds = 50;
+
+export class Administration {
+  readonly #cluster: Cluster;
+  readonly #broker: BrokerApi;
+  readonly #askMilliseconds: number;
+  readonly changes: Changes;
+  /** Consumer groups and named readers of all nodes. */
+  readonly groups: GroupQuestions;
+
+  /** `askMilliseconds`: timeout for the answers of other nodes. */
+  constructor(cluster: Cluster, broker: BrokerApi, changes: Changes, askMilliseconds: number) {
+    this.#cluster = cluster;
+    this.#broker = broker;
+    this.#askMilliseconds = askMilliseconds;
+    this.changes = changes;
+    this.groups = new GroupQuestions(cluster, askMilliseconds);
+  }
+
+  /** This node's copy. Read it for each use: a restored snapshot replaces it. */
+  get metadata(): MetadataView {
+    return this.#cluster.metadata;
+  }
+  /** False while this node may not rely on its metadata. */
+  get isFresh(): boolean {
+    return this.#cluster.isFresh;
+  }
+  /** Why publishers are paused; null if they are not. */
+  get alarm(): string | null {
+    return this.#cluster.alarm;
+  }
+  status(): ClusterStatus {
+    return this.#cluster.status();
+  }
+
+  /** Throws if there is no such vhost. */
+  vhost(name: string): string {
+    if (!this.metadata.vhostExists(name)) throw new BrokerError('not-found', `no vhost '${name}'`);
+    return name;
+  }
+
+  /** Undefined: no replica of the queue answers. */
+  queueStatus({ shard, uid }: QueueRecord): Promise<QueueStatus | undefined> {
+    return new Promise((resolve) => this.#cluster.queueStatus(shard, uid, resolve));
+  }
+  /** Undefined: no replica of the stream answers. */
+  streamStatus({ shard, uid }: QueueRecord): Promise<StreamStatus | undefined> {
+    return new Promise((resolve) => this.#cluster.streamStatus(shard, uid, resolve));
+  }
+  hasLeader({ shard }: QueueRecord): boolean {
+    return this.#cluster.leaderOf(shard) !== 0;
+  }
+  /** Whether one entry can store all these messages in the queue, or none. */
+  takesWhole({ shard }: QueueRecord, publishes: readonly PublishRequest[]): boolean {
+    return takesWhole(this.#cluster, shard, publishes, []);
+  }
+
+  /** Returns the readers of these streams on all nodes, by uid. */
+  readerSums(streams: readonly number[]): Promise<ReadonlyMap<number, ReaderSum>> {
+    return readerSums(this.#cluster, streams);
+  }
+  /** Returns the offset at which a named reader continues in a partition; null: it has no place there. */
+  placeOfReader(name: string, partition: TopicPartition): Promise<number | null> {
+    return placeOfReader(this.#cluster, name, partition);
+  }
+  /** Resolves once the streams have the new places. Throws if the reader is connected. */
+  moveReader(name: string, moves: readonly ReaderMove[]): Promise<void> {
+    return moveReader(this.#cluster, name, moves);
+  }
+
+  /** Asks the doors of all nodes, or of `nodes`, for what only they know. */
+  ask(question: string, body: unknown, options: Partial<AskOptions> = {}): Promise<Answers> {
+    return this.#cluster.ask(question, body, { milliseconds: this.#askMilliseconds, ...options });
+  }
+  /** From now on this node answers that question. */
+  answer(question: string, answer: AnswerQuestion): void {
+    this.#cluster.answer(question, answer);
+  }
+
+  /** Tells whether a node can be stopped. `on` true: begins its drain first; false: ends it; null: changes nothing. */
+  drain(by: Author, node: DrainedNode, on: boolean | null): Promise<Drain> {
+    return drain(this.#cluster, this.changes, { by, node, on, milliseconds: this.#askMilliseconds });
+  }
+
+  /** Changes the metadata, and records who did it. `deleted`: the name of the user or virtual host that the command deletes. */
+  async change(by: Author, command: TenantCommand, deleted?: string): Promise<void> {
+    const { metadata } = this.#cluster;
+    // Wait for the first user: another one created before it would take its place, and the cluster would have no administrator.
+    const isMissing = () => isInForce('tenants', metadata.machineVersion) && !metadata.access.hadUsers;
+    for (let waited = 0; isMissing(); waited += lookMilliseconds) {
+      if (waited >= firstUserMilliseconds) throw new BrokerError('unavailable', 'the first user is still being made');
+      await new Promise((resolve) => setTimeout(resolve, lookMilliseconds));
+    }
+    await this.changeAtOnce(by, command, deleted);
+  }
+
+  /** Like `change`, but does not wait for the cluster's first user. */
+  async changeAtOnce(by: Author, command: TenantCommand, deleted?: string): Promise<void> {
+    const { metadata } = this.#cluster;
+    if (!isInForce('tenants', metadata.machineVersion))
+      throw new BrokerError('precondition-failed', notYetInForce('tenants', 'this', metadata));
+    const problem = tenantCommandProblem(command);
+    if (problem !== null) throw new BrokerError('precondition-failed', problem);
+    const delaysRetries =
+      command.kind === 'setPolicy' && Object.keys(command.definition).some((key) => retryKeys.has(key));
+    if (delaysRetries && !isInForce('workFeatures', metadata.machineVersion))
+      throw new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a delay of retries', metadata));
+    const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
+      this.#cluster.changeMetadata(command, resolve),
+    );
+    if (result === null) throw new BrokerError('unavailable', 'the metadata has no majority at the moment');
+    if (result.code === ResultCode.notFound) throw new BrokerError('not-found', 'it is no longer there');
+    if (result.code === ResultCode.refused) throw new BrokerError('precondition-failed', refusalText(result.value));
+    this.changes.add(by, command, deleted);
+  }
+
+  /** Runs an operation as a client of the vhost. When it resolves, every node sees the result. */
+  async as<T>(by: Author, vhost: string, act: (client: RequestClient) => Promise<T>, isImport = false): Promise<T> {
+    const { remoteAddress } = by;
+    // A user who may import definitions may create everything in them, even without permissions for it.
+    const principal =
+      isImport && hasTag(by.principal, 'administrator')
+        ? { ...by.principal, uid: null, isImporting: true }
+        : by.principal;
+    const info = { principal, vhost: this.vhost(vhost), protocol: 'HTTP', remoteAddress, clientProperties: {} };
+    const client = new RequestClient(this.#broker, info);
+    try {
+      return await act(client);
+    } finally {
+      await client.close();
+    }
+  }
+}

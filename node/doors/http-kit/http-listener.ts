@@ -1,0 +1,102 @@
+// Listens for a protocol on HTTP: limits, timeouts, the addresses that proxies tell, and the end of a request whose handler has thrown.
+//
+// State owned: its servers, one for each address.
+
+import {
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+  maxHeaderSize as usualHeaderSize,
+} from 'node:http';
+import { createServer as createSecureServer } from 'node:https';
+import type { ListenAddress, OsNet } from '../../../cluster/index.ts';
+import { internalError } from '../../base/bulkhead.ts';
+import { matcherOf } from '../../base/hosts.ts';
+import type { Settings } from '../../settings/index.ts';
+import { tokenBytesMax } from '../../settings/oauth.ts';
+import { noteForwarded } from './client-address.ts';
+
+export interface HttpService {
+  /** Throws and rejects only with errors of Warren itself. `protocol`: what the request's port serves. */
+  answer(request: IncomingMessage, response: ServerResponse, protocol: string): Promise<void> | void;
+  /** Answers a request after `answer` has thrown, and closes its connection, because a part of the body may be unread. */
+  answerFailure(request: IncomingMessage, response: ServerResponse, detail: string): void;
+}
+
+/** A protocol that also takes requests at the ports of the HTTP door. */
+export interface HttpGuest extends HttpService {
+  claims(request: IncomingMessage): boolean;
+}
+
+/** A client has this long to send the headers of a request. */
+const headersMilliseconds = 10_000;
+
+export class HttpListener {
+  /** The most connections for each address that the node listens on. */
+  readonly connectionsMax: number;
+  readonly #settings: Settings;
+  readonly #service: HttpService;
+  readonly #failed: (path: string, error: unknown) => void;
+  readonly #servers: Server[] = [];
+
+  /** `failed`: reports a request that failed because of a bug. */
+  constructor(settings: Settings, service: HttpService, failed: (path: string, error: unknown) => void) {
+    this.connectionsMax = settings['http.connections.max'];
+    this.#settings = settings;
+    this.#service = service;
+    this.#failed = failed;
+  }
+
+  async listen(
+    address: ListenAddress,
+    net: OsNet,
+    { protocol, hasTls }: { readonly protocol: string; readonly hasTls: boolean },
+  ): Promise<number> {
+    const settings = this.#settings;
+    const limits = {
+      requestTimeout: settings['http.request.seconds'] * 1000,
+      headersTimeout: headersMilliseconds,
+      // Basic authentication has a token in base64.
+      maxHeaderSize: usualHeaderSize + Math.ceil((tokenBytesMax(settings) * 4) / 3),
+    };
+    const isProxy = settings['proxies.http'].length === 0 ? null : matcherOf(settings['proxies.http']);
+    const handle = async (request: IncomingMessage, response: ServerResponse) => {
+      try {
+        if (isProxy !== null) noteForwarded(request, isProxy);
+        await this.#service.answer(request, response, protocol);
+      } catch (error) {
+        this.#fail(request, response, error);
+      }
+    };
+    const server = hasTls ? createSecureServer(limits, handle) : createServer(limits, handle);
+    server.keepAliveTimeout = settings['http.idle.seconds'] * 1000;
+    server.maxConnections = this.connectionsMax;
+    const port = await net.serve(address, server);
+    this.#servers.push(server);
+    return port;
+  }
+
+  #fail(request: IncomingMessage, response: ServerResponse, error: unknown): void {
+    this.#failed(splitUrl(request)[0], error);
+    // An answer that ends in the usual way would pass for a whole one.
+    if (response.headersSent) response.destroy();
+    else this.#service.answerFailure(request, response, internalError().detail);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#servers.splice(0).map(closeServer));
+  }
+}
+
+function closeServer(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+    server.closeAllConnections();
+  });
+}
+
+export function splitUrl({ url = '/' }: IncomingMessage): [path: string, query: string] {
+  const queryAt = url.indexOf('?');
+  return queryAt < 0 ? [url, ''] : [url.slice(0, queryAt), url.slice(queryAt + 1)];
+}

@@ -1,0 +1,68 @@
+// Makes the management API out of the node's parts and its settings.
+
+import type { Audit } from '../../access/audit.ts';
+import type { ClusterStatistics } from '../../observe/statistics/cluster-statistics.ts';
+import type { Settings } from '../../settings/index.ts';
+import type { RequestNode } from '../door.ts';
+import type { Listener } from '../listener/listener.ts';
+import { accessKeyRoutes } from './api/access-key-routes.ts';
+import { answerAudits, auditRoutes } from './api/audit-routes.ts';
+import { answerForClients } from './api/client-answers.ts';
+import { Context } from './api/context.ts';
+import type { Authentication } from './authentication.ts';
+import { Management } from './management.ts';
+import { messageRoutes } from './messages/routes.ts';
+
+/** What the management API needs beside that which all doors for requests get. */
+export interface ManagedNode extends RequestNode {
+  /** The node's name. */
+  readonly name: string;
+  /** The product's name and version, as AMQP clients see them. */
+  readonly product: string;
+  readonly version: string;
+  readonly authentication: Authentication;
+  readonly statistics: ClusterStatistics;
+  /** Null: this node keeps no audit log. */
+  readonly audit: Audit | null;
+  /** The doors for connections. */
+  readonly listeners: readonly Listener[];
+}
+
+/** From now on the node also answers what the management APIs of other nodes ask. */
+export function createManagement(settings: Settings, node: ManagedNode): Management {
+  const { admin, turns, product, version } = node;
+  const limits = {
+    bodyBytesMax: settings['http.body.bytes.max'],
+    argumentsBytesMax: settings['arguments.bytes.max'],
+    valueBytesMax: settings['http.value.bytes.max'],
+    valuesMax: settings['http.body.values.max'] || Math.ceil(settings['http.body.bytes.max'] / 4),
+    depthMax: settings['http.body.depth.max'],
+    passwords: { lengthMin: settings['password.length.min'], pattern: settings['password.pattern'] },
+    patternSizeMax: settings['http.pattern.size.max'],
+    recordPropertiesBytesMax: settings['http.record.properties.bytes.max'],
+    findMilliseconds: settings['http.find.milliseconds'],
+    findMessagesMax: settings['http.find.messages.max'],
+    findBytesMax: settings['http.find.bytes.max'],
+    importPartitionsMax: settings['http.import.partitions.max'],
+    headerValuesMax: settings['http.headers.values.max'],
+    columnsMax: settings['http.columns.max'],
+    snapshotMilliseconds: settings['statistics.snapshot.milliseconds'],
+    queueMilliseconds: settings['findings.queue.milliseconds'],
+    queueMessages: settings['findings.queue.messages'],
+  };
+  const publishLimits = {
+    publishBytesMax: settings['http.publish.bytes.max'],
+    batchMessagesMax: settings['http.batch.messages.max'],
+    messageBytesMax: settings['amqp.message.bytes.max'],
+    restoredPropertiesBytesMax: settings['http.restore.properties.bytes.max'],
+    rawPropertiesBytesMax: settings['http.raw.properties.bytes.max'],
+  };
+  const context = new Context(admin, { ...limits, product, version }, turns, node.statistics);
+  answerAudits(admin, node.audit);
+  answerForClients(admin, node.name, node.listeners, turns);
+  return new Management(context, node.authentication, [
+    ...messageRoutes(context, node.clients, publishLimits),
+    ...accessKeyRoutes(context, node.sealer),
+    ...auditRoutes(context),
+  ]);
+}

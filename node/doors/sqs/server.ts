@@ -1,0 +1,50 @@
+// Listens for the clients of Amazon SQS, from before the node has a broker.
+
+import { randomUUID } from 'node:crypto';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Settings } from '../../settings/index.ts';
+import type { OpenRequestDoor, StartingNode } from '../door.ts';
+import type { HttpGuest } from '../http-kit/http-listener.ts';
+import { HttpListener, splitUrl } from '../http-kit/http-listener.ts';
+import { SqsError } from './errors.ts';
+import { isSqsRequest, writeAnyError } from './protocol.ts';
+import { SqsService } from './service.ts';
+
+export function openSqs(settings: Settings, node: StartingNode): OpenRequestDoor {
+  const options = {
+    bodiesBytesMax: settings['http.publish.bytes.max'],
+    valuesMax: settings['sqs.request.values.max'],
+    valueBytesMax: settings['http.value.bytes.max'],
+    depthMax: settings['http.body.depth.max'],
+  };
+  let service: SqsService | null = null;
+  const guest: HttpGuest = {
+    claims: (request) => isSqsRequest(request, splitUrl(request)[1]),
+    answer(request, response) {
+      if (service !== null && node.phase() === 'running') return service.answer(request, response);
+      const text = 'This node is starting and serves no clients yet. Try again.';
+      return answerError(request, response, new SqsError('ServiceUnavailable', text));
+    },
+    answerFailure: (request, response, detail) =>
+      answerError(request, response, new SqsError('InternalFailure', detail)),
+  };
+  return {
+    listener: new HttpListener(settings, guest, node.failed),
+    guest,
+    serve(serving) {
+      service = new SqsService(options, serving);
+    },
+  };
+}
+
+/** Answers in the words of SQS: its SDKs try again after these errors, and report others as unknown. */
+function answerError(
+  { method = 'GET', url = '/', headers }: IncomingMessage,
+  response: ServerResponse,
+  error: SqsError,
+): void {
+  const header = (name: string) => headers[name]?.toString();
+  const answer = writeAnyError({ method, url, header, body: Buffer.alloc(0) }, error, randomUUID());
+  response.writeHead(answer.status, { ...answer.headers, 'retry-after': '1', connection: 'close' });
+  response.end(answer.body);
+}
