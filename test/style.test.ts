@@ -1,289 +1,23 @@
 // The style test: allowed imports, no circles of imports, globals that pure code must not use, tests that draw without a seed, and
 // a few rules of form that a linter does not know.
 //
-// Each file belongs to one zone, the first whose pattern matches. A zone lists the zones that it may import, and those of which it may import only
-// types. Files are parsed, not searched: a word in a comment or a string breaks no rule.
+// `style/layers.ts` has the order of the folders of node/, `style/zones.ts` the stricter rules for parts of the code. Files are parsed, not searched:
+// a word in a comment or a string breaks no rule.
 //
-// A failure names file and line and tells what to do. When the architecture changes, change the table here in the same commit.
+// A failure names file and line and tells what to do. When the architecture changes, change these tables in the same commit.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { parseAst } from 'vitest/node';
+import { layerProblem, placeProblem } from './style/layers.ts';
+import { type Zone, zoneOf } from './style/zones.ts';
 
 const folders = ['node', 'cluster', 'test', 'chaos'];
 const fileLinesMax = 900;
 /** Tests shorter than this need no header. */
 const plainTestLines = 30;
-
-type ZoneName =
-  | 'raft-ts'
-  | 'checksum'
-  | 'machine'
-  | 'ports'
-  | 'os'
-  | 'transport'
-  | 'log'
-  | 'cluster/index'
-  | 'host'
-  | 'errors'
-  | 'operations'
-  | 'message'
-  | 'records'
-  | 'api'
-  | 'codec'
-  | 'listener'
-  | 'door'
-  | 'amqp server'
-  | 'amqp'
-  | 'kafka'
-  | 'bulkhead'
-  | 'cli'
-  | 'migration'
-  | 'pages'
-  | 'http'
-  | 'broker'
-  | 'started'
-  | 'client'
-  | 'plain'
-  | 'process'
-  | 'history'
-  | 'chaos'
-  | 'test';
-
-interface Zone {
-  readonly name: ZoneName;
-  readonly files: RegExp;
-  readonly imports: readonly ZoneName[];
-  /** Zones of which only types may be imported. */
-  readonly types?: readonly ZoneName[];
-  /** Modules of Node and npm: none, those that only compute, or all. */
-  readonly modules: 'none' | 'computing' | 'all';
-  /** `pure`: no clock, randomness, timers, promises, process. `ports`: no clock, randomness, timers, process: these are passed in as ports. */
-  readonly globals: 'pure' | 'ports' | 'all';
-}
-
-const inCluster: readonly ZoneName[] = ['raft-ts', 'machine', 'checksum', 'ports', 'transport', 'log', 'host'];
-const inNode: readonly ZoneName[] = [
-  'errors',
-  'operations',
-  'message',
-  'records',
-  'api',
-  'codec',
-  'bulkhead',
-  'listener',
-  'door',
-  'amqp server',
-  'amqp',
-  'kafka',
-  'http',
-  'broker',
-  'started',
-  'plain',
-  'process',
-  'cluster/index',
-];
-
-const zones: readonly Zone[] = [
-  { name: 'raft-ts', files: /^cluster\/raft-ts\/src\//, imports: ['raft-ts'], modules: 'none', globals: 'pure' },
-  // The only function of a module that replicated states may depend on.
-  {
-    name: 'checksum',
-    files: /^cluster\/machine\/checksum\.ts$/,
-    imports: [],
-    modules: 'computing',
-    globals: 'pure',
-  },
-  {
-    name: 'machine',
-    files: /^cluster\/machine\//,
-    imports: ['machine', 'checksum'],
-    types: ['raft-ts'],
-    modules: 'none',
-    globals: 'pure',
-  },
-  { name: 'ports', files: /^cluster\/ports\.ts$/, imports: [], modules: 'none', globals: 'ports' },
-  { name: 'os', files: /^cluster\/os\//, imports: ['ports', 'os'], modules: 'all', globals: 'all' },
-  {
-    name: 'transport',
-    files: /^cluster\/transport\//,
-    imports: ['transport', 'ports'],
-    types: ['raft-ts'],
-    modules: 'computing',
-    globals: 'ports',
-  },
-  {
-    name: 'log',
-    files: /^cluster\/(log|encryption)\//,
-    imports: ['log', 'ports', 'raft-ts'],
-    modules: 'computing',
-    globals: 'ports',
-  },
-  {
-    name: 'cluster/index',
-    files: /^cluster\/index\.ts$/,
-    imports: [...inCluster, 'os'],
-    modules: 'none',
-    globals: 'ports',
-  },
-  { name: 'host', files: /^cluster\//, imports: inCluster, modules: 'computing', globals: 'ports' },
-  { name: 'errors', files: /^node\/errors\.ts$/, imports: [], modules: 'none', globals: 'pure' },
-  // The table of rights, for all doors.
-  { name: 'operations', files: /^node\/access\/operations\.ts$/, imports: [], modules: 'none', globals: 'pure' },
-  {
-    name: 'message',
-    files: /^node\/message\//,
-    imports: ['message', 'errors'],
-    types: ['cluster/index'],
-    modules: 'none',
-    globals: 'pure',
-  },
-  // Batches in the format of Kafka.
-  { name: 'records', files: /^node\/records\/libzstd\.ts$/, imports: [], modules: 'all', globals: 'all' },
-  {
-    name: 'records',
-    files: /^node\/records\//,
-    imports: ['records', 'message', 'errors', 'cluster/index'],
-    modules: 'computing',
-    globals: 'pure',
-  },
-  // The part of the broker that every door may import.
-  {
-    name: 'api',
-    files: /^node\/broker\/(((topics|search)\/)?([a-z]+-)?api|names)\.ts$/,
-    imports: ['api'],
-    types: ['message', 'errors', 'cluster/index'],
-    modules: 'none',
-    globals: 'pure',
-  },
-  {
-    name: 'codec',
-    files: /^node\/amqp\/((methods|frames|content|codec[\w-]*)\.ts$|codec\/)/,
-    imports: ['codec', 'message', 'errors'],
-    types: ['cluster/index'],
-    modules: 'none',
-    globals: 'pure',
-  },
-  {
-    name: 'bulkhead',
-    files: /^node\/bulkhead\//,
-    imports: ['bulkhead', 'errors'],
-    types: ['api'],
-    modules: 'none',
-    globals: 'pure',
-  },
-  {
-    name: 'listener',
-    files: /^node\/listener\//,
-    imports: ['listener', 'bulkhead', 'message', 'errors'],
-    types: ['api', 'cluster/index'],
-    modules: 'none',
-    globals: 'ports',
-  },
-  // A protocol in the list of doors.
-  {
-    name: 'door',
-    files: /^node\/[a-z0-9-]+\/door\.ts$/,
-    imports: ['amqp server', 'kafka', 'http', 'listener', 'process', 'cluster/index'],
-    types: ['amqp', 'operations'],
-    modules: 'none',
-    globals: 'ports',
-  },
-  {
-    name: 'amqp server',
-    files: /^node\/amqp\/server\.ts$/,
-    imports: ['amqp', 'api', 'listener', 'errors'],
-    types: ['cluster/index'],
-    modules: 'none',
-    globals: 'ports',
-  },
-  {
-    name: 'amqp',
-    files: /^node\/amqp\//,
-    imports: ['amqp', 'codec', 'api', 'listener', 'message', 'errors'],
-    types: ['cluster/index'],
-    modules: 'none',
-    globals: 'pure',
-  },
-  {
-    name: 'kafka',
-    files: /^node\/kafka\//,
-    imports: ['kafka', 'api', 'bulkhead', 'listener', 'message', 'records', 'errors', 'plain'],
-    types: ['cluster/index'],
-    modules: 'computing',
-    globals: 'ports',
-  },
-  // An AMQP client of another broker.
-  {
-    name: 'migration',
-    files: /^node\/migration\//,
-    imports: ['migration', 'codec', 'message'],
-    modules: 'all',
-    globals: 'all',
-  },
-  // Commands know the cluster only by HTTP.
-  {
-    name: 'cli',
-    files: /^node\/cli[\w-]*(\.ts$|\/)/,
-    imports: ['cli', 'started', 'plain', 'operations', 'migration'],
-    modules: 'all',
-    globals: 'all',
-  },
-  // Code that runs in browsers.
-  { name: 'pages', files: /^node\/http\/ui\/pages\//, imports: ['pages'], modules: 'all', globals: 'all' },
-  {
-    name: 'http',
-    files: /^node\/http\//,
-    imports: [
-      'http',
-      'broker',
-      'api',
-      'bulkhead',
-      'message',
-      'errors',
-      'operations',
-      'plain',
-      'process',
-      'cluster/index',
-    ],
-    types: ['listener'],
-    modules: 'all',
-    globals: 'all',
-  },
-  {
-    name: 'broker',
-    files: /^node\/broker(\.ts$|\/)/,
-    imports: ['broker', 'api', 'message', 'records', 'errors', 'operations', 'cluster/index'],
-    types: ['process'],
-    modules: 'all',
-    globals: 'all',
-  },
-  // The file in which `warren start` announces its nodes' ports.
-  { name: 'started', files: /^node\/launch\/started-clusters\.ts$/, imports: [], modules: 'all', globals: 'all' },
-  // An npm package of its own.
-  { name: 'client', files: /^node\/client\//, imports: ['client'], modules: 'all', globals: 'all' },
-  // What a node and the commands have in common.
-  {
-    name: 'plain',
-    files: /^node\/(exit-codes|hosts|quantities|topic-names|text|settings\/nearest)\.ts$/,
-    imports: [],
-    modules: 'all',
-    globals: 'all',
-  },
-  { name: 'process', files: /^node\//, imports: [...inNode, 'cli'], modules: 'all', globals: 'all' },
-  { name: 'history', files: /^test\/history(\.ts$|\/)/, imports: ['history'], modules: 'none', globals: 'pure' },
-  // Uses public protocols only, and the checker of client histories.
-  { name: 'chaos', files: /^chaos\//, imports: ['chaos', 'history', 'started'], modules: 'all', globals: 'all' },
-  {
-    name: 'test',
-    files: /^test\//,
-    imports: [...inCluster, ...inNode, 'client', 'pages', 'os', 'cli', 'migration', 'history', 'chaos', 'test'],
-    modules: 'all',
-    globals: 'all',
-  },
-];
 
 /** Modules without side effects; of `node:crypto` only deterministic functions. */
 const computingModules = new Map<string, readonly string[]>([
@@ -317,8 +51,6 @@ interface AstNode {
   readonly [field: string]: unknown;
 }
 
-const zoneOf = (path: string): Zone | undefined => zones.find((zone) => zone.files.test(path));
-
 /**
  * Returns all violations in a file, as `file:line: problem, and what to do`. `path`: relative to the repository. `imported` collects the files that
  * it imports, including those for types.
@@ -333,7 +65,7 @@ function checkSource(path: string, source: string, imported: string[] = []): str
 
   const zone = zoneOf(path);
   const program = parseAst(source, { lang: 'ts' }) as unknown as AstNode;
-  if (zone === undefined) report(0, 'belongs to no zone of test/style.test.ts. Add it to one, or add a zone');
+  if (zone === undefined) report(0, 'belongs to no zone of test/style/zones.ts. Add it to one, or add a zone');
   else
     visit(program, null, '', (node, parent, field) => {
       checkImport(path, zone, node, imported, report);
@@ -341,6 +73,8 @@ function checkSource(path: string, source: string, imported: string[] = []): str
       checkForm(path, node, report);
       if (zone.name === 'test' && !unseeded.test(path)) checkSeeded(node, report);
     });
+  const homeless = placeProblem(path);
+  if (homeless !== null) report(0, homeless);
   checkWhole(path, source, program, report);
   found.sort((left, right) => left.line - right.line);
   return found.map(({ line, text }) => `${path}:${line}: ${text}.`);
@@ -392,6 +126,13 @@ function importOf(node: AstNode): { specifier: string; typesOnly: boolean; names
   }
 }
 
+/** The exports by which a door could get hold of the cluster. */
+const handles = new Map([
+  ['cluster/index.ts', ['Cluster', 'openCluster', '*']],
+  ['node/broker/broker.ts', ['Broker', '*']],
+  ['node/broker/context.ts', ['BrokerContext', 'SessionContext', '*']],
+]);
+
 function checkImport(path: string, zone: Zone, node: AstNode, files: string[], report: Report): void {
   const imported = importOf(node);
   if (imported === null) return;
@@ -413,6 +154,17 @@ function checkImport(path: string, zone: Zone, node: AstNode, files: string[], r
   }
   const target = isRaft ? 'cluster/raft-ts/src/index.ts' : posix.normalize(posix.join(posix.dirname(path), specifier));
   files.push(target);
+  const upward = layerProblem(path, target);
+  if (upward !== null) {
+    report(node.start, upward);
+    return;
+  }
+  const handle = names.find((name) => handles.get(target)?.includes(name));
+  if (handle !== undefined && path.startsWith('node/doors/')) {
+    const toDo = 'Use node/broker/api.ts, or add what the door needs to node/broker/admin/administration.ts';
+    report(node.start, `imports ${handle} of ${target}, but doors reach the cluster through the broker alone. ${toDo}`);
+    return;
+  }
   const to = zoneOf(target)?.name;
   if (to === undefined) {
     // A package description or a page, which imports nothing.
@@ -456,7 +208,7 @@ function checkGlobals(zone: Zone, node: AstNode, parent: AstNode | null, field: 
 
 /** Code below test/ that may draw without a seed: it chooses fresh seeds, free ports and secrets, or is no test. */
 const unseeded =
-  /^test\/(bench\/|interop\/tutorials\/|(sim\/main|soak\/main|node\/ports|compose\/pods|support\/fast-check)\.ts$)/;
+  /^test\/(bench\/|interop\/tutorials\/|(sim\/main|soak\/main|compose\/pods|support\/(ports|fast-check))\.ts$)/;
 
 /** Refuses input that differs from run to run, since the result of a test could differ with it. */
 function checkSeeded(node: AstNode, report: Report): void {
@@ -607,7 +359,7 @@ describe('the repository', () => {
     const flags = flagsIn('node/warren.js');
     expect(flags).toContain('--single-threaded-gc');
     // The load of chaos too: its garbage collector and compiler take processor time from the nodes.
-    const others = ['node/launch/launch.ts', 'chaos/local-cluster.ts', 'package.json'];
+    const others = ['node/dev-cluster/launch.ts', 'chaos/local-cluster.ts', 'package.json'];
     expect(others.map(flagsIn)).toEqual(others.map(() => flags));
   });
 });
@@ -636,13 +388,22 @@ describe('the checker', () => {
     ['node/main.ts', "const { x } = await import('../cluster/host/host.ts');"],
     ['node/main.ts', "export * from '../cluster/ports.ts';"],
     ['node/main.ts', "type Host = import('../cluster/host/host.ts').Host;"],
-    ['node/amqp/frames.ts', "import { x } from './channel.ts';"],
-    ['node/amqp/codec-table.ts', "import { x } from '../../cluster/index.ts';"],
-    ['node/amqp/channel.ts', "import { x } from './server.ts';"],
-    ['node/amqp/channel.ts', "import type { Broker } from '../broker/broker.ts';"],
-    ['node/listener/listener.ts', "import { AmqpConnection } from '../amqp/connection.ts';"],
-    ['node/http/server.ts', "import { x } from '../amqp/server.ts';"],
-    ['node/cli.ts', "import { Broker } from './broker/broker.ts';"],
+    ['node/doors/amqp/frames.ts', "import { x } from './channel.ts';"],
+    ['node/doors/amqp/codec-table.ts', "import { x } from '../../../cluster/index.ts';"],
+    ['node/doors/amqp/channel.ts', "import { x } from './server.ts';"],
+    ['node/doors/amqp/channel.ts', "import type { Broker } from '../../broker/broker.ts';"],
+    ['node/doors/listener/listener.ts', "import { AmqpConnection } from '../amqp/connection.ts';"],
+    ['node/doors/http/server.ts', "import { x } from '../amqp/server.ts';"],
+    ['node/doors/http/server.ts', "import type { X } from '../sqs/errors.ts';"],
+    ['node/doors/sqs/queues.ts', "import { x } from '../http/api/objects.ts';"],
+    ['node/doors/http/api/queue-routes.ts', "import { x } from '../definitions/import.ts';"],
+    ['node/doors/http/api/nodes.ts', "import type { Cluster } from '../../../../cluster/index.ts';"],
+    ['node/doors/mqtt/session.ts', "import type { Broker } from '../../broker/broker.ts';"],
+    ['node/base/logger.ts', "import type { Settings } from '../settings/index.ts';"],
+    ['node/settings/index.ts', "import { x } from '../message/table.ts';"],
+    ['node/broker/topology/topology.ts', "import { x } from '../publish/confirms.ts';"],
+    ['node/server/run.ts', "import { x } from '../main.ts';"],
+    ['node/cli/run.ts', "import { Broker } from '../broker/broker.ts';"],
     ['chaos/run.ts', "import { Broker } from '../node/broker/broker.ts';"],
     ['chaos/run.ts', "import { MemoryCluster } from '../test/support/memory-cluster.ts';"],
     ['test/history.ts', "import type { Entry } from 'raft-ts';"],
@@ -663,8 +424,16 @@ describe('the checker', () => {
     ['cluster/index.ts', "export { createPorts } from './os/index.ts';\nexport { openCluster } from './cluster.ts';"],
     ['node/broker/broker.ts', "import { openCluster } from '../../cluster/index.ts';"],
     ['node/message/table.ts', "import type { Arguments } from '../../cluster/index.ts';"],
-    ['node/amqp/channel.ts', "import { BrokerError } from '../errors.ts';\nimport { x } from './table.ts';"],
-    ['node/listener/client-socket.ts', "import { BrokerError } from '../errors.ts';"],
+    [
+      'node/doors/amqp/channel.ts',
+      "import { BrokerError } from '../../base/errors.ts';\nimport { x } from './table.ts';",
+    ],
+    ['node/doors/listener/client-socket.ts', "import { BrokerError } from '../../base/errors.ts';"],
+    ['node/doors/sqs/queues.ts', "import { x } from '../http-kit/values.ts';"],
+    [
+      'node/broker/publish/confirms.ts',
+      "import { x } from '../context.ts';\nimport { y } from '../topology/arguments.ts';",
+    ],
     ['chaos/run.ts', "import { checkHistory } from '../test/history.ts';"],
     ['chaos/run.ts', "import amqplib from 'amqplib';\nimport { x } from './faults.ts';"],
     ['test/cluster/machine/a.test.ts', "import { x } from '../../../cluster/machine/commands.ts';"],
@@ -696,7 +465,7 @@ describe('the checker', () => {
     for (const path of [
       'cluster/machine/a.ts',
       'cluster/raft-ts/src/a.ts',
-      'node/amqp/channel.ts',
+      'node/doors/amqp/channel.ts',
       'node/message/table.ts',
     ]) {
       const broken = check(path, source);
@@ -816,5 +585,8 @@ describe('the checker', () => {
 
   it('knows every file', () => {
     expect(checkSource('elsewhere/a.ts', '// Header.\n')).toEqual([expect.stringContaining('belongs to no zone')]);
+    for (const folder of ['node/mqtt', 'node/broker/retained', 'node/doors/amqp/codec'])
+      expect(check(`${folder}/a.ts`, '')).toEqual([expect.stringContaining(`${folder}/, which has no layer`)]);
+    expect(check('node/doors/mqtt/a.ts', '')).toEqual([]);
   });
 });
