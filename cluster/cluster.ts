@@ -152,6 +152,8 @@ export interface ClusterStatus {
     readonly http: string;
     /** '': none, or not known yet. */
     readonly zone: string;
+    /** Where clients find each door, by its scheme; empty until the node has described itself. */
+    readonly doors: Readonly<Record<string, string>>;
     /** The number of the node's first process, which is this one if the node has one process. */
     readonly processOf: number;
     /** Why this node refuses the other one's certificate. Absent: it does not. */
@@ -756,6 +758,7 @@ class NodeCluster implements Cluster {
         amqp: known.get(number)?.contact.amqp ?? '',
         http: known.get(number)?.contact.http ?? '',
         zone: host.metadata.member(number)?.described?.zone ?? '',
+        doors: host.metadata.member(number)?.described?.doors ?? {},
         processOf: processOf.get(number)!,
         ...certificateProblemOf(host.certificateProblem(number)),
       })),

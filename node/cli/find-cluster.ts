@@ -21,6 +21,8 @@ export interface ClusterView {
     readonly http: string;
     /** '' or absent: none. */
     readonly zone?: string;
+    /** Where clients find each door, by its scheme. Absent: an earlier release answers. */
+    readonly doors?: Readonly<Record<string, string>>;
     /** Absent: the node has one. */
     readonly processes?: readonly { readonly name: string; readonly up: boolean; readonly peer: string }[];
   }[];

@@ -259,7 +259,7 @@ export function resolveConfig(
     isPerProcess: true,
   } as const;
   const ports: ListenPort[] = doorPorts(settings).map((port) =>
-    isGiven(port.key) ? { ...port, isOptional: false } : port,
+    isGiven(port.key) ? { ...port, isOptional: false, isGiven: true } : port,
   );
   ports.push(ofPeers);
   const unwanted = findSharedAddresses(ports)

@@ -16,13 +16,19 @@ import { ExitCode } from '../base/exit-codes.ts';
 import { createPrettifier } from '../base/logger.ts';
 import { announceCluster } from '../base/started-clusters.ts';
 import { decodeText, printable, withoutHidden } from '../base/text.ts';
+import { environmentName } from '../config/variables.ts';
+import { schemeOf } from '../doors/addresses.ts';
+import type { DoorPort } from '../doors/door.ts';
+import { doorPorts } from '../doors/index.ts';
 import { checkDataFolder, makeFolder, replaceFile } from '../server/data-folder.ts';
 import { untilLastRunEnded } from '../server/last-run.ts';
 import { findBusyAddress } from '../server/listen-check.ts';
+import type { Key } from '../settings/index.ts';
 import { askNode, reachableHost } from '../supervisor/ask.ts';
 import type { Order } from '../supervisor/orders.ts';
 import { type KeyInput, type KeyTarget, keysHelp, LaunchKeys } from './keys.ts';
-import { type LaunchOptions, type PlannedNode, planNodes, withoutKafka } from './options.ts';
+import type { LaunchOptions } from './options.ts';
+import { type PlannedNode, planNodes } from './plan.ts';
 
 /**
  * Garbage collection: a broker has a small heap and many buffers, and by default every 64 MiB of buffers may start a collection. Collect on one
@@ -189,8 +195,9 @@ class Launcher {
       const ending = await untilLastRunEnded(config, () => this.#stopping);
       if (ending !== null || this.#stopping) return ending;
     }
-    const taken = await findBusyAddress({ ports: whole.nodes.flatMap(({ optionalPort }) => optionalPort ?? []) });
-    const plan = taken === null ? whole : planNodes(this.#options, dataFolder, secret.value, withoutKafka(environment));
+    const taken = await findTaken(whole.nodes, whole.optional);
+    const closed = taken.map(({ key }) => key);
+    const plan = planNodes(this.#options, dataFolder, secret.value, environment, closed);
     if (!plan.ok) return plan.error;
     for (const { config } of plan.nodes) {
       const refused = checkDataFolder(config);
@@ -211,9 +218,9 @@ class Launcher {
     } catch (error) {
       return `--data = "${dataFolder}": ${(error as Error).message}`;
     }
-    if (taken !== null)
+    for (const { key, port, purpose = 'its clients' } of taken)
       this.#print(
-        `port ${taken.port} is taken, so Kafka's clients cannot connect: WARREN_KAFKA_PORT=PORT chooses another for the first node`,
+        `port ${port} is taken, so ${purpose} cannot connect: ${environmentName(key)}=PORT chooses another for the first node`,
       );
     this.#environment = plan.environment;
     this.#members = plan.nodes.map((node) => ({
@@ -481,12 +488,25 @@ const amqpAddress = ({ config: { settings } }: Member): string =>
 const httpAddress = ({ config: { settings } }: Member): string =>
   `${shownHost(settings['http.host'][0])}:${settings['http.port']}`;
 
-const kafkaHost = ({ config }: Member) => config.ports.find(({ key }) => key === 'kafka.port')?.hosts[0];
+/** Returns the optional ports that another program has, for any node: one for each setting. */
+async function findTaken(nodes: readonly PlannedNode[], optional: readonly Key[]): Promise<DoorPort[]> {
+  const all = nodes.flatMap(({ config }) => doorPorts(config.settings));
+  const taken: DoorPort[] = [];
+  for (const key of optional) {
+    const ports = all.filter((port) => port.key === key).map((port) => ({ ...port, isOptional: false }));
+    const busy = await findBusyAddress({ ports });
+    if (busy !== null) taken.push({ ...ports[0]!, port: busy.port });
+  }
+  return taken;
+}
 
 function describe(member: Member): string {
-  const { peerListen, dataFolder } = member.config;
-  const peers = `${peerListen.host}:${peerListen.port}`;
-  const port = member.config.settings['kafka.port'];
-  const kafka = port === 0 ? '' : `  kafka ${shownHost(kafkaHost(member))}:${port}`;
-  return `${member.name}  pid ${member.child?.pid}  amqp ${amqpAddress(member)}  http ${httpAddress(member)}${kafka}  peers ${peers}  data ${shownPath(dataFolder)}`;
+  const { settings, peerListen, dataFolder } = member.config;
+  // Scripts read these two first.
+  const first = [`amqp ${amqpAddress(member)}`, `http ${httpAddress(member)}`];
+  const others = doorPorts(settings)
+    .filter(({ key, port }) => port !== 0 && key !== 'amqp.port' && key !== 'http.port')
+    .map((port) => `${schemeOf(port)} ${shownHost(port.hosts[0])}:${port.port}`);
+  const last = [`peers ${peerListen.host}:${peerListen.port}`, `data ${shownPath(dataFolder)}`];
+  return [member.name, `pid ${member.child?.pid}`, ...first, ...others, ...last].join('  ');
 }

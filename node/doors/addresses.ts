@@ -11,13 +11,12 @@ export function addressOf({ address = '', hosts, port }: DoorPort, nodeHost: str
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
-/** The addresses of all open ports, by their protocol; those with TLS have an `s` at its end. */
+/** What a port serves, with an `s` at the end for TLS. */
+export const schemeOf = ({ protocol, hasTls }: DoorPort): string => (hasTls ? `${protocol}s` : protocol);
+
+/** The addresses of all open ports, by their scheme. */
 export const doorAddresses = (ports: readonly DoorPort[], nodeHost: string): Record<string, string> =>
-  Object.fromEntries(
-    ports
-      .filter(({ port }) => port !== 0)
-      .map((port) => [port.hasTls ? `${port.protocol}s` : port.protocol, addressOf(port, nodeHost)]),
-  );
+  Object.fromEntries(ports.filter(({ port }) => port !== 0).map((port) => [schemeOf(port), addressOf(port, nodeHost)]));
 
 /** The addresses that this node's own clients are told. A host that only this machine knows is left out, as `:PORT`: clients have reached the node by a better one. */
 export const ownAddresses = (ports: readonly DoorPort[], nodeHost: string): Record<string, string> =>

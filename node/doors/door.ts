@@ -19,7 +19,7 @@ import type { Administration } from '../broker/admin/administration.ts';
 import type { BrokerApi } from '../broker/api.ts';
 import type { SharedClients } from '../broker/shared-clients.ts';
 import type { LoginCounts } from '../observe/statistics/counts.ts';
-import type { Settings } from '../settings/index.ts';
+import type { Key, Settings } from '../settings/index.ts';
 import type { ListenPort } from '../settings/ports.ts';
 import type { HttpSources } from './http/sources.ts';
 import type { HttpGuest } from './http-kit/http-listener.ts';
@@ -36,6 +36,10 @@ export interface DoorPort extends ListenPort {
   readonly purpose?: string;
   /** Where clients find the port, as HOST:PORT, if that is not what it listens on. */
   readonly address?: string;
+  /** The setting with `address`. */
+  readonly addressKey?: Key;
+  /** The nodes of `warren start` take the ports below that of the first one, because the usual number is just below that of another port. */
+  readonly countsDown?: boolean;
 }
 
 interface WithPorts {

@@ -15,6 +15,8 @@ export interface ListenPort {
   readonly hosts: readonly string[];
   /** The node starts without this port if another program has it. A port that the user has set is never optional. */
   readonly isOptional?: boolean;
+  /** The user has set the port. */
+  readonly isGiven?: boolean;
   /** Each process of the node has such a port for itself, because those that connect choose a process. Absent: the processes share the port. */
   readonly isPerProcess?: boolean;
   /** The process of the node that has this port for itself, from 2 on. Absent: it is the first one, or all share the port. */

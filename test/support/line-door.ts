@@ -60,11 +60,11 @@ const limits = {
   socketBufferBytesMax: 65_536,
 };
 
-/** Adds the door and its settings to those of this process. Returns a function that removes them. */
-export function addLineDoor(): () => void {
+/** Adds the door and its settings to those of this process. `port`: its default. Returns a function that removes them. */
+export function addLineDoor(port = 0): () => void {
   const all = doors as Door[];
   all.push(lineDoor);
-  Object.assign(keys, lineSettings);
+  Object.assign(keys, lineSettings, { 'lines.port': { ...lineSettings['lines.port'], default: port } });
   return () => {
     all.splice(all.indexOf(lineDoor), 1);
     for (const key of Object.keys(lineSettings)) Reflect.deleteProperty(keys, key);

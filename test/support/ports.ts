@@ -1,11 +1,12 @@
 // Free ports for tests that listen, below the range that the system assigns.
 
 import { portsPerBlock, reservePorts } from '../../chaos/free-ports.ts';
-import { httpPortOffset, kafkaPortOffset, peerPortOffset } from '../../node/dev-cluster/options.ts';
+import { httpPortOffset, peerPortOffset, usualPort } from '../../node/dev-cluster/options.ts';
 
 /** With these base ports no node takes a port of a cluster with the default settings, such as 5672 for Kafka's clients. */
 const firstBase = 2600;
 const lastBase = 5600;
+const kafkaPortOffset = 9092 - usualPort;
 const offsets = [0, kafkaPortOffset, httpPortOffset, peerPortOffset];
 
 /** Returns a base port for a launcher with up to ten nodes. All of their ports are free, and no other test gets them while this process runs. */

@@ -79,7 +79,10 @@ const namesOf = (view: ClusterView): string => view.nodes.map(({ name }) => name
 export function statusText(view: ClusterView): string {
   const { clusterName, clusterId, nodes, placements } = view;
   const nameOf = (node: number) => nodes.find((known) => known.node === node)?.name ?? `node ${node}`;
-  const rows = nodes.map(({ node, name, state, up, peer, amqp, http, zone }) => [
+  const others = [...new Set(nodes.flatMap(({ doors = {} }) => Object.keys(doors)))].filter(
+    (scheme) => scheme !== 'amqp' && scheme !== 'http',
+  );
+  const rows = nodes.map(({ node, name, state, up, peer, amqp, http, zone, doors = {} }) => [
     String(node),
     name,
     state,
@@ -90,10 +93,11 @@ export function statusText(view: ClusterView): string {
     amqp,
     http,
     ...(hasZones(view) ? [zone || '-'] : []),
+    ...others.map((scheme) => doors[scheme] ?? '-'),
   ]);
   const lines = [`cluster ${clusterName} (${clusterId})`, ''];
   const head = ['node', 'name', 'state', 'up', 'leads', 'holds', 'peers', 'amqp', 'http'];
-  lines.push(...tableLines([hasZones(view) ? [...head, 'zone'] : head, ...rows]), '');
+  lines.push(...tableLines([[...head, ...(hasZones(view) ? ['zone'] : []), ...others], ...rows]), '');
   const sizes = [...new Set(placements.map(({ voters }) => voters.length))].sort((a, b) => a - b);
   lines.push(`${placements.length} shards, on ${sizes.join(' or ')} ${sizes.at(-1) === 1 ? 'node' : 'nodes'} each`);
   for (const { group, voters, target } of placements) {

@@ -35,7 +35,8 @@ export interface Checkup {
 /** An attempt to connect to a port of a node, from here. */
 export interface PortTrial {
   readonly node: string;
-  readonly what: 'amqp' | 'http';
+  /** The protocol. */
+  readonly what: string;
   readonly address: string;
   /** Why the port cannot be reached; null: it can be reached; `local`: only from the node's own machine. */
   readonly problem: string | null;
@@ -272,7 +273,7 @@ function checkPorts({ ports }: Facts): Check {
       'ports',
       'warning',
       `not reached from here: ${closed.map((trial) => `${name(trial)}: ${trial.problem}`).join(', ')}`,
-      'clients on this machine cannot use them: check firewalls, and the settings amqp.host and http.host',
+      'clients on this machine cannot use them: check firewalls, and the host settings of these ports, such as amqp.host and http.host',
     );
   if (local.length === 0)
     return result('ports', 'ok', `all ${ports.length} ports of the nodes can be reached from here`, '');
@@ -280,6 +281,6 @@ function checkPorts({ ports }: Facts): Check {
     'ports',
     'warning',
     `open on the node's own machine only: ${local.map(name).join(', ')}`,
-    'for clients elsewhere set amqp.host and http.host to an address that they reach',
+    'for clients elsewhere set the hosts of these ports, such as amqp.host and http.host, to an address that they reach',
   );
 }

@@ -10,7 +10,7 @@ import type { ClusterView } from '../find-cluster.ts';
 import { countOf } from '../format.ts';
 import { type Check, type Checkup, diagnose, type PortTrial, worst } from './doctor-checks.ts';
 import type { Finding } from './findings.ts';
-import type { NodeRow } from './status.ts';
+import { listenersOf, type NodeRow, type Overview } from './status.ts';
 
 const connectMilliseconds = 3_000;
 /** Timeout for the checkup. It is long, because the nodes measure their disks. */
@@ -24,7 +24,7 @@ export const doctor: Programs = {
       node.read<NodeRow[]>('/api/nodes'),
       readCheckup(node),
       node.read<{ readonly findings: readonly Finding[] }>('/api/findings'),
-      tryPorts(view, node.address.host),
+      node.read<Overview>('/api/overview').then((overview) => tryPorts(view, overview, node.address.host)),
     ]);
     const checks = diagnose({ view, nodes, checkup, findings, ports });
     const verdict = worst(checks.map((check) => check.verdict));
@@ -62,14 +62,13 @@ function linesOf({ check, verdict, text, hint }: Check): string[] {
 }
 
 /** `asked`: the host of the node that was asked. Nodes that are down are left out. */
-function tryPorts({ nodes }: ClusterView, asked: string): Promise<PortTrial[]> {
+function tryPorts({ nodes }: ClusterView, overview: Overview, asked: string): Promise<PortTrial[]> {
   const trials = nodes
     .filter(({ up }) => up)
-    .flatMap(({ name, amqp, http, peer }) =>
-      (['amqp', 'http'] as const).map((what) => {
-        const [own, port] = split(what === 'amqp' ? amqp : http);
+    .flatMap(({ name, peer }) =>
+      listenersOf(overview, name).map(({ protocol: what, ip_address: own, port }) => {
         // A node that listens everywhere is reached where its peers reach it.
-        const host = isWildcardHost(own) ? split(peer)[0] || asked : own;
+        const host = isWildcardHost(own) ? hostOf(peer) || asked : own;
         return { node: name, what, host, port, address: `${host}:${port}` };
       }),
     );
@@ -81,10 +80,7 @@ function tryPorts({ nodes }: ClusterView, asked: string): Promise<PortTrial[]> {
   );
 }
 
-function split(address: string): readonly [host: string, port: number] {
-  const colon = address.lastIndexOf(':');
-  return [address.slice(0, colon).replace(/^\[|\]$/g, ''), Number(address.slice(colon + 1))];
-}
+const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
 
 /** Returns why the port cannot be reached, or null. */
 function tryPort(host: string, port: number): Promise<string | null> {

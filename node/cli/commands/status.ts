@@ -8,12 +8,19 @@ import { type Finding, findingLines } from './findings.ts';
 interface Rates {
   readonly [name: string]: number | { readonly rate: number } | undefined;
 }
+export interface NodeListener {
+  readonly node: string;
+  readonly protocol: string;
+  readonly ip_address: string;
+  readonly port: number;
+}
 export interface Overview {
   readonly cluster_name: string;
   readonly node: string;
   readonly message_stats: Rates;
   readonly queue_totals: { readonly messages_ready?: number; readonly messages_unacknowledged?: number };
   readonly object_totals: Readonly<Record<string, number | undefined>>;
+  readonly listeners: readonly NodeListener[];
   readonly missing_nodes: readonly { readonly name: string; readonly reason: string }[];
 }
 export interface NodeRow {
@@ -49,6 +56,12 @@ export async function readNodes(node: Api): Promise<NodeRow[]> {
   return rows.map((row) => (releases.has(row.name) ? { ...row, version: releases.get(row.name)! } : row));
 }
 
+/** Returns the open ports of a node, of all its doors. A port with several addresses counts with the first. */
+export const listenersOf = ({ listeners }: Overview, name: string): NodeListener[] =>
+  listeners
+    .filter(({ node, port }) => node === name && port > 0)
+    .filter(({ port }, at, all) => all.findIndex((other) => other.port === port) === at);
+
 const stateOf = ({ running, being_drained: isDrained }: NodeRow): string =>
   running ? (isDrained ? 'drained' : 'runs') : 'DOWN';
 
@@ -79,6 +92,8 @@ export const status: Programs = {
         .map((thing) => countOf(objects[`${thing}s`], thing))
         .join(', '),
     );
+    const ports = ({ name, running }: NodeRow) =>
+      (running ? listenersOf(overview, name) : []).map(({ protocol, port }) => `${protocol}:${port}`).join(' ');
     printer.line();
     printer.table(
       [
@@ -88,6 +103,7 @@ export const status: Programs = {
         { title: 'for', of: ({ uptime }) => durationText(uptime === undefined ? null : uptime / 1000) },
         { title: 'memory', of: (row) => (row.running ? bytesText(row.mem_used) : ''), isNumber: true },
         { title: 'disk free', of: (row) => (row.running ? bytesText(row.disk_free) : ''), isNumber: true },
+        { title: 'ports', of: ports },
       ],
       nodes,
       'no nodes',

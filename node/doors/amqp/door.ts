@@ -42,7 +42,12 @@ export const amqpDoor: ConnectionDoor = {
   },
   ports: (settings) => [
     { ...readPort(settings, 'amqp.port', 'amqp.host'), protocol: 'amqp', hasTls: false },
-    { ...readPort(settings, 'amqp.tls.port', 'amqp.tls.host', 'amqp.host'), protocol: 'amqp', hasTls: true },
+    {
+      ...readPort(settings, 'amqp.tls.port', 'amqp.tls.host', 'amqp.host'),
+      protocol: 'amqp',
+      hasTls: true,
+      countsDown: true,
+    },
   ],
   async open(settings, node) {
     const { createAmqpServer } = await import('./server.ts');

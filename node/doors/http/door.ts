@@ -8,7 +8,12 @@ export const httpDoor: RequestDoor = {
   ports: (settings) => [
     { ...readPort(settings, 'http.port', 'http.host'), protocol: 'http', hasTls: false },
     { ...readPort(settings, 'prometheus.port', 'http.host'), protocol: 'http/prometheus', hasTls: false },
-    { ...readPort(settings, 'http.tls.port', 'http.tls.host', 'http.host'), protocol: 'http', hasTls: true },
+    {
+      ...readPort(settings, 'http.tls.port', 'http.tls.host', 'http.host'),
+      protocol: 'http',
+      hasTls: true,
+      countsDown: true,
+    },
   ],
   open: async (settings, node, guests) => (await import('./server.ts')).openHttp(settings, node, guests),
 };

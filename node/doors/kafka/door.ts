@@ -1,26 +1,36 @@
 // Kafka's protocol in the list of doors.
 
-import type { Settings } from '../../settings/index.ts';
+import type { Key, Settings } from '../../settings/index.ts';
 import { batchLimits } from '../../settings/kafka.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { readPort } from '../../settings/ports.ts';
 import { ownAddresses } from '../addresses.ts';
 import type { ConnectionDoor, DoorPort } from '../door.ts';
 
+const readAddress = (settings: Settings, addressKey: Extract<Key, `kafka.${string}address`>) => ({
+  addressKey,
+  address: settings[addressKey],
+});
+
 const portsOf = (settings: Settings): DoorPort[] => [
   {
     ...readPort(settings, 'kafka.port', 'kafka.host', 'amqp.host'),
-    ...{ protocol: 'kafka', hasTls: false, isPerProcess: true, address: settings['kafka.address'] },
+    ...{ protocol: 'kafka', hasTls: false, isPerProcess: true, ...readAddress(settings, 'kafka.address') },
     ...{ isOptional: true, purpose: "Kafka's clients" },
   },
   {
     ...readPort(settings, 'kafka.outside.port', 'kafka.host', 'amqp.host'),
     ...(settings['kafka.outside.address'] === '' ? { port: 0 } : {}),
-    ...{ protocol: 'kafka/outside', hasTls: false, isPerProcess: true, address: settings['kafka.outside.address'] },
+    ...{
+      protocol: 'kafka/outside',
+      hasTls: false,
+      isPerProcess: true,
+      ...readAddress(settings, 'kafka.outside.address'),
+    },
   },
   {
     ...readPort(settings, 'kafka.tls.port', 'kafka.tls.host', 'kafka.host', 'amqp.host'),
-    ...{ protocol: 'kafka', hasTls: true, isPerProcess: true, address: settings['kafka.tls.address'] },
+    ...{ protocol: 'kafka', hasTls: true, isPerProcess: true, ...readAddress(settings, 'kafka.tls.address') },
   },
 ];
 

@@ -5,11 +5,14 @@ import { createServer } from 'node:net';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { readConfig } from '../../../node/config/sources.ts';
 import { type Launch, type LaunchTimes, launch } from '../../../node/dev-cluster/launch.ts';
-import { type LaunchOptions, parseLaunchFlags, planNodes } from '../../../node/dev-cluster/options.ts';
+import { type LaunchOptions, parseLaunchFlags } from '../../../node/dev-cluster/options.ts';
+import { planNodes } from '../../../node/dev-cluster/plan.ts';
 import { openDataFolder } from '../../../node/server/data-folder.ts';
+import type { Key } from '../../../node/settings/index.ts';
+import { addLineDoor } from '../../support/line-door.ts';
 import { freeBasePort } from '../../support/ports.ts';
 
 const script = fileURLToPath(new URL('fake-node.mjs', import.meta.url));
@@ -146,6 +149,28 @@ describe('the settings of the nodes', () => {
       'port 9093 is kafka.tls.port of n1 and kafka.port of n2, which share this machine: choose another port for one of the settings',
     );
     expect(kafkaOf({ ...both, WARREN_KAFKA_TLS_PORT: '9292' })).toEqual(['9092 ', '9093 ', '9094 ']);
+  });
+
+  const portsOf = (key: string, environment: Readonly<Record<string, string>>, port = 5672) => {
+    const plan = planNodes({ nodesCount: 3, dataFolder: '.', port }, '.', 'x'.repeat(16), environment);
+    return plan.ok ? plan.nodes.map(({ config }) => config.settings[key as Key]) : plan.error;
+  };
+
+  it('have ports of their own for every door that the user opens', () => {
+    const files = { WARREN_TLS_CERTIFICATE_FILE: 'c.pem', WARREN_TLS_KEY_FILE: 'k.pem' };
+    expect(portsOf('sqs.port', { WARREN_SQS_PORT: '9324' }, 6000)).toEqual([9324, 9325, 9326]);
+    expect(portsOf('prometheus.port', { WARREN_PROMETHEUS_PORT: '15692' })).toEqual([15692, 15693, 15694]);
+    expect(portsOf('http.tls.port', { WARREN_HTTP_TLS_PORT: '15671', ...files })).toEqual([15671, 15670, 15669]);
+    // The address names this port, so it does not move with --port.
+    const outside = { WARREN_KAFKA_OUTSIDE_ADDRESS: 'me.example:9192' };
+    expect(portsOf('kafka.outside.port', outside, 6000)).toEqual([9192, 9193, 9194]);
+  });
+
+  it('move the default port of a further door with --port, but not a chosen one', () => {
+    onTestFinished(addLineDoor(1883));
+    expect(portsOf('lines.port', {})).toEqual([1883, 1884, 1885]);
+    expect(portsOf('lines.port', {}, 5772)).toEqual([1983, 1984, 1985]);
+    expect(portsOf('kafka.port', { WARREN_KAFKA_PORT: '9092' }, 5772)).toEqual([9092, 9093, 9094]);
   });
 
   it('with a port for TLS have one each, different from all others', () => {
