@@ -9,7 +9,9 @@
 // records replace; another one begins anew.
 
 import type { LeaderBatches } from '../leading/leader-batches.ts';
+import { assert } from '../machine/streams/assert.ts';
 import type { CompactionCommand } from '../machine/streams/compaction.ts';
+import type { RangePart } from '../machine/streams/ranges.ts';
 import { endOf, type FoundPart } from '../machine/streams/ranges.ts';
 import { offsetsOf } from '../machine/streams/record-batch.ts';
 import type { Stream } from '../machine/streams/stream.ts';
@@ -206,7 +208,7 @@ export class Compactor {
       const after = stream.limits.compaction?.after ?? Number.POSITIVE_INFINITY;
       if (part.lastTime + after > group.stamp() || !this.#isHere(pass.replica, range)) break;
       let fullAt = -1;
-      await this.#each(pass, range, Math.max(end, part.first), (record) => {
+      await this.#each(pass, { range, part }, Math.max(end, part.first), (record) => {
         for (const { key, offset } of this.#context.format.read(record) ?? [])
           if (fullAt < 0 && key !== null && offset >= end && !keys.add(key, offset)) fullAt = offset;
         return fullAt < 0;
@@ -259,8 +261,9 @@ export class Compactor {
     await segments.write(id, async (filler) => {
       const rewriter = new Rewriter(format, pass.uid, stays, filler);
       for (const old of parts)
-        await this.#each(pass, old.range, old.part.first, (record) => rewriter.add(record, read(record)));
+        await this.#each(pass, old, old.part.first, (record) => rewriter.add(record, read(record)));
       part = rewriter.end();
+      assert(part === null || isWithin(part, parts), 'a clean range has offsets outside of those that it replaces');
       removed = rewriter.removed;
     });
     const isKept = parts.every(({ range }) => machine.ranges.get(range)?.isClean === true) && parts.length === 1;
@@ -301,10 +304,15 @@ export class Compactor {
     return new Promise((resolve) => void this.#context.clock.after(milliseconds, resolve));
   }
 
+  /** False once the stream's part of the range was removed: a rewritten segment then lacks its records. */
+  #counts(pass: Pass, range: number): boolean {
+    return [...pass.replica.machine.ranges.partsOf(this.#streamOf(pass))].some((found) => found.range === range);
+  }
+
   /** Reads the stored records of a range. Ends early when `visit` returns false. */
   async #each(
     pass: Pass,
-    range: number,
+    { range, part }: FoundPart,
     first: number,
     visit: (record: StreamRecord) => boolean | Promise<void>,
   ): Promise<void> {
@@ -314,7 +322,11 @@ export class Compactor {
       const records = await segments.read(id, pass.uid, next, 0, readBytes);
       if (records === null) throw new Interrupted();
       const [last] = records.slice(-1);
-      if (last === undefined) return;
+      if (last === undefined)
+        return assert(
+          next === endOf(part) || !this.#counts(pass, range),
+          'compaction has not read all records of a part',
+        );
       const began = clock.now();
       for (const record of records) {
         const isWanted = visit(record);
@@ -327,6 +339,9 @@ export class Compactor {
     }
   }
 }
+
+const isWithin = (clean: Pick<RangePart, 'first' | 'count'>, replaced: readonly FoundPart[]): boolean =>
+  clean.first >= replaced[0]!.part.first && endOf(clean) <= endOf(replaced.at(-1)!.part);
 
 /** Tombstones before this offset can go: all readers that knew an earlier value had the time to see them. */
 function tombstonesTo({ limits, compacted }: Stream, now: number): number {

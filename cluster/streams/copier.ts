@@ -7,6 +7,7 @@ import { findCommand } from '../machine/batch.ts';
 import { PublishFlag, readPart } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import { viewMessage } from '../machine/message-view.ts';
+import { assert } from '../machine/streams/assert.ts';
 import type { ClosedRecords } from '../machine/streams/open-range.ts';
 import { offsetsOf } from '../machine/streams/record-batch.ts';
 import { ordinalsOf, rowAt } from '../machine/streams/rows.ts';
@@ -66,8 +67,7 @@ async function fill(filler: SegmentFiller, closed: ClosedRecords, payloads: Payl
       }
       if (filler.isFull) await filler.flush();
     }
-    if (copied !== part.count)
-      throw new Error(`range ${closed.number} has ${copied} records of stream ${uid}, not ${part.count}`);
+    assert(copied === part.count, `range ${closed.number} has ${copied} records of stream ${uid}, not ${part.count}`);
   }
 }
 

@@ -10,6 +10,7 @@
 
 import { isDamage, LogError } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
+import { assert } from '../machine/streams/assert.ts';
 import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { ReportEvent, ReportFailure } from '../options.ts';
@@ -219,6 +220,7 @@ export class Keeper {
       });
       await writeRange(segments, group.id, closed, payloads);
     }
+    assert(segments.has({ group: group.id, range: closed.number }), 'the log would forget a range without a segment');
     machine.copied(closed.number);
     group.copied();
   }
@@ -304,12 +306,18 @@ export class Keeper {
       for (const range of segments.ranges(group)) {
         const id = { group, range };
         if (!segments.isRead(id) && isOver(id) && this.#mayDo('removal', id))
-          return { work: 'removal', segment: id, run: () => segments.remove(id) };
+          return { work: 'removal', segment: id, run: () => this.#remove(id) };
       }
     for (const id of segments.setAside())
       if (isOver(id) && this.#mayDo('removal', id))
         return { work: 'removal', segment: id, run: () => segments.removeSetAside(id) };
     return null;
+  }
+
+  async #remove(id: SegmentId): Promise<void> {
+    for (const { firstRange, compacted } of this.#machineOf(id.group)?.streams() ?? [])
+      assert(firstRange !== id.range && !compacted.ranges.includes(id.range), 'a stream needs the segment to remove');
+    await this.#context.segments.remove(id);
   }
 
   /** A segment that is mostly records of deleted streams, or that retention has removed. */
@@ -362,13 +370,17 @@ export class Keeper {
     const { segments } = this.#context;
     const id = { group, range };
     await segments.write(id, async (filler) => {
+      const ends = new Map<number, number>();
       const read = await segments.eachBlock(id, (row, block) => {
         if (!parts.has(row.uid)) return;
         checkBlock(block, 0);
         filler.blocks.copy(row, block);
+        ends.set(row.uid, endOf(row));
         if (filler.isFull) return filler.flush();
       });
       if (read === null) throw new Unavailable('it was found damaged');
+      // After a restart the state may still have a part that an earlier rewrite has left out.
+      for (const [uid, end] of ends) assert(end === endOf(parts.get(uid)!), 'a rewritten part lacks records');
     });
   }
 }

@@ -1,6 +1,7 @@
 // The latest offset of each key in a part of a stream, as far as memory allows.
 
 import { crc32 } from 'node:zlib';
+import { assert } from '../machine/streams/assert.ts';
 
 /** Memory of an entry besides its key, about. */
 const entryBytes = 80;
@@ -19,7 +20,9 @@ export class LatestKeys {
   /** Offsets must ascend. False: there is no room for a further key. */
   add(key: string, offset: number): boolean {
     const map = this.#mapOf(key);
-    if (!map.has(key)) {
+    const earlier = map.get(key);
+    assert(earlier === undefined || earlier < offset, 'an earlier record of a key would replace a later one');
+    if (earlier === undefined) {
       if (this.#bytes > this.#bytesMax) return false;
       this.#bytes += key.length + entryBytes;
     }

@@ -2,6 +2,7 @@
 //
 // State owned: that of one segment.
 
+import { assert } from '../machine/streams/assert.ts';
 import type { RangePart } from '../machine/streams/ranges.ts';
 import { isRecordBatch } from '../machine/streams/record-batch.ts';
 import type { StreamRecord } from './api.ts';
@@ -73,6 +74,7 @@ export class Rewriter {
       this.#sum = new PartSum(record.offset);
       blocks.begin(this.#uid, record.offset);
     }
+    assert(record.offset >= this.#sum.next, 'compaction would change the order of records');
     blocks.follow(record.offset, record.time);
     blocks.add(record.message, record.time);
     this.#sum.add(record);

@@ -1,9 +1,10 @@
 // The open range of a group: the records that are in no closed range yet. They are in the log, and the state has rows that say where. PURE.
 
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
+import { assert } from './assert.ts';
 import type { StreamBounds } from './bounds.ts';
 import type { BodyStart, JoinedParts } from './parts.ts';
-import { ClosedRange, type RangePart } from './ranges.ts';
+import { ClosedRange, endOf, type RangePart } from './ranges.ts';
 import { foldRecord, type RecordHead, recordHeadBytes } from './record-sum.ts';
 import { OpenPart, rowWords, type Stream } from './stream.ts';
 
@@ -105,6 +106,7 @@ export class OpenRange {
       return { uid, first, count, bytes, lastTime, sum };
     });
     for (const stream of streams) {
+      assert(endOf(stream.open!) === stream.next, 'the open part of a stream does not end with its last record');
       stream.open = null;
       if (stream.firstRange === 0) stream.firstRange = number;
     }

@@ -5,6 +5,7 @@
 // Invariants: rows of a range ascend by uid and never change. A row counts while its stream exists and has neither removed nor replaced it (`counts`); a
 // range without such rows is removed.
 
+import { assert } from './assert.ts';
 import type { Stream } from './stream.ts';
 
 /** What a range holds of one stream. */
@@ -105,6 +106,7 @@ export class Ranges {
   }
 
   add(range: ClosedRange): void {
+    assert(this.get(range.number) === undefined, 'two ranges have the same number');
     this.#ranges.splice(this.#place(range.number), 0, range);
     this.last = Math.max(this.last, range.number);
   }
@@ -152,8 +154,16 @@ export class Ranges {
   dropOldest(stream: Stream): void {
     const { compacted } = stream;
     const clean = compacted.ranges[0];
-    const range = this.get(clean ?? stream.firstRange)!;
-    const part = range.part(range.find(stream.uid));
+    const range = this.get(clean ?? stream.firstRange);
+    const slot = range?.find(stream.uid) ?? -1;
+    assert(range !== undefined && slot >= 0, 'the oldest range of a stream lacks its records');
+    const part = range.part(slot);
+    assert(part.bytes <= stream.bytes, 'a part has more bytes than its stream');
+    // The offsets of a clean range come from an entry. `compactor.ts` checks them before it offers the range.
+    assert(
+      range.isClean || endOf(part) <= (stream.open?.first ?? stream.next),
+      'a closed part reaches into later records',
+    );
     stream.first = Math.max(stream.first, endOf(part));
     stream.bytes -= part.bytes;
     stream.firstTime = part.lastTime;
@@ -212,6 +222,7 @@ export class Ranges {
   }
 
   #release(range: ClosedRange): void {
+    assert(range.live > 0 && this.get(range.number) === range, 'a range is released more often than it has rows');
     if (--range.live === 0) this.#ranges.splice(this.#place(range.number), 1);
   }
 

@@ -54,6 +54,7 @@ import { eachChange } from '../shard/changes.ts';
 import type { ShardTotals } from '../shard/shard.ts';
 import { isInForce } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
+import { assert } from './assert.ts';
 import { type StreamBounds, streamBounds } from './bounds.ts';
 import { applyCompaction, forgetCompacted, type Offer, parseCompaction, Rewriting } from './compaction.ts';
 import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
@@ -312,6 +313,7 @@ export class StreamMachine implements Machine {
     isFull: () => this.#isFull,
     canSave: () => this.#closed.length === 0,
     saved: () => {
+      assert(this.#savingFrom <= this.#neededFrom, 'the log would forget entries that the state refers to');
       this.#keptFrom = this.#savingFrom;
     },
   };
@@ -423,6 +425,7 @@ export class StreamMachine implements Machine {
     const number = ranges.last + 1;
     const closed = range.close(number, parts.close());
     if (closed === null) return;
+    assert(closed.from >= this.#keptFrom, 'the log may have forgotten records of the range that closes');
     ranges.add(closed.range);
     // Nothing is left of streams that were trimmed up to their end.
     for (const uid of closed.parts.keys()) {

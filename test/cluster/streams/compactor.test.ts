@@ -220,3 +220,34 @@ it('pauses the compaction of a stream whose records make it fail, and goes on wi
   await world.run(20_000);
   expect(await world.readAll()).toEqual(['2 a=3']);
 });
+
+type Records = NonNullable<Awaited<ReturnType<Segments['read']>>>;
+
+it.each([
+  ['finds no records in a part', (): Records => [], 'compaction has not read all records of a part'],
+  ['gets a record twice', (records: Records) => [...records, ...records], 'an earlier record of a key would replace'],
+])('deletes nothing if it %s', async (_, spoil, problem) => {
+  const world = new World();
+  const failures: string[] = [];
+  world.onFailed = (_work, error) => failures.push((error as Error).message);
+  await world.publish('a=1', 'b=1', 'a=2');
+  const read = world.segments.read.bind(world.segments);
+  world.segments.read = async (id, ...rest) => (id.range === 2 ? spoil((await read(id, ...rest))!) : read(id, ...rest));
+  await world.run(500);
+  expect(failures).toEqual([expect.stringContaining(problem)]);
+  world.segments.read = read;
+  expect(await world.readAll()).toEqual(['0 a=1', '1 b=1', '2 a=2']);
+});
+
+it('reports no failure for a part that is trimmed away, and left out of its segment, in the middle of a pass', async () => {
+  const world = new World();
+  await world.publish('a=1', 'b=1', 'b=2', 'c=1');
+  const read = world.segments.read.bind(world.segments);
+  world.segments.read = async (id, ...rest) => {
+    if (id.range !== 1) return read(id, ...rest);
+    world.send((builder) => void builder.addTrim(uid, 1));
+    return [];
+  };
+  await world.run(2_000);
+  expect(await world.readAll()).toEqual(['2 b=2', '3 c=1']);
+});

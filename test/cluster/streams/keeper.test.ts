@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Keeper, type KeeperContext, type StreamReplica } from '../../../cluster/streams/keeper.ts';
-import type { SegmentId } from '../../../cluster/streams/segment-format.ts';
+import { type BlockRow, BlockWriter, type SegmentId } from '../../../cluster/streams/segment-format.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 
 it.each([true, false])(
@@ -37,20 +37,22 @@ it.each([true, false])(
 );
 
 /** A keeper with a closed range in groups 3 and 4, and an obsolete segment. Writing the segment of group 3 throws. */
-function failingKeeper(error: Error) {
+function failingKeeper(error: Error, { isWritten = true, firstRange = 0 } = {}) {
   const clock = createMemoryClock();
   const done: string[] = [];
   const obsolete = new Set([1]);
+  const written = new Set<number>();
   const replicas = [3, 4].map((id) => {
     const closed = [{ number: 2, from: 1, parts: new Map() }];
     const ranges = Object.assign(new Map(), { last: 2 });
-    const machine = { closed, ranges, reserved: {}, copied: () => done.push(`copied ${id}`) && closed.pop() };
+    const streams = () => [{ firstRange, compacted: { ranges: [] } }];
+    const machine = { closed, ranges, streams, reserved: {}, copied: () => done.push(`copied ${id}`) && closed.pop() };
     return { group: { id, copied() {} }, machine };
   });
   const segments = {
-    ...{ has: () => false, isRead: () => false, setAside: () => [], outdatedFiles: 0 },
+    ...{ has: ({ group }: SegmentId) => written.has(group), isRead: () => false, setAside: () => [], outdatedFiles: 0 },
     ...{ groups: () => [4], ranges: () => obsolete },
-    write: async ({ group }: SegmentId) => (group === 3 ? Promise.reject(error) : undefined),
+    write: async ({ group }: SegmentId) => (group === 3 ? Promise.reject(error) : isWritten && written.add(group)),
     remove: async ({ range }: SegmentId) => obsolete.delete(range) && done.push(`removed ${range}`),
   };
   const log = { read: (...asked: unknown[]) => (asked[4] as (error: null, found: unknown[]) => void)(null, [{}]) };
@@ -85,3 +87,51 @@ it('a disk that fails to write a segment ends the process', async () => {
   const run = failingKeeper(Object.assign(new Error('broken'), { code: 'EIO' }));
   expect((await run(500))[0]).toBe('fatal');
 });
+
+it('the log keeps a range whose segment is not there after its write', async () => {
+  const run = failingKeeper(new Error('odd records'), { isWritten: false });
+  expect(await run(500)).toEqual(['copying failed for 3', 'copying failed for 4', 'removed 1']);
+});
+
+it('a segment stays if a stream refers to it, though the table of ranges lacks it', async () => {
+  const run = failingKeeper(new Error('odd records'), { firstRange: 1 });
+  expect(await run(500)).toEqual(['copying failed for 3', 'copied 4', 'removal failed for 4']);
+});
+
+it.each([
+  ['takes the place of the old one if it has the whole part', [0, 5], 'replaced'],
+  ['is not written if it lacks the end of a part', [0], 'stream invariant broken: a rewritten part lacks records'],
+  ['is written without a part that an earlier rewrite has left out', [], 'replaced'],
+])('a rewritten segment %s', async (_, firsts, expected) => {
+  const blocks = new BlockWriter(0);
+  for (const first of firsts) {
+    blocks.begin(7, first);
+    for (let left = 5; left > 0; left--) blocks.add(viewOfMessage(), 0);
+  }
+  blocks.endBlock();
+  const bytes = Buffer.concat(blocks.take());
+  const range = { number: 1, live: 1, length: 2, bytes: [10, 100] };
+  const ranges = Object.assign(new Map([[1, range]]), { last: 1 });
+  const neededParts = () => new Map([[7, { uid: 7, first: 0, count: 10, bytes: 10 }]]);
+  const outcome = await new Promise((resolve) => {
+    const segments = {
+      ...{ has: () => true, groups: () => [], setAside: () => [], outdatedFiles: 0 },
+      async write(_id: SegmentId, fill: (filler: object) => Promise<void>) {
+        await fill({ blocks: new BlockWriter(0) });
+        resolve('replaced');
+      },
+      async eachBlock(_id: SegmentId, visit: (row: BlockRow, block: Buffer) => void) {
+        for (const row of blocks.rows) visit(row, bytes.subarray(row.place, row.place + row.bytes));
+        return true;
+      },
+    };
+    const replicas = () => [{ group: { id: 3 }, machine: { ranges, closed: [], neededParts } }];
+    const failed = (_work: string, error: Error) => resolve(error.message);
+    new Keeper({ clock: createMemoryClock(), segments, replicas, failed } as unknown as KeeperContext).drive();
+  });
+  expect(outcome).toBe(expected);
+});
+
+function viewOfMessage() {
+  return { payload: Buffer.from('a'), flags: 0, keyStart: 0, propertiesStart: 0, bodyStart: 0, bodyEnd: 1, before: [] };
+}
