@@ -79,9 +79,9 @@ describe.each(variants)('the %s golden folder with streams', (variant) => {
   });
 
   it('knows where groups and named readers are', async () => {
-    const request = { group: 'billing', topics: null, groups: [], isStable: false };
+    const request = { groupId: 'billing', topics: null, groups: [], requireStable: false };
     const { topics } = (await client.ask(offsetFetch, 7, request))!;
-    expect(topics).toMatchObject([{ name: 'orders', partitions: [{ offset: readTo, note: 'so far' }] }]);
+    expect(topics).toMatchObject([{ name: 'orders', partitions: [{ committedOffset: readTo, metadata: 'so far' }] }]);
     const tracked = { consumerTag: 'reporter', arguments: { 'x-stream-automatic-offset-tracking': true } };
     const [first] = await readUntil('orders-0', 'by AMQP', tracked);
     expect(first!.properties.headers!['x-stream-offset']).toBe(readTo);
@@ -112,10 +112,13 @@ describe.each(variants)('the %s golden folder with streams', (variant) => {
 
   if (variant === 'plain')
     it('has its large group, its group with a long name, and its large header', async () => {
-      const { groups } = (await client.ask(describeGroups, 5, { groups: ['large'], asksOperations: false }))!;
-      expect(groups[0]!.members.map(({ assignment }) => assignment.length)).toEqual([assignmentBytes]);
-      const listed = (await client.ask(listGroups, 0, { phases: [], kinds: [] }))!.groups.map(({ group }) =>
-        group.slice(0, 7),
+      const { groups } = (await client.ask(describeGroups, 5, {
+        groups: ['large'],
+        includeAuthorizedOperations: false,
+      }))!;
+      expect(groups[0]!.members.map(({ memberAssignment }) => memberAssignment.length)).toEqual([assignmentBytes]);
+      const listed = (await client.ask(listGroups, 0, { statesFilter: [], typesFilter: [] }))!.groups.map(
+        ({ groupId }) => groupId.slice(0, 7),
       );
       expect(listed).toContain('large');
       const [message] = await readUntil('headers-0', 'failed');

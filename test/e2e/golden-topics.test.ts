@@ -102,9 +102,10 @@ describe.each([
     const searched = [{ name: 'timed', partitions: [{ partition: 0, epoch: -1, time: 6_000 }] }];
     const found = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics: searched });
     expect(found!.topics[0]!.partitions).toMatchObject([{ error: 0, offset: 1, time: recordTimes[1] }]);
-    const request = { group: 'restarting', topics: null, groups: [], isStable: false };
+    const request = { groupId: 'restarting', topics: null, groups: [], requireStable: false };
     const offsets = async () => (await client.ask(offsetFetch, 7, request))!.topics;
-    await expect.poll(offsets).toMatchObject([{ name: 'timed', partitions: committed }]);
+    const partitions = committed.map(({ committedMetadata, ...rest }) => ({ ...rest, metadata: committedMetadata }));
+    await expect.poll(offsets).toMatchObject([{ name: 'timed', partitions }]);
     expect(await get('upgrade')).toMatchObject({ state: 'held', machine_version: 14, hold: { hours: 48 } });
   });
 });

@@ -123,10 +123,14 @@ async function readByKafka(bench: Bench): Promise<void> {
     }
   }
   expect(witnessBytes).toBeGreaterThan(0);
-  const groups = (await speaker.ask(listGroups, 0, { phases: [], kinds: [] }))!.groups.map(({ group }) => group);
+  const groups = (await speaker.ask(listGroups, 0, { statesFilter: [], typesFilter: [] }))!.groups.map(
+    ({ groupId }) => groupId,
+  );
   for (const group of groups) {
-    expect(await speaker.ask(describeGroups, 0, { groups: [group], asksOperations: false })).toBeTruthy();
-    expect(await speaker.ask(offsetFetch, 7, { group, topics: null, groups: [], isStable: false })).toBeTruthy();
+    expect(await speaker.ask(describeGroups, 0, { groups: [group], includeAuthorizedOperations: false })).toBeTruthy();
+    expect(
+      await speaker.ask(offsetFetch, 7, { groupId: group, topics: null, groups: [], requireStable: false }),
+    ).toBeTruthy();
   }
   speaker.end();
 }

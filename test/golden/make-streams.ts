@@ -54,8 +54,15 @@ async function fill(client: KafkaSpeaker, name: string, batches: readonly Buffer
 }
 
 const commitOf = (group: string) => ({
-  ...{ group, generation: -1, member: '', instance: null, retention: -1 },
-  topics: [{ name: 'orders', partitions: [{ partition: 0, offset: readTo, epoch: -1, note: 'so far' }] }],
+  ...{ groupId: group, generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null, retentionTimeMs: -1 },
+  topics: [
+    {
+      name: 'orders',
+      partitions: [
+        { partitionIndex: 0, committedOffset: readTo, committedLeaderEpoch: -1, committedMetadata: 'so far' },
+      ],
+    },
+  ],
 });
 
 async function useByAmqp(url: string): Promise<void> {
@@ -75,13 +82,13 @@ async function useByAmqp(url: string): Promise<void> {
 }
 
 async function storeLargeGroup(client: KafkaSpeaker): Promise<void> {
-  const named = { group: 'large', instance: null };
-  const terms = { reason: null, session: 1_800_000, rebalance: 60_000, protocolType: 'consumer' };
+  const named = { groupId: 'large', groupInstanceId: null };
+  const terms = { reason: null, sessionTimeoutMs: 1_800_000, rebalanceTimeoutMs: 60_000, protocolType: 'consumer' };
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
-  const { member, generation } = (await client.ask(joinGroup, 3, { ...named, ...terms, member: '', protocols }))!;
-  const assignments = [{ member, assignment: Buffer.alloc(assignmentBytes) }];
-  const request = { ...named, member, generation, protocolType: null, protocol: null, assignments };
-  check('the large group', (await client.ask(syncGroup, 3, request))!.error);
+  const { memberId, generationId } = (await client.ask(joinGroup, 3, { ...named, ...terms, memberId: '', protocols }))!;
+  const assignments = [{ memberId, assignment: Buffer.alloc(assignmentBytes) }];
+  const request = { ...named, memberId, generationId, protocolType: null, protocolName: null, assignments };
+  check('the large group', (await client.ask(syncGroup, 3, request))!.errorCode);
   // A name of bytes that are no UTF-8 is stored three times as long.
   const odd = requestOf(offsetCommit, 2, commitOf('?'.repeat(20_000)), 0);
   const answered = client.frame();
@@ -110,7 +117,7 @@ async function makeEleventh(variant: Variant, script: string): Promise<void> {
   await useByAmqp(node.url);
   while (`${await fetchLines(client, 'state')}` !== `${compactedState}`) await sleep(200);
   await client.ask(findCoordinator, 0, { key: 'billing', kind: 0, keys: [] });
-  check('the commit', (await client.ask(offsetCommit, 8, commitOf('billing')))!.topics[0]!.partitions[0]!.error);
+  check('the commit', (await client.ask(offsetCommit, 8, commitOf('billing')))!.topics[0]!.partitions[0]!.errorCode);
   await node.stop();
 
   // This release ends when it compacts `times`.

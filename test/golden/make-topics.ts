@@ -80,8 +80,14 @@ async function addToConverted({ node, kafkaPort }: GoldenNode): Promise<void> {
   await ask('PUT', 'topics/%2F/timed', { settings: { 'retention.ms': '-1' } });
   await ask('PUT', 'topics/%2F/timed', { partitions: 2 });
   for (const time of recordTimes) await store('timed', rawBatch(rawRecord({ value: `${time}` }), 1, { time }));
-  const group = { group: 'restarting', generation: -1, member: '', instance: null, retention: -1 };
-  await client.ask(findCoordinator, 0, { key: group.group, kind: 0, keys: [] });
+  const group = {
+    groupId: 'restarting',
+    generationIdOrMemberEpoch: -1,
+    memberId: '',
+    groupInstanceId: null,
+    retentionTimeMs: -1,
+  };
+  await client.ask(findCoordinator, 0, { key: group.groupId, kind: 0, keys: [] });
   await client.ask(offsetCommit, 8, { ...group, topics: [{ name: 'timed', partitions: committed }] });
   await ask('PUT', 'global-parameters/upgrade_hold', { value: { hours: 48 } });
   // Enough bytes for snapshots of the streams and of the metadata, which then hold all of this.

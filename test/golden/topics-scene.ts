@@ -15,8 +15,8 @@ export const fourteenthCommit = 'e5de21065698615260661c37a5030672a586f60f';
 export const recordTimes = [5_000, 9_000, 7_000];
 /** What group `restarting` has committed in `timed`. */
 export const committed = [
-  { partition: 0, offset: 2, epoch: 7, note: 'so far' },
-  { partition: 1, offset: -2, epoch: -1, note: '' },
+  { partitionIndex: 0, committedOffset: 2, committedLeaderEpoch: 7, committedMetadata: 'so far' },
+  { partitionIndex: 1, committedOffset: -2, committedLeaderEpoch: -1, committedMetadata: '' },
 ];
 
 /** Asks the management API, and throws unless it succeeds. */

@@ -332,8 +332,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     if (thrown instanceof EndConnection) return this.#end(thrown.message);
     if (!(thrown instanceof BrokerError)) {
       this.#host.requestFailed(thrown);
-      const { group } = request as { readonly group?: string };
-      if (group !== undefined) this.coordinator.reload(this.vhost, group);
+      const { groupId } = request as { readonly groupId?: string };
+      if (groupId !== undefined) this.coordinator.reload(this.vhost, groupId);
     }
     const error = thrown instanceof BrokerError ? thrown : internalError();
     const value = refuse(request, { error: codeOf(error), message: error.detail });

@@ -2,7 +2,7 @@
 
 import type { Served } from './apis.ts';
 import { ErrorCode } from './errors.ts';
-import { forPartitions } from './refusals.ts';
+import { forEarlierPartitions } from './refusals.ts';
 import { type Api, noPause } from './schemas/api.ts';
 import * as foreign from './schemas/foreign.ts';
 import * as messages from './schemas/lacking.ts';
@@ -23,21 +23,24 @@ const explained = {
 export const lackingByKey: ReadonlyMap<number, Served> = new Map([
   refused(messages.offsetForLeaderEpoch, ({ topics }) => ({
     pause,
-    topics: forPartitions(topics, { ...unsupported, epoch: -1, offset: -1 }),
+    topics: forEarlierPartitions(topics, { ...unsupported, epoch: -1, offset: -1 }),
   })),
-  refused(messages.addPartitionsToTxn, ({ topics }) => ({ pause, topics: forPartitions(topics, transactional) })),
+  refused(messages.addPartitionsToTxn, ({ topics }) => ({
+    pause,
+    topics: forEarlierPartitions(topics, transactional),
+  })),
   refused(messages.addOffsetsToTxn, () => ({ pause, ...transactional })),
   refused(messages.endTxn, () => ({ pause, ...transactional, producer: -1n, epoch: -1 })),
-  refused(messages.txnOffsetCommit, ({ topics }) => ({ pause, topics: forPartitions(topics, transactional) })),
+  refused(messages.txnOffsetCommit, ({ topics }) => ({ pause, topics: forEarlierPartitions(topics, transactional) })),
   refused(foreign.writeTxnMarkers, ({ markers }) => ({
-    markers: markers.map(({ producer, topics }) => ({ producer, topics: forPartitions(topics, unsupported) })),
+    markers: markers.map(({ producer, topics }) => ({ producer, topics: forEarlierPartitions(topics, unsupported) })),
   })),
   ...Object.values(foreign.refusedWhole).map((api) => refused(api, () => explained)),
   ...Object.values(foreign.refusedByName).map((api) =>
     refused(api, (names) => ({ rows: names.map((name) => ({ name, ...explained })) })),
   ),
   refused(foreign.alterReplicaLogDirs, ({ folders }) => ({
-    topics: folders.flatMap(({ topics }) => forPartitions(topics, unsupported)),
+    topics: folders.flatMap(({ topics }) => forEarlierPartitions(topics, unsupported)),
   })),
   refused(foreign.alterClientQuotas, ({ entries }) => ({
     entries: entries.map(({ entity }) => ({ entity, ...explained })),
@@ -45,5 +48,5 @@ export const lackingByKey: ReadonlyMap<number, Served> = new Map([
   refused(foreign.alterUserScramCredentials, ({ removed, set }) => ({
     users: [...removed, ...set].map(({ name }) => ({ name, ...explained })),
   })),
-  refused(foreign.describeProducers, ({ topics }) => ({ topics: forPartitions(topics, explained) })),
+  refused(foreign.describeProducers, ({ topics }) => ({ topics: forEarlierPartitions(topics, explained) })),
 ]);

@@ -21,40 +21,65 @@ export type RefuserOf<A> =
   A extends Api<infer Request, infer Answer> ? (request: Request, refusal: Refusal) => Answer | null : never;
 
 const pause = noPause;
+const throttleTimeMs = noPause;
 const nothing = Buffer.alloc(0);
 const nowhere = { node: -1, host: '', port: -1 };
 
-interface AskedTopic {
+interface EarlierTopic {
   readonly name: string;
   readonly id?: string | undefined;
   readonly partitions: readonly (number | { readonly partition: number })[];
 }
 
 /** Gives each partition of the request these fields. */
-export const forPartitions = <Fields extends object>(asked: readonly AskedTopic[] | null, fields: Fields) =>
+export const forEarlierPartitions = <Fields extends object>(asked: readonly EarlierTopic[] | null, fields: Fields) =>
   (asked ?? []).map(({ name, id, partitions }) => ({
     name,
     id,
     partitions: partitions.map((one) => ({ partition: typeof one === 'number' ? one : one.partition, ...fields })),
   }));
 
+interface AskedTopic {
+  readonly name: string;
+  readonly topicId?: string | undefined;
+  readonly partitions: readonly { readonly partitionIndex: number }[];
+}
+
+/** Gives each partition of the request these fields. */
+export const forPartitions = <Fields extends object>(asked: readonly AskedTopic[], fields: Fields) =>
+  asked.map(({ name, topicId, partitions }) => ({
+    name,
+    topicId,
+    partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, ...fields })),
+  }));
+
+/** Works as `forPartitions` for a request that lists only the indexes of its partitions. */
+export const forIndexes = <Fields extends object>(
+  asked: readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[],
+  fields: Fields,
+) =>
+  asked.map(({ name, partitionIndexes }) => ({
+    name,
+    partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, ...fields })),
+  }));
+
 // ---- records
 
 export const produce: RefuserOf<typeof records.produce> = (request, refusal) => {
   const fields = { ...refusal, offset: -1, appendTime: -1, first: -1, recordErrors: [] };
-  return request.acks === 0 ? null : { pause, topics: forPartitions(request.topics, fields) };
+  return request.acks === 0 ? null : { pause, topics: forEarlierPartitions(request.topics, fields) };
 };
 export const fetchRecords: RefuserOf<typeof records.fetchRecords> = (request, { error }) => {
   const fields = { error, next: -1, lastStable: -1, first: -1, aborted: null, preferredReplica: -1, records: [] };
-  return { pause, error, session: 0, topics: forPartitions(request.topics, fields) };
+  return { pause, error, session: 0, topics: forEarlierPartitions(request.topics, fields) };
 };
 export const listOffsets: RefuserOf<typeof records.listOffsets> = (request, { error }) => ({
   pause,
-  topics: forPartitions(request.topics, { error, time: -1, offset: -1, epoch: -1 }),
+  topics: forEarlierPartitions(request.topics, { error, time: -1, offset: -1, epoch: -1 }),
 });
 export const deleteRecords: RefuserOf<typeof records.deleteRecords> = (request, { error }) => ({
   pause,
-  topics: forPartitions(request.topics, { error, first: -1 }),
+  topics: forEarlierPartitions(request.topics, { error, first: -1 }),
 });
 export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, { error }) => ({
   pause,
@@ -78,35 +103,51 @@ export const findCoordinator: RefuserOf<typeof connecting.findCoordinator> = ({ 
 
 // ---- consumer groups
 
-export const joinGroup: RefuserOf<typeof groups.joinGroup> = ({ member }, { error }) => ({
-  ...{ pause, error, generation: -1, protocolType: null },
-  ...{ protocol: '', leader: '', skipsAssignment: false, member, members: [] },
+export const joinGroup: RefuserOf<typeof groups.joinGroup> = ({ memberId }, { error: errorCode }) => ({
+  ...{ throttleTimeMs, errorCode, generationId: -1, protocolType: null },
+  ...{ protocolName: '', leader: '', skipAssignment: false, memberId, members: [] },
 });
-export const syncGroup: RefuserOf<typeof groups.syncGroup> = (_, { error }) => ({
-  ...{ pause, error },
-  ...{ protocolType: null, protocol: null, assignment: nothing },
+export const syncGroup: RefuserOf<typeof groups.syncGroup> = (_, { error: errorCode }) => ({
+  ...{ throttleTimeMs, errorCode },
+  ...{ protocolType: null, protocolName: null, assignment: nothing },
 });
-export const heartbeat: RefuserOf<typeof groups.heartbeat> = (_, { error }) => ({ pause, error });
-export const leaveGroup: RefuserOf<typeof groups.leaveGroup> = (_, { error }) => ({ pause, error, members: [] });
-export const offsetCommit: RefuserOf<typeof groups.offsetCommit> = (request, { error }) => ({
-  pause,
-  topics: forPartitions(request.topics, { error }),
+export const heartbeat: RefuserOf<typeof groups.heartbeat> = (_, { error: errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
 });
-export const offsetFetch: RefuserOf<typeof groups.offsetFetch> = (request, { error }) => ({
-  pause,
-  error,
-  topics: forPartitions(request.topics, { error, offset: -1, epoch: -1, note: '' }),
-  groups: request.groups.map(({ group }) => ({ group, error, topics: [] })),
+export const leaveGroup: RefuserOf<typeof groups.leaveGroup> = (_, { error: errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
+  members: [],
 });
-export const offsetDelete: RefuserOf<typeof groups.offsetDelete> = (_, { error }) => ({ pause, error, topics: [] });
-export const describeGroups: RefuserOf<typeof groups.describeGroups> = (request, { error }) => {
-  const fields = { error, phase: '', protocolType: '', protocol: '', members: [], operations: operationsUnknown };
-  return { pause, groups: request.groups.map((group) => ({ group, ...fields })) };
+export const offsetCommit: RefuserOf<typeof groups.offsetCommit> = (request, { error: errorCode }) => ({
+  throttleTimeMs,
+  topics: forPartitions(request.topics, { errorCode }),
+});
+export const offsetFetch: RefuserOf<typeof groups.offsetFetch> = (request, { error: errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
+  topics: forIndexes(request.topics ?? [], { errorCode, committedOffset: -1, committedLeaderEpoch: -1, metadata: '' }),
+  groups: request.groups.map(({ groupId }) => ({ groupId, errorCode, topics: [] })),
+});
+export const offsetDelete: RefuserOf<typeof groups.offsetDelete> = (_, { error: errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
+  topics: [],
+});
+export const describeGroups: RefuserOf<typeof groups.describeGroups> = (request, { error: errorCode }) => {
+  const empty = { groupState: '', protocolType: '', protocolData: '', members: [] };
+  const fields = { errorCode, ...empty, authorizedOperations: operationsUnknown };
+  return { throttleTimeMs, groups: request.groups.map((groupId) => ({ groupId, ...fields })) };
 };
-export const listGroups: RefuserOf<typeof groups.listGroups> = (_, { error }) => ({ pause, error, groups: [] });
-export const deleteGroups: RefuserOf<typeof groups.deleteGroups> = (request, { error }) => ({
-  pause,
-  groups: request.groups.map((group) => ({ group, error })),
+export const listGroups: RefuserOf<typeof groups.listGroups> = (_, { error: errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
+  groups: [],
+});
+export const deleteGroups: RefuserOf<typeof groups.deleteGroups> = (request, { error: errorCode }) => ({
+  throttleTimeMs,
+  results: request.groupsNames.map((groupId) => ({ groupId, errorCode })),
 });
 
 // ---- topics
@@ -139,7 +180,7 @@ export const describeLogDirs: RefuserOf<typeof topics.describeLogDirs> = (_, { e
 export const electLeaders: RefuserOf<typeof replicas.electLeaders> = (request, refusal) => ({
   pause,
   error: refusal.error,
-  topics: forPartitions(request.topics, refusal),
+  topics: forEarlierPartitions(request.topics, refusal),
 });
 export const alterReassignments: RefuserOf<typeof replicas.alterPartitionReassignments> = (request, refusal) => ({
   ...{ pause, ...refusal },

@@ -44,25 +44,37 @@ export const setScene = (
   });
 
 async function fillGroup(speaker: KafkaSpeaker, group: string, topic: string, hasMember: boolean, rebalance: number) {
-  const outsider = { group, member: '', instance: null, generation: -1 };
-  const topics = [{ name: topic, partitions: [{ partition: 0, offset: 1, epoch: -1, note: 'n'.repeat(4096) }] }];
-  const committed = await speaker.ask(offsetCommit, 2, { ...outsider, retention: -1, topics });
-  expect(committed!.topics[0]!.partitions[0]).toMatchObject({ error: 0 });
+  const outsider = { groupId: group, memberId: '', groupInstanceId: null };
+  const topics = [
+    {
+      name: topic,
+      partitions: [
+        { partitionIndex: 0, committedOffset: 1, committedLeaderEpoch: -1, committedMetadata: 'n'.repeat(4096) },
+      ],
+    },
+  ];
+  const committed = await speaker.ask(offsetCommit, 2, {
+    ...outsider,
+    generationIdOrMemberEpoch: -1,
+    retentionTimeMs: -1,
+    topics,
+  });
+  expect(committed!.topics[0]!.partitions[0]).toMatchObject({ errorCode: 0 });
   if (!hasMember) return { member: '', generation: -1 };
   const wishes = {
     reason: null,
     protocolType: 'consumer',
     protocols: [{ name: 'range', metadata: Buffer.alloc(10_000) }],
   };
-  const { member, generation } = (await speaker.ask(joinGroup, 1, {
+  const { memberId, generationId } = (await speaker.ask(joinGroup, 1, {
     ...outsider,
     ...wishes,
-    session: 60_000,
-    rebalance,
+    sessionTimeoutMs: 60_000,
+    rebalanceTimeoutMs: rebalance,
   }))!;
-  const own = { ...outsider, member, generation, protocolType: null, protocol: null };
-  expect(await speaker.ask(syncGroup, 0, { ...own, assignments: [] })).toMatchObject({ error: 0 });
-  return { member, generation };
+  const own = { ...outsider, memberId, generationId, protocolType: null, protocolName: null };
+  expect(await speaker.ask(syncGroup, 0, { ...own, assignments: [] })).toMatchObject({ errorCode: 0 });
+  return { member: memberId, generation: generationId };
 }
 
 /** Deletes the topics whose names begin so. */

@@ -8,26 +8,27 @@ import { ofConsumers } from '../groups/assignment.ts';
 import { offsetsOf } from '../groups/coordinator.ts';
 import { noPause } from '../schemas/api.ts';
 import type { offsetCommit, offsetDelete, offsetFetch } from '../schemas/groups.ts';
-import { awaitNextLook, errorOf, groupFor } from './groups.ts';
+import { awaitNextLook, errorOf, groupFor, memberNameOf } from './groups.ts';
 import { mapTopics } from './lists.ts';
 
 const noteLengthMax = 4096;
 
 export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = async (client, request) => {
-  const { group: name, generation, topics } = request;
+  const { groupId: name, generationIdOrMemberEpoch: generation, topics } = request;
   // Other requests must not change the group between the check of the member and its commit.
   const named = await mapTopics(client, topics, 'read', (_, topic) =>
     topic instanceof BrokerError ? codeOf(topic) : topic,
   );
   const found = await groupFor(client, name);
-  const problem = typeof found === 'number' ? found : found.group.commitProblem(request, generation);
+  const problem = typeof found === 'number' ? found : found.group.commitProblem(memberNameOf(request), generation);
   const { keepsDetails } = client.coordinator;
   const offsets: CommittedOffsets[number][] = [];
   const answers = topics.map((asked, at) => {
     const topic = named[at]!;
-    const partitions = asked.partitions.map(({ partition, offset, epoch, note: given }) => {
-      const place = typeof topic === 'number' ? undefined : topic.partitions[partition];
-      const note = given ?? '';
+    const partitions = asked.partitions.map((committed) => {
+      const { partitionIndex, committedOffset: offset, committedLeaderEpoch: epoch } = committed;
+      const place = typeof topic === 'number' ? undefined : topic.partitions[partitionIndex];
+      const note = committed.committedMetadata ?? '';
       let error: ErrorCode = problem;
       if (typeof topic === 'number') error = topic;
       else if (place === undefined || (offset < 0 && !keepsDetails)) error = ErrorCode.unknownTopicOrPartition;
@@ -35,32 +36,32 @@ export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = async (client,
       else if (note.length > noteLengthMax) error = ErrorCode.offsetMetadataTooLarge;
       else if (problem === ErrorCode.none)
         offsets.push(keepsDetails ? [place.uid, offset, note, epoch] : [place.uid, offset, note]);
-      return { partition, error };
+      return { partitionIndex, errorCode: error };
     });
     return { name: asked.name, partitions };
   });
-  if (typeof found === 'number' || offsets.length === 0) return { pause: noPause, topics: answers };
+  if (typeof found === 'number' || offsets.length === 0) return { throttleTimeMs: noPause, topics: answers };
   const error = errorOf[await client.coordinator.commit(found, name, offsets)];
-  const whole = (one: { readonly partition: number; readonly error: ErrorCode }) =>
-    one.error === ErrorCode.none ? { ...one, error } : one;
+  const whole = (one: { readonly partitionIndex: number; readonly errorCode: ErrorCode }) =>
+    one.errorCode === ErrorCode.none ? { ...one, errorCode: error } : one;
   return {
-    pause: noPause,
+    throttleTimeMs: noPause,
     topics: answers.map((topic) => ({ ...topic, partitions: topic.partitions.map(whole) })),
   };
 };
 
 export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, request, version) => {
-  const asked = version < 8 ? [{ group: request.group, topics: request.topics }] : request.groups;
-  const groups = await client.turns.map(asked, async ({ group, topics }): Promise<FetchedGroup> => {
-    const found = await groupFor(client, group, true);
-    return { group, topics, offsets: typeof found === 'number' ? found : offsetsOf(found) };
+  const asked = version < 8 ? [{ groupId: request.groupId, topics: request.topics }] : request.groups;
+  const groups = await client.turns.map(asked, async ({ groupId, topics }): Promise<FetchedGroup> => {
+    const found = await groupFor(client, groupId, true);
+    return { group: groupId, topics, offsets: typeof found === 'number' ? found : offsetsOf(found) };
   });
   await askCoordinators(client, groups);
   const answers = await client.turns.map(groups, (group) => describeOffsets(client, group));
   return {
-    pause: noPause,
+    throttleTimeMs: noPause,
     topics: answers[0]?.topics ?? [],
-    error: answers[0]?.error ?? ErrorCode.none,
+    errorCode: answers[0]?.errorCode ?? ErrorCode.none,
     groups: answers,
   };
 };
@@ -68,7 +69,7 @@ export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, r
 interface FetchedGroup {
   readonly group: string;
   /** Null: all. */
-  readonly topics: readonly { readonly name: string; readonly partitions: readonly number[] }[] | null;
+  readonly topics: readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[] | null;
   offsets: GroupOffsets | ErrorCode;
 }
 
@@ -106,16 +107,16 @@ async function askCoordinators(client: KafkaClient, groups: readonly FetchedGrou
 
 async function describeOffsets(client: KafkaClient, { group, topics, offsets }: FetchedGroup) {
   const [error, stored] = typeof offsets === 'number' ? [offsets, null] : [ErrorCode.none, offsets];
-  const committed = (uid: number | undefined, partition: number) => {
+  const committed = (uid: number | undefined, partitionIndex: number) => {
     const { offset = -1, epoch = -1, note = '' } = (uid === undefined ? undefined : stored?.get(uid)) ?? {};
-    return { partition, offset, epoch, note, error };
+    return { partitionIndex, committedOffset: offset, committedLeaderEpoch: epoch, metadata: note, errorCode: error };
   };
   if (topics !== null) {
-    const named = await mapTopics(client, topics, 'see', ({ name, partitions }, topic) => {
+    const named = await mapTopics(client, topics, 'see', ({ name, partitionIndexes }, topic) => {
       const places = topic instanceof BrokerError ? [] : topic.partitions;
-      return { name, partitions: partitions.map((number) => committed(places[number]?.uid, number)) };
+      return { name, partitions: partitionIndexes.map((number) => committed(places[number]?.uid, number)) };
     });
-    return { group, error, topics: named };
+    return { groupId: group, errorCode: error, topics: named };
   }
   const all = new Map<string, ReturnType<typeof committed>[]>();
   for (const uid of stored?.keys() ?? []) {
@@ -125,14 +126,14 @@ async function describeOffsets(client: KafkaClient, { group, topics, offsets }: 
     partitions.push(committed(uid, place.partition));
     all.set(place.topic, partitions);
   }
-  return { group, error, topics: Array.from(all, ([name, partitions]) => ({ name, partitions })) };
+  return { groupId: group, errorCode: error, topics: Array.from(all, ([name, partitions]) => ({ name, partitions })) };
 }
 
-export const answerOffsetDelete: HandlerOf<typeof offsetDelete> = async (client, { group: name, topics }) => {
+export const answerOffsetDelete: HandlerOf<typeof offsetDelete> = async (client, { groupId: name, topics }) => {
   const named = await mapTopics(client, topics, 'read', (_, topic) =>
     topic instanceof BrokerError ? codeOf(topic) : topic,
   );
-  const refuse = (error: ErrorCode) => ({ error, pause: noPause, topics: [] });
+  const refuse = (error: ErrorCode) => ({ errorCode: error, throttleTimeMs: noPause, topics: [] });
   const found = await groupFor(client, name, true);
   if (typeof found === 'number') return refuse(found);
   const { group, stored } = found;
@@ -142,18 +143,18 @@ export const answerOffsetDelete: HandlerOf<typeof offsetDelete> = async (client,
   const streams = new Set<number>();
   const answers = topics.map((asked, at) => {
     const topic = named[at]!;
-    const partitions = asked.partitions.map((partition) => {
-      if (typeof topic === 'number') return { partition, error: topic };
-      const place = topic.partitions[partition];
-      if (place === undefined) return { partition, error: ErrorCode.unknownTopicOrPartition };
+    const partitions = asked.partitions.map((partitionIndex) => {
+      if (typeof topic === 'number') return { partitionIndex, errorCode: topic };
+      const place = topic.partitions[partitionIndex];
+      if (place === undefined) return { partitionIndex, errorCode: ErrorCode.unknownTopicOrPartition };
       if (subscribed === null || subscribed.has(asked.name))
-        return { partition, error: ErrorCode.groupSubscribedToTopic };
+        return { partitionIndex, errorCode: ErrorCode.groupSubscribedToTopic };
       streams.add(place.uid);
-      return { partition, error: ErrorCode.none };
+      return { partitionIndex, errorCode: ErrorCode.none };
     });
     return { name: asked.name, partitions };
   });
   const hasNothing = stored === undefined || streams.size === 0;
   const error = hasNothing ? ErrorCode.none : errorOf[await client.coordinator.drop(found, name, [...streams])];
-  return error === ErrorCode.none ? { error, pause: noPause, topics: answers } : refuse(error);
+  return error === ErrorCode.none ? { errorCode: error, throttleTimeMs: noPause, topics: answers } : refuse(error);
 };

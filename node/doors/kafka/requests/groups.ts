@@ -3,6 +3,7 @@
 import type { GroupOutcome } from '../../../broker/consumer-groups/api.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { ErrorCode, noTransactions } from '../errors.ts';
+import type { Joined, MemberName, Synced } from '../groups/api.ts';
 import type { Found } from '../groups/coordinator.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { findCoordinator } from '../schemas/connecting.ts';
@@ -70,31 +71,44 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (clien
   return { pause: noPause, error, message, node, host, port, coordinators };
 };
 
+export const memberNameOf = (asked: {
+  readonly memberId: string;
+  readonly groupInstanceId: string | null;
+}): MemberName => ({
+  member: asked.memberId,
+  instance: asked.groupInstanceId,
+});
+
 export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, request, version) => {
-  const { group: name, member, instance, session, rebalance, protocolType, protocols } = request;
+  const { groupId: name, memberId, sessionTimeoutMs, rebalanceTimeoutMs, protocolType, protocols } = request;
   const { groupProtocolsMax: max } = client.options;
   if (protocols.length > max)
     throw new EndConnection(
       `a member with more than ${max} protocols: offer fewer, or raise kafka.group.protocols.max`,
     );
-  const answer = (joined: {
-    readonly error: ErrorCode;
-    readonly protocol?: string | null;
-    readonly member?: string;
-  }) => {
-    const empty = { generation: -1, protocolType: null, leader: '', skipsAssignment: false, member, members: [] };
-    const protocol = joined.protocol ?? (version < firstWithNullProtocol ? '' : null);
-    return { pause: noPause, ...empty, ...joined, protocol };
-  };
+  const answer = (joined: Pick<Joined, 'error'> & Partial<Joined>) => ({
+    throttleTimeMs: noPause,
+    errorCode: joined.error,
+    generationId: joined.generation ?? -1,
+    protocolType: joined.protocolType ?? null,
+    protocolName: joined.protocol ?? (version < firstWithNullProtocol ? '' : null),
+    leader: joined.leader ?? '',
+    skipAssignment: false,
+    memberId: joined.member ?? memberId,
+    members: (joined.members ?? []).map(({ member, instance, metadata }) => ({
+      memberId: member,
+      groupInstanceId: instance,
+      metadata,
+    })),
+  });
   const found = await groupFor(client, name);
   if (typeof found === 'number') return answer({ error: found });
   const join = {
-    member,
-    instance,
+    ...memberNameOf(request),
     clientId: client.clientId,
     host: client.remoteHost,
-    sessionMilliseconds: session,
-    rebalanceMilliseconds: rebalance < 0 ? session : rebalance,
+    sessionMilliseconds: sessionTimeoutMs,
+    rebalanceMilliseconds: rebalanceTimeoutMs < 0 ? sessionTimeoutMs : rebalanceTimeoutMs,
     protocolType,
     protocols,
     learnsId: version >= 4,
@@ -103,26 +117,41 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
 };
 
 export const answerSyncGroup: HandlerOf<typeof syncGroup> = async (client, request) => {
-  const found = await groupFor(client, request.group);
+  const answer = ({ error, protocolType, protocol, assignment }: Synced) => ({
+    throttleTimeMs: noPause,
+    errorCode: error,
+    protocolType,
+    protocolName: protocol,
+    assignment,
+  });
+  const found = await groupFor(client, request.groupId);
   if (typeof found === 'number')
-    return { pause: noPause, error: found, protocolType: null, protocol: null, assignment: nothing };
-  return new Promise((resolve) => found.group.sync(request, (synced) => resolve({ pause: noPause, ...synced })));
+    return answer({ error: found, protocolType: null, protocol: null, assignment: nothing });
+  const sync = {
+    ...memberNameOf(request),
+    generation: request.generationId,
+    protocolType: request.protocolType,
+    protocol: request.protocolName,
+    assignments: request.assignments.map(({ memberId, assignment }) => ({ member: memberId, assignment })),
+  };
+  return new Promise((resolve) => found.group.sync(sync, (synced) => resolve(answer(synced))));
 };
 const nothing = Buffer.alloc(0);
 
 export const answerHeartbeat: HandlerOf<typeof heartbeat> = async (client, request) => {
-  const found = await groupFor(client, request.group);
-  const error = typeof found === 'number' ? found : found.group.heartbeat(request, request.generation);
-  return { pause: noPause, error };
+  const found = await groupFor(client, request.groupId);
+  const errorCode =
+    typeof found === 'number' ? found : found.group.heartbeat(memberNameOf(request), request.generationId);
+  return { throttleTimeMs: noPause, errorCode };
 };
 
 export const answerLeaveGroup: HandlerOf<typeof leaveGroup> = async (client, request, version) => {
-  const { group: name, member, members } = request;
+  const { groupId: name, memberId, members } = request;
   const found = await groupFor(client, name);
-  if (typeof found === 'number') return { pause: noPause, error: found, members: [] };
-  const leaving = version < 3 ? [{ member, instance: null }] : members;
-  const left = leaving.map((one) => ({ ...one, error: found.group.leave(one) }));
-  return { pause: noPause, error: version < 3 ? left[0]!.error : ErrorCode.none, members: left };
+  if (typeof found === 'number') return { throttleTimeMs: noPause, errorCode: found, members: [] };
+  const leaving = version < 3 ? [{ memberId, groupInstanceId: null }] : members;
+  const left = leaving.map((one) => ({ ...one, errorCode: found.group.leave(memberNameOf(one)) }));
+  return { throttleTimeMs: noPause, errorCode: version < 3 ? left[0]!.errorCode : ErrorCode.none, members: left };
 };
 
 export const errorOf: Readonly<Record<GroupOutcome, ErrorCode>> = {
@@ -135,47 +164,59 @@ export const errorOf: Readonly<Record<GroupOutcome, ErrorCode>> = {
   unknown: ErrorCode.coordinatorNotAvailable,
 };
 
-export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (client, { groups, asksOperations }) => {
+export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (
+  client,
+  { groups, includeAuthorizedOperations },
+) => {
   const described = client.turns.map(groups, async (name) => {
     const found = await groupFor(client, name);
-    const operations = asksOperations && typeof found !== 'number' ? groupOperations : operationsUnknown;
-    const head = { group: name, operations };
+    const operations = includeAuthorizedOperations && typeof found !== 'number' ? groupOperations : operationsUnknown;
+    const head = { groupId: name, authorizedOperations: operations };
     if (typeof found === 'number')
-      return { ...head, error: found, phase: '', protocolType: '', protocol: '', members: [] };
+      return { ...head, errorCode: found, groupState: '', protocolType: '', protocolData: '', members: [] };
     const { phase, protocolType, protocol } = found.group;
     const isMissing = found.stored === undefined && found.group.isIdle;
-    const members = found.group.members();
-    return { ...head, error: ErrorCode.none, phase: isMissing ? 'Dead' : phase, protocolType, protocol, members };
+    const members = found.group.members().map((one) => ({
+      memberId: one.member,
+      groupInstanceId: one.instance,
+      clientId: one.clientId,
+      clientHost: one.host,
+      memberMetadata: one.metadata,
+      memberAssignment: one.assignment,
+    }));
+    const groupState = isMissing ? 'Dead' : phase;
+    return { ...head, errorCode: ErrorCode.none, groupState, protocolType, protocolData: protocol, members };
   });
-  return { pause: noPause, groups: await described };
+  return { throttleTimeMs: noPause, groups: await described };
 };
 
 /** The protocol of all groups. */
-const kind = 'classic';
+const groupType = 'classic';
 
-export const answerListGroups: HandlerOf<typeof listGroups> = async (client, { phases, kinds }) => {
-  const groups: { group: string; protocolType: string; phase: string; kind: string }[] = [];
-  const isAsked = kinds.length === 0 || kinds.some((asked) => asked.toLowerCase() === kind);
-  const wanted = new Set(phases.map((phase) => phase.trim().toLowerCase()));
+export const answerListGroups: HandlerOf<typeof listGroups> = async (client, { statesFilter, typesFilter }) => {
+  const groups: { groupId: string; protocolType: string; groupState: string; groupType: string }[] = [];
+  const isAsked = typesFilter.length === 0 || typesFilter.some((asked) => asked.toLowerCase() === groupType);
+  const wanted = new Set(statesFilter.map((phase) => phase.trim().toLowerCase()));
   for (const name of isAsked ? client.coordinator.names(client.vhost) : []) {
     if (!client.topics.seesGroup(name)) continue;
     const found = await groupFor(client, name);
     if (typeof found === 'number') continue;
     const { phase, protocolType } = found.group;
-    if (phases.length === 0 || wanted.has(phase.toLowerCase())) groups.push({ group: name, protocolType, phase, kind });
+    if (statesFilter.length === 0 || wanted.has(phase.toLowerCase()))
+      groups.push({ groupId: name, protocolType, groupState: phase, groupType });
   }
-  return { pause: noPause, error: ErrorCode.none, groups };
+  return { throttleTimeMs: noPause, errorCode: ErrorCode.none, groups };
 };
 
-export const answerDeleteGroups: HandlerOf<typeof deleteGroups> = async (client, { groups }) => {
-  const removed = client.turns.map(groups, async (name) => {
+export const answerDeleteGroups: HandlerOf<typeof deleteGroups> = async (client, { groupsNames }) => {
+  const removed = client.turns.map(groupsNames, async (name) => {
     const found = await groupFor(client, name, true);
-    if (typeof found === 'number') return { group: name, error: found };
-    if (found.group.phase !== 'Empty') return { group: name, error: ErrorCode.nonEmptyGroup };
-    if (found.stored === undefined) return { group: name, error: ErrorCode.groupIdNotFound };
+    if (typeof found === 'number') return { groupId: name, errorCode: found };
+    if (found.group.phase !== 'Empty') return { groupId: name, errorCode: ErrorCode.nonEmptyGroup };
+    if (found.stored === undefined) return { groupId: name, errorCode: ErrorCode.groupIdNotFound };
     const error = errorOf[await client.coordinator.drop(found, name, null)];
     if (error === ErrorCode.none) client.topics.noteGroup('deleteGroup', name);
-    return { group: name, error };
+    return { groupId: name, errorCode: error };
   });
-  return { pause: noPause, groups: await removed };
+  return { throttleTimeMs: noPause, results: await removed };
 };

@@ -25,25 +25,25 @@ export const joinGroup = api(
   [0, 9],
   6,
   struct({
-    group: text,
-    session: int32,
-    rebalance: since(1, int32, -1),
-    member: text,
-    instance: withInstance(5),
+    groupId: text,
+    sessionTimeoutMs: int32,
+    rebalanceTimeoutMs: since(1, int32, -1),
+    memberId: text,
+    groupInstanceId: withInstance(5),
     protocolType: text,
     protocols: array(struct({ name: text, metadata: bytes })),
     reason: since(8, nullableText, null),
   }),
   struct({
-    pause: since(2, int32, noPause),
-    error: int16,
-    generation: int32,
+    throttleTimeMs: since(2, int32, noPause),
+    errorCode: int16,
+    generationId: int32,
     protocolType: since(7, nullableText, null),
-    protocol: nullableText,
+    protocolName: nullableText,
     leader: text,
-    skipsAssignment: since(9, boolean, false),
-    member: text,
-    members: array(struct({ member: text, instance: withInstance(5), metadata: bytes })),
+    skipAssignment: since(9, boolean, false),
+    memberId: text,
+    members: array(struct({ memberId: text, groupInstanceId: withInstance(5), metadata: bytes })),
   }),
 );
 
@@ -52,19 +52,19 @@ export const syncGroup = api(
   [0, 5],
   4,
   struct({
-    group: text,
-    generation: int32,
-    member: text,
-    instance: withInstance(3),
+    groupId: text,
+    generationId: int32,
+    memberId: text,
+    groupInstanceId: withInstance(3),
     protocolType: since(5, nullableText, null),
-    protocol: since(5, nullableText, null),
-    assignments: array(struct({ member: text, assignment: bytes })),
+    protocolName: since(5, nullableText, null),
+    assignments: array(struct({ memberId: text, assignment: bytes })),
   }),
   struct({
-    pause: since(1, int32, noPause),
-    error: int16,
+    throttleTimeMs: since(1, int32, noPause),
+    errorCode: int16,
     protocolType: since(5, nullableText, null),
-    protocol: since(5, nullableText, null),
+    protocolName: since(5, nullableText, null),
     assignment: bytes,
   }),
 );
@@ -73,8 +73,8 @@ export const heartbeat = api(
   12,
   [0, 4],
   4,
-  struct({ group: text, generation: int32, member: text, instance: withInstance(3) }),
-  struct({ pause: since(1, int32, noPause), error: int16 }),
+  struct({ groupId: text, generationId: int32, memberId: text, groupInstanceId: withInstance(3) }),
+  struct({ throttleTimeMs: since(1, int32, noPause), errorCode: int16 }),
 );
 
 export const leaveGroup = api(
@@ -82,18 +82,18 @@ export const leaveGroup = api(
   [0, 5],
   4,
   struct({
-    group: text,
-    member: until(2, text, ''),
+    groupId: text,
+    memberId: until(2, text, ''),
     members: since(
       3,
-      array(struct({ member: text, instance: nullableText, reason: since(5, nullableText, null) })),
+      array(struct({ memberId: text, groupInstanceId: nullableText, reason: since(5, nullableText, null) })),
       [],
     ),
   }),
   struct({
-    pause: since(1, int32, noPause),
-    error: int16,
-    members: since(3, array(struct({ member: text, instance: nullableText, error: int16 })), []),
+    throttleTimeMs: since(1, int32, noPause),
+    errorCode: int16,
+    members: since(3, array(struct({ memberId: text, groupInstanceId: nullableText, errorCode: int16 })), []),
   }),
 );
 
@@ -102,21 +102,28 @@ export const offsetCommit = api(
   [2, 8],
   8,
   struct({
-    group: text,
-    generation: int32,
-    member: text,
-    instance: withInstance(7),
-    retention: between(2, 4, int64, -1),
+    groupId: text,
+    generationIdOrMemberEpoch: int32,
+    memberId: text,
+    groupInstanceId: withInstance(7),
+    retentionTimeMs: between(2, 4, int64, -1),
     topics: array(
       struct({
         name: text,
-        partitions: array(struct({ partition: int32, offset: int64, epoch: since(6, int32, -1), note: nullableText })),
+        partitions: array(
+          struct({
+            partitionIndex: int32,
+            committedOffset: int64,
+            committedLeaderEpoch: since(6, int32, -1),
+            committedMetadata: nullableText,
+          }),
+        ),
       }),
     ),
   }),
   struct({
-    pause: since(3, int32, noPause),
-    topics: array(struct({ name: text, partitions: array(struct({ partition: int32, error: int16 })) })),
+    throttleTimeMs: since(3, int32, noPause),
+    topics: array(struct({ name: text, partitions: array(struct({ partitionIndex: int32, errorCode: int16 })) })),
   }),
 );
 
@@ -124,31 +131,42 @@ const committed = array(
   struct({
     name: text,
     partitions: array(
-      struct({ partition: int32, offset: int64, epoch: since(5, int32, -1), note: nullableText, error: int16 }),
+      struct({
+        partitionIndex: int32,
+        committedOffset: int64,
+        committedLeaderEpoch: since(5, int32, -1),
+        metadata: nullableText,
+        errorCode: int16,
+      }),
     ),
   }),
 );
-const askedTopics = distinctPartitions(nullableArray(struct({ name: text, partitions: array(int32) })));
+const askedTopics = distinctPartitions(
+  nullableArray(struct({ name: text, partitionIndexes: array(int32) })),
+  ({ name }) => name,
+  'partitionIndexes',
+  (index) => index,
+);
 
 export const offsetFetch = api(
   9,
   [1, 8],
   6,
   struct({
-    group: until(7, text, ''),
+    groupId: until(7, text, ''),
     topics: until(7, askedTopics, null),
     groups: since(
       8,
-      distinct(array(struct({ group: text, topics: askedTopics })), ({ group }) => group),
+      distinct(array(struct({ groupId: text, topics: askedTopics })), ({ groupId }) => groupId),
       [],
     ),
-    isStable: since(7, boolean, false),
+    requireStable: since(7, boolean, false),
   }),
   struct({
-    pause: since(3, int32, noPause),
+    throttleTimeMs: since(3, int32, noPause),
     topics: until(7, committed, []),
-    error: between(2, 7, int16, 0),
-    groups: since(8, array(struct({ group: text, topics: committed, error: int16 })), []),
+    errorCode: between(2, 7, int16, 0),
+    groups: since(8, array(struct({ groupId: text, topics: committed, errorCode: int16 })), []),
   }),
 );
 
@@ -156,27 +174,27 @@ export const describeGroups = api(
   15,
   [0, 5],
   5,
-  struct({ groups: distinct(array(text)), asksOperations: since(3, boolean, false) }),
+  struct({ groups: distinct(array(text)), includeAuthorizedOperations: since(3, boolean, false) }),
   struct({
-    pause: since(1, int32, noPause),
+    throttleTimeMs: since(1, int32, noPause),
     groups: array(
       struct({
-        error: int16,
-        group: text,
-        phase: text,
+        errorCode: int16,
+        groupId: text,
+        groupState: text,
         protocolType: text,
-        protocol: text,
+        protocolData: text,
         members: array(
           struct({
-            member: text,
-            instance: withInstance(4),
+            memberId: text,
+            groupInstanceId: withInstance(4),
             clientId: text,
-            host: text,
-            metadata: bytes,
-            assignment: bytes,
+            clientHost: text,
+            memberMetadata: bytes,
+            memberAssignment: bytes,
           }),
         ),
-        operations: since(3, int32, operationsUnknown),
+        authorizedOperations: since(3, int32, operationsUnknown),
       }),
     ),
   }),
@@ -186,11 +204,13 @@ export const listGroups = api(
   16,
   [0, 5],
   3,
-  struct({ phases: since(4, array(text), []), kinds: since(5, array(text), []) }),
+  struct({ statesFilter: since(4, array(text), []), typesFilter: since(5, array(text), []) }),
   struct({
-    pause: since(1, int32, noPause),
-    error: int16,
-    groups: array(struct({ group: text, protocolType: text, phase: since(4, text, ''), kind: since(5, text, '') })),
+    throttleTimeMs: since(1, int32, noPause),
+    errorCode: int16,
+    groups: array(
+      struct({ groupId: text, protocolType: text, groupState: since(4, text, ''), groupType: since(5, text, '') }),
+    ),
   }),
 );
 
@@ -198,18 +218,18 @@ export const deleteGroups = api(
   42,
   [0, 2],
   2,
-  struct({ groups: distinct(array(text)) }),
-  struct({ pause: int32, groups: array(struct({ group: text, error: int16 })) }),
+  struct({ groupsNames: distinct(array(text)) }),
+  struct({ throttleTimeMs: int32, results: array(struct({ groupId: text, errorCode: int16 })) }),
 );
 
 export const offsetDelete = api(
   47,
   [0, 0],
   never,
-  struct({ group: text, topics: array(struct({ name: text, partitions: array(int32) })) }),
+  struct({ groupId: text, topics: array(struct({ name: text, partitions: array(int32) })) }),
   struct({
-    error: int16,
-    pause: int32,
-    topics: array(struct({ name: text, partitions: array(struct({ partition: int32, error: int16 })) })),
+    errorCode: int16,
+    throttleTimeMs: int32,
+    topics: array(struct({ name: text, partitions: array(struct({ partitionIndex: int32, errorCode: int16 })) })),
   }),
 );

@@ -86,6 +86,9 @@ export const fetchRecords = api(
           ),
         }),
       ),
+      ({ id, name }) => id ?? name,
+      'partitions',
+      ({ partition }) => partition,
     ),
     forgotten: since(7, array(struct({ ...fetchedTopic, partitions: array(int32) })), []),
     rack: since(11, text, ''),
@@ -128,6 +131,9 @@ export const listOffsets = api(
           partitions: array(struct({ partition: int32, epoch: since(4, int32, -1), time: int64 })),
         }),
       ),
+      ({ name }) => name,
+      'partitions',
+      ({ partition }) => partition,
     ),
   }),
   struct({
@@ -163,6 +169,9 @@ export const deleteRecords = api(
   struct({
     topics: distinctPartitions(
       array(struct({ name: text, partitions: array(struct({ partition: int32, offset: int64 })) })),
+      ({ name }) => name,
+      'partitions',
+      ({ partition }) => partition,
     ),
     timeout: int32,
   }),

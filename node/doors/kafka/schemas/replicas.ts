@@ -4,7 +4,12 @@ import { distinctPartitions } from '../wire/repeats.ts';
 import { array, boolean, int8, int16, int32, nullableArray, nullableText, since, struct, text } from '../wire/types.ts';
 import { api } from './api.ts';
 
-const askedTopics = distinctPartitions(nullableArray(struct({ name: text, partitions: array(int32) })));
+const askedTopics = distinctPartitions(
+  nullableArray(struct({ name: text, partitions: array(int32) })),
+  ({ name }) => name,
+  'partitions',
+  (index) => index,
+);
 const outcomes = array(
   struct({ name: text, partitions: array(struct({ partition: int32, error: int16, message: nullableText })) }),
 );

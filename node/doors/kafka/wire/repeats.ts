@@ -26,22 +26,29 @@ export const distinct = <List extends readonly unknown[] | null>(
     return entries.filter((entry) => addNew(seen, keyOf(entry)));
   });
 
-interface AskedTopic {
-  readonly name: string;
-  readonly id?: string | undefined;
-  readonly partitions: readonly (number | { readonly partition: number })[];
-}
+type EntryOf<List> = List extends readonly (infer Entry)[] ? Entry : never;
 
-/** Keeps the first entry of each partition. A topic may come again with other partitions: Java orders a Fetch by partitions. */
-export const distinctPartitions = <List extends readonly AskedTopic[] | null>(list: Type<List>): Type<List> =>
-  filtered(list, (topics: readonly AskedTopic[]) => {
+/**
+ * Keeps the first entry of each partition. A topic may come again with other partitions: Java orders a Fetch by partitions. `field`: the topic's list of
+ * partitions.
+ */
+export const distinctPartitions = <
+  List extends readonly object[] | null,
+  Field extends keyof NonNullable<List>[number],
+>(
+  list: Type<List>,
+  keyOf: (topic: NonNullable<List>[number]) => string,
+  field: Field,
+  indexOf: (partition: EntryOf<NonNullable<List>[number][Field]>) => number,
+): Type<List> =>
+  filtered(list, (topics) => {
     const seenOf = new Map<string, Set<number>>();
     return topics.flatMap((topic) => {
-      const key = topic.id ?? topic.name;
+      const key = keyOf(topic);
       const isRepeat = seenOf.has(key);
       const seen = seenOf.get(key) ?? new Set<number>();
       seenOf.set(key, seen);
-      const partitions = topic.partitions.filter((one) => addNew(seen, typeof one === 'number' ? one : one.partition));
-      return isRepeat && partitions.length === 0 ? [] : { ...topic, partitions };
+      const partitions = (topic[field] as readonly never[]).filter((one) => addNew(seen, indexOf(one)));
+      return isRepeat && partitions.length === 0 ? [] : [{ ...topic, [field]: partitions }];
     });
   });

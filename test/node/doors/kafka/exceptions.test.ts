@@ -100,18 +100,26 @@ test('a first request that is cut short ends its connection, also if the login o
 test.each(['join', 'tick'] as const)('a group that has thrown in %s is loaded again', async (method) => {
   const client = world.connect();
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
-  const terms = { session: 10_000, rebalance: 10_000, instance: null, protocolType: method, protocols, reason: null };
-  const join = async (member: string) => (await client.ask(joinGroup, 5, { group: method, member, ...terms }))!;
-  const { member } = await join('');
+  const terms = {
+    sessionTimeoutMs: 10_000,
+    rebalanceTimeoutMs: 10_000,
+    groupInstanceId: null,
+    protocolType: method,
+    protocols,
+    reason: null,
+  };
+  const join = async (member: string) =>
+    (await client.ask(joinGroup, 5, { groupId: method, memberId: member, ...terms }))!;
+  const { memberId } = await join('');
   const failing = vi.spyOn(Group.prototype, method).mockImplementation(function (this: Group) {
     // Groups of other tests in this process tick too.
     if (this.protocolType !== method) return;
     failing.mockRestore();
     planted();
   });
-  if (method === 'join') expect((await join(member)).error).toBe(ErrorCode.unknownServerError);
+  if (method === 'join') expect((await join(memberId)).errorCode).toBe(ErrorCode.unknownServerError);
   await expect.poll(caught, { timeout: 30_000 }).toEqual(['planted']);
   // The id was in memory only.
-  expect((await join(member)).error).toBe(ErrorCode.unknownMemberId);
-  expect((await join((await join('')).member)).error).toBe(ErrorCode.none);
+  expect((await join(memberId)).errorCode).toBe(ErrorCode.unknownMemberId);
+  expect((await join((await join('')).memberId)).errorCode).toBe(ErrorCode.none);
 });

@@ -78,7 +78,7 @@ test('tagged fields count as entries', () => {
 test('a client may send only a few requests before its login', async () => {
   const [stranger, guest] = [world.connect(), world.connect()];
   const versions = (client: typeof guest) => client.ask(apiVersions, 0, { software: '', softwareVersion: '' });
-  await guest.ask(describeGroups, 0, { groups: [], asksOperations: false });
+  await guest.ask(describeGroups, 0, { groups: [], includeAuthorizedOperations: false });
   for (let count = 0; count < 5; count++) expect([await versions(stranger), await versions(guest)]).not.toContain(null);
   expect([await versions(stranger), await versions(guest)]).toEqual([null, expect.anything()]);
   expect(world.warnings.at(-1)).toContain('raise kafka.handshake.requests.max');
@@ -87,7 +87,14 @@ test('a client may send only a few requests before its login', async () => {
 test('a member with too many protocols is disconnected', async () => {
   const join = (count: number) =>
     world.connect().ask(joinGroup, 4, {
-      ...{ group: 'g', session: 10_000, rebalance: 0, member: '', instance: null, protocolType: 'consumer' },
+      ...{
+        groupId: 'g',
+        sessionTimeoutMs: 10_000,
+        rebalanceTimeoutMs: 0,
+        memberId: '',
+        groupInstanceId: null,
+        protocolType: 'consumer',
+      },
       reason: null,
       protocols: namesUpTo(count).map((name) => ({ name, metadata: Buffer.alloc(0) })),
     });
@@ -119,12 +126,14 @@ test('a topic, group or partition that a question repeats is answered once', asy
   const resource = { kind: 2, name: 'pair', keys: null };
   const settings = { resources: [resource, resource], asksSynonyms: false, asksDocumentation: false };
   expect((await client.ask(describeConfigs, 1, settings))!.resources).toHaveLength(1);
-  expect((await client.ask(describeGroups, 0, { groups: ['g', 'g'], asksOperations: false }))!.groups).toHaveLength(1);
-  const once = [{ name: 'pair', partitions: [{ partition: 0 }] }];
-  const topics = [{ name: 'pair', partitions: [0, 0] }];
-  expect((await client.ask(offsetFetch, 1, { group: 'g', topics, groups: [], isStable: false }))!.topics).toMatchObject(
-    once,
-  );
+  expect(
+    (await client.ask(describeGroups, 0, { groups: ['g', 'g'], includeAuthorizedOperations: false }))!.groups,
+  ).toHaveLength(1);
+  const once = [{ name: 'pair', partitions: [{ partitionIndex: 0 }] }];
+  const topics = [{ name: 'pair', partitionIndexes: [0, 0] }];
+  expect(
+    (await client.ask(offsetFetch, 1, { groupId: 'g', topics, groups: [], requireStable: false }))!.topics,
+  ).toMatchObject(once);
   const latest = { name: 'pair', partitions: [{ partition: 0, epoch: -1, time: -1 }] };
   expect(
     (await client.ask(listOffsets, 1, { replica: -1, isolation: 0, topics: [latest, latest] }))!.topics,
@@ -165,7 +174,7 @@ test('a change that names a topic or a setting twice is refused', async () => {
 
 test('batches without acknowledgement are stored, also if their client leaves while they wait for a turn', async () => {
   const [producer, observer] = [world.connect(), world.connect()];
-  await producer.ask(describeGroups, 0, { groups: [], asksOperations: false });
+  await producer.ask(describeGroups, 0, { groups: [], includeAuthorizedOperations: false });
   const partitions = new Array(400).fill({ partition: 0, records: rawBatch(rawRecord({}), 1) });
   const request = { transactionalId: null, acks: 0, timeout: 0, topics: [{ name: 'other', partitions }] };
   producer.send(Buffer.concat([1, 2, 3].map((number) => requestOf(produce, 3, request, number))));

@@ -164,21 +164,30 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   OffsetCommit: [
     'read',
     async (client) => {
-      const topics = [{ name: 't', partitions: [{ partition: 0, offset: 0, epoch: -1, note: null }] }];
-      const member = { generation: -1, member: '', instance: null, retention: -1 };
-      return (await client.ask(offsetCommit, 8, { group: 't', ...member, topics }))!.topics[0]!.partitions[0]!.error;
+      const topics = [
+        {
+          name: 't',
+          partitions: [{ partitionIndex: 0, committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: null }],
+        },
+      ];
+      const member = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null, retentionTimeMs: -1 };
+      return (await client.ask(offsetCommit, 8, { groupId: 't', ...member, topics }))!.topics[0]!.partitions[0]!
+        .errorCode;
     },
   ],
   OffsetFetch: [
     'read',
     async (client) =>
-      (await client.ask(offsetFetch, 7, { group: 't', topics: null, groups: [], isStable: false }))!.error,
+      (await client.ask(offsetFetch, 7, { groupId: 't', topics: null, groups: [], requireStable: false }))!.errorCode,
   ],
   OffsetDelete: [
     'read',
     async (client) => {
-      const { error } = (await client.ask(offsetDelete, 0, { group: 't', topics: [{ name: 't', partitions: [0] }] }))!;
-      return error === ErrorCode.groupIdNotFound ? 0 : error;
+      const { errorCode } = (await client.ask(offsetDelete, 0, {
+        groupId: 't',
+        topics: [{ name: 't', partitions: [0] }],
+      }))!;
+      return errorCode === ErrorCode.groupIdNotFound ? 0 : errorCode;
     },
   ],
   ElectLeaders: [
@@ -201,23 +210,28 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   Heartbeat: [
     'read',
     async (client) => {
-      const { error } = (await client.ask(heartbeat, 4, { group: 't', generation: 0, member: 'x', instance: null }))!;
-      return error === ErrorCode.unknownMemberId ? 0 : error;
+      const { errorCode } = (await client.ask(heartbeat, 4, {
+        groupId: 't',
+        generationId: 0,
+        memberId: 'x',
+        groupInstanceId: null,
+      }))!;
+      return errorCode === ErrorCode.unknownMemberId ? 0 : errorCode;
     },
   ],
   JoinGroup: [
     'read',
     async (client) => {
       const wishes = {
-        session: 6_000,
-        rebalance: 6_000,
+        sessionTimeoutMs: 6_000,
+        rebalanceTimeoutMs: 6_000,
         protocolType: 'x',
         protocols: [],
-        instance: null,
+        groupInstanceId: null,
         reason: null,
       };
-      const { error } = (await client.ask(joinGroup, 7, { group: 't', ...wishes, member: 'x' }))!;
-      return error === ErrorCode.inconsistentGroupProtocol ? 0 : error;
+      const { errorCode } = (await client.ask(joinGroup, 7, { groupId: 't', ...wishes, memberId: 'x' }))!;
+      return errorCode === ErrorCode.inconsistentGroupProtocol ? 0 : errorCode;
     },
   ],
 };
@@ -304,20 +318,25 @@ test('a Fetch that waits gets no record once the right is withdrawn', async () =
 test('lists leave out what the user may not see, without a line in the audit log; a deleted group has one', async () => {
   const [owner, stranger] = [await addUser('lists', '^lists'), await logIn('nothing')];
   expect(await make(owner, 'lists')).toBe(0);
-  const topics = [{ name: 'lists', partitions: [{ partition: 0, offset: 0, epoch: -1, note: null }] }];
+  const topics = [
+    {
+      name: 'lists',
+      partitions: [{ partitionIndex: 0, committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: null }],
+    },
+  ];
   await owner.ask(offsetCommit, 8, {
-    group: 'lists',
-    generation: -1,
-    member: '',
-    instance: null,
-    retention: -1,
+    groupId: 'lists',
+    generationIdOrMemberEpoch: -1,
+    memberId: '',
+    groupInstanceId: null,
+    retentionTimeMs: -1,
     topics,
   });
   world.audit.length = 0;
   const common = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
   expect((await stranger.ask(metadata, 9, { ...common, topics: null }))!.topics).toEqual([]);
-  expect((await stranger.ask(listGroups, 4, { phases: [], kinds: [] }))!.groups).toEqual([]);
-  await owner.ask(deleteGroups, 2, { groups: ['lists'] });
+  expect((await stranger.ask(listGroups, 4, { statesFilter: [], typesFilter: [] }))!.groups).toEqual([]);
+  await owner.ask(deleteGroups, 2, { groupsNames: ['lists'] });
   expect(world.audit).toMatchObject([{ event: 'deleteGroup', user: 'lists', object: 'lists', result: 'ok' }]);
 });
 

@@ -109,20 +109,37 @@ test('a setting cannot grow beyond what an answer holds', async () => {
 
 test('a group refuses assignments and commits that are too large to store, and goes on with smaller ones', async () => {
   const client = await withTopic('read');
-  const named = { group: 'large', instance: 'i'.repeat(32_767) };
+  const named = { groupId: 'large', groupInstanceId: 'i'.repeat(32_767) };
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
-  const terms = { session: 60_000, rebalance: 60_000, protocolType: 'consumer', protocols, reason: null };
-  const { member, generation } = (await client.ask(joinGroup, 5, { ...named, member: '', ...terms }))!;
+  const terms = {
+    sessionTimeoutMs: 60_000,
+    rebalanceTimeoutMs: 60_000,
+    protocolType: 'consumer',
+    protocols,
+    reason: null,
+  };
+  const { memberId, generationId } = (await client.ask(joinGroup, 5, { ...named, memberId: '', ...terms }))!;
   const sync = async (bytes: number) => {
-    const assignments = [{ member, assignment: Buffer.alloc(bytes) }];
-    const request = { ...named, member, generation, protocolType: null, protocol: null, assignments };
-    return (await client.ask(syncGroup, 3, request))!.error;
+    const assignments = [{ memberId, assignment: Buffer.alloc(bytes) }];
+    const request = { ...named, memberId, generationId, protocolType: null, protocolName: null, assignments };
+    return (await client.ask(syncGroup, 3, request))!.errorCode;
   };
   expect([await sync(1_000_000), await sync(100_000)]).toEqual([ErrorCode.messageTooLarge, ErrorCode.none]);
   const commit = async (times: number, offset: number) => {
-    const partitions = Array(times).fill({ partition: 0, offset, epoch: -1, note: '\0'.repeat(4_000) });
-    const request = { ...named, member, generation, retention: -1, topics: [{ name: 'read', partitions }] };
-    return (await client.ask(offsetCommit, 7, request))!.topics[0]!.partitions[0]!.error;
+    const partitions = Array(times).fill({
+      partitionIndex: 0,
+      committedOffset: offset,
+      committedLeaderEpoch: -1,
+      committedMetadata: '\0'.repeat(4_000),
+    });
+    const request = {
+      ...named,
+      memberId,
+      generationIdOrMemberEpoch: generationId,
+      retentionTimeMs: -1,
+      topics: [{ name: 'read', partitions }],
+    };
+    return (await client.ask(offsetCommit, 7, request))!.topics[0]!.partitions[0]!.errorCode;
   };
   expect([await commit(100, 1), await commit(1, 2 ** 60), await commit(1, 1)]).toEqual([
     ErrorCode.invalidCommitOffsetSize,

@@ -281,8 +281,8 @@ describe('groups on three nodes', () => {
 
   const coordinatorOf = async (client: KafkaSpeaker, group: string) =>
     (await client.ask(findCoordinator, 4, { key: '', kind: 0, keys: [group] }))!.coordinators[0]!;
-  const named = { group: 'g', instance: null };
-  const place = { partition: 0, offset: 42, epoch: -1, note: 'here' };
+  const named = { groupId: 'g', groupInstanceId: null };
+  const place = { partitionIndex: 0, committedOffset: 42, committedLeaderEpoch: -1, committedMetadata: 'here' };
   const topics = [{ name: 't', partitions: [place] }];
 
   it('need room for their streams in the virtual host, and say so', async () => {
@@ -319,42 +319,49 @@ describe('groups on three nodes', () => {
     expect(error).toBe(0);
     const client = world.connect(node);
     const other = world.connect((node % 3) + 1);
-    expect((await other.ask(heartbeat, 4, { ...named, generation: 0, member: 'x' }))!.error).toBe(notCoordinator);
+    expect((await other.ask(heartbeat, 4, { ...named, generationId: 0, memberId: 'x' }))!.errorCode).toBe(
+      notCoordinator,
+    );
     const wishes = {
       reason: null,
-      session: 20_000,
-      rebalance: 20_000,
+      sessionTimeoutMs: 20_000,
+      rebalanceTimeoutMs: 20_000,
       protocolType: 'consumer',
       protocols: protocols('range'),
     };
-    const { member } = (await client.ask(joinGroup, 7, { ...named, ...wishes, member: '' }))!;
-    const joined = (await client.ask(joinGroup, 7, { ...named, ...wishes, member }))!;
-    expect(joined).toMatchObject({ error: 0, leader: member });
-    const { generation } = joined;
-    const assignments = [{ member, assignment: Buffer.from('mine') }];
-    const sync = { ...named, generation, member, protocolType: 'consumer', protocol: 'range', assignments };
-    expect((await client.ask(syncGroup, 5, sync))!.error).toBe(0);
-    const commit = { ...named, generation, member, retention: -1, topics };
-    expect((await client.ask(offsetCommit, 8, commit))!.topics[0]!.partitions[0]!.error).toBe(0);
+    const { memberId } = (await client.ask(joinGroup, 7, { ...named, ...wishes, memberId: '' }))!;
+    const joined = (await client.ask(joinGroup, 7, { ...named, ...wishes, memberId }))!;
+    expect(joined).toMatchObject({ errorCode: 0, leader: memberId });
+    const { generationId } = joined;
+    const assignments = [{ memberId, assignment: Buffer.from('mine') }];
+    const sync = { ...named, generationId, memberId, protocolType: 'consumer', protocolName: 'range', assignments };
+    expect((await client.ask(syncGroup, 5, sync))!.errorCode).toBe(0);
+    const commit = { ...named, generationIdOrMemberEpoch: generationId, memberId, retentionTimeMs: -1, topics };
+    expect((await client.ask(offsetCommit, 8, commit))!.topics[0]!.partitions[0]!.errorCode).toBe(0);
 
     world.cluster.kill(node);
     const survivor = world.connect((node % 3) + 1);
     await expect.poll(async () => (await coordinatorOf(survivor, 'g')).node, { timeout: 20_000 }).not.toBe(node);
     const next = world.connect((await coordinatorOf(survivor, 'g')).node);
-    expect((await next.ask(heartbeat, 4, { ...named, generation, member }))!.error).toBe(0);
+    expect((await next.ask(heartbeat, 4, { ...named, generationId, memberId }))!.errorCode).toBe(0);
     const again = await next.ask(syncGroup, 5, { ...sync, assignments: [] });
     expect(`${again!.assignment}`).toBe('mine');
-    const asked = { group: 'g', topics: null, groups: [], isStable: false };
+    const asked = { groupId: 'g', topics: null, groups: [], requireStable: false };
     expect((await next.ask(offsetFetch, 7, asked))!.topics).toEqual([
-      { name: 't', partitions: [{ partition: 0, offset: 42, epoch: -1, note: 'here', error: 0 }] },
+      {
+        name: 't',
+        partitions: [
+          { partitionIndex: 0, committedOffset: 42, committedLeaderEpoch: -1, metadata: 'here', errorCode: 0 },
+        ],
+      },
     ]);
-    expect((await next.ask(listGroups, 4, { phases: [], kinds: [] }))!.groups).toContainEqual({
-      group: 'g',
-      kind: '',
+    expect((await next.ask(listGroups, 4, { statesFilter: [], typesFilter: [] }))!.groups).toContainEqual({
+      groupId: 'g',
+      groupType: '',
       protocolType: 'consumer',
-      phase: 'Stable',
+      groupState: 'Stable',
     });
-    const removed = await next.ask(deleteGroups, 2, { groups: ['g', 'unknown'] });
-    expect(removed!.groups[0]).toEqual({ group: 'g', error: ErrorCode.nonEmptyGroup });
+    const removed = await next.ask(deleteGroups, 2, { groupsNames: ['g', 'unknown'] });
+    expect(removed!.results[0]).toEqual({ groupId: 'g', errorCode: ErrorCode.nonEmptyGroup });
   }, 60_000);
 });

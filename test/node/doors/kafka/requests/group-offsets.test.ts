@@ -44,27 +44,44 @@ const nodeOf = async (group: string, at = world) =>
 
 /** Commits the first partitions of a topic, and returns their errors. */
 async function commit(client: KafkaSpeaker, group: string, name: string, ...places: readonly [number, number][]) {
-  const partitions = places.map(([offset, epoch], partition) => ({ partition, offset, epoch, note: null }));
-  const member = { generation: -1, member: '', instance: null, retention: -1 };
-  const answer = await client.ask(offsetCommit, 8, { group, ...member, topics: [{ name, partitions }] });
-  return answer!.topics[0]!.partitions.map(({ error }) => error);
+  const partitions = places.map(([offset, epoch], partition) => ({
+    partitionIndex: partition,
+    committedOffset: offset,
+    committedLeaderEpoch: epoch,
+    committedMetadata: null,
+  }));
+  const member = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null, retentionTimeMs: -1 };
+  const answer = await client.ask(offsetCommit, 8, { groupId: group, ...member, topics: [{ name, partitions }] });
+  return answer!.topics[0]!.partitions.map(({ errorCode }) => errorCode);
 }
 
 /** All offsets of a group with their epochs, or the error. Undefined: the connection has ended. */
 async function committed(client: KafkaSpeaker, group: string) {
-  const answer = await client.ask(offsetFetch, 7, { group, topics: null, groups: [], isStable: false });
-  if (answer?.error !== none) return answer?.error;
-  return answer.topics.flatMap(({ partitions }) => partitions.map(({ offset, epoch }) => [offset, epoch]));
+  const answer = await client.ask(offsetFetch, 7, { groupId: group, topics: null, groups: [], requireStable: false });
+  if (answer?.errorCode !== none) return answer?.errorCode;
+  return answer.topics.flatMap(({ partitions }) =>
+    partitions.map(({ committedOffset, committedLeaderEpoch }) => [committedOffset, committedLeaderEpoch]),
+  );
 }
 
 /** Returns a function that leaves. */
 async function enter(client: KafkaSpeaker, group: string, metadata: Buffer, protocolType = 'consumer') {
-  const named = { group, instance: 'i', protocolType };
-  const wishes = { session: 60_000, rebalance: 60_000, protocols: [{ name: 'range', metadata }], reason: null };
-  const { member, generation } = (await client.ask(joinGroup, 7, { ...named, ...wishes, member: '' }))!;
-  expect(generation).toBe(1);
-  await client.ask(syncGroup, 5, { ...named, member, generation, protocol: 'range', assignments: [] });
-  return () => client.ask(leaveGroup, 4, { group, member: '', members: [{ member, instance: 'i', reason: null }] });
+  const named = { groupId: group, groupInstanceId: 'i', protocolType };
+  const wishes = {
+    sessionTimeoutMs: 60_000,
+    rebalanceTimeoutMs: 60_000,
+    protocols: [{ name: 'range', metadata }],
+    reason: null,
+  };
+  const { memberId, generationId } = (await client.ask(joinGroup, 7, { ...named, ...wishes, memberId: '' }))!;
+  expect(generationId).toBe(1);
+  await client.ask(syncGroup, 5, { ...named, memberId, generationId, protocolName: 'range', assignments: [] });
+  return () =>
+    client.ask(leaveGroup, 4, {
+      groupId: group,
+      memberId: '',
+      members: [{ memberId, groupInstanceId: 'i', reason: null }],
+    });
 }
 
 test('negative offsets and leader epochs are kept as they were committed', async () => {
@@ -91,10 +108,13 @@ test('each node tells the offset that was confirmed last, also for many groups i
       expect(told).toEqual(new Array(3).fill([[offset, 0]]));
     }
   }
-  const asked = [...groups, 'unknown'].map((group) => ({ group, topics: [{ name: 't', partitions: [0] }] }));
+  const asked = [...groups, 'unknown'].map((group) => ({
+    groupId: group,
+    topics: [{ name: 't', partitionIndexes: [0] }],
+  }));
   for (const reader of readers) {
-    const answer = await reader.ask(offsetFetch, 8, { group: '', topics: null, groups: asked, isStable: false });
-    const told = answer!.groups.map(({ error, topics }) => [error, topics[0]!.partitions[0]!.offset]);
+    const answer = await reader.ask(offsetFetch, 8, { groupId: '', topics: null, groups: asked, requireStable: false });
+    const told = answer!.groups.map(({ errorCode, topics }) => [errorCode, topics[0]!.partitions[0]!.committedOffset]);
     expect(told).toEqual([...new Array(4).fill([none, 3]), [none, -1]]);
   }
 });
@@ -154,8 +174,8 @@ test('before machine version 14 nodes send nothing that earlier releases do not 
 /** The error of the request, then those of the partitions 0 and 9 of each topic. */
 async function remove(client: KafkaSpeaker, group: string, ...names: readonly string[]) {
   const topics = names.map((name) => ({ name, partitions: [0, 9] }));
-  const answer = (await client.ask(offsetDelete, 0, { group, topics }))!;
-  return [answer.error, ...answer.topics.map(({ partitions }) => partitions.map(({ error }) => error))];
+  const answer = (await client.ask(offsetDelete, 0, { groupId: group, topics }))!;
+  return [answer.errorCode, ...answer.topics.map(({ partitions }) => partitions.map(({ errorCode }) => errorCode))];
 }
 
 test('a live group forgets the offsets of the topics that it does not subscribe to', async () => {
@@ -198,15 +218,20 @@ test('an empty group keeps its protocol type, and is listed by its state in any 
   await commit(client, group, 't', [1, 0]);
   await new Promise((resolve) => setTimeout(resolve, 500));
   const listed = async (phase: string) =>
-    (await client.ask(listGroups, 4, { phases: [phase], kinds: [] }))!.groups.filter((one) => one.group === group);
+    (await client.ask(listGroups, 4, { statesFilter: [phase], typesFilter: [] }))!.groups.filter(
+      (one) => one.groupId === group,
+    );
   for (const phase of ['Empty', 'empty', ' EMPTY '])
-    expect(await listed(phase)).toEqual([{ group, protocolType: 'consumer', phase: 'Empty', kind: '' }]);
+    expect(await listed(phase)).toEqual([
+      { groupId: group, protocolType: 'consumer', groupState: 'Empty', groupType: '' },
+    ]);
   expect(await listed('stable')).toEqual([]);
 });
 
 test('a description names the operations READ, DELETE and DESCRIBE if the client asks for them', async () => {
   const client = world.connect(await nodeOf('any'));
   const operationsOf = async (asksOperations: boolean) =>
-    (await client.ask(describeGroups, 5, { groups: ['any'], asksOperations }))!.groups[0]!.operations;
+    (await client.ask(describeGroups, 5, { groups: ['any'], includeAuthorizedOperations: asksOperations }))!.groups[0]!
+      .authorizedOperations;
   expect([await operationsOf(true), await operationsOf(false)]).toEqual([0b1_0100_1000, operationsUnknown]);
 });
