@@ -2,7 +2,7 @@
 
 import type { Served } from './apis.ts';
 import { ErrorCode } from './errors.ts';
-import { forEarlierPartitions } from './refusals.ts';
+import { forIndexes, forPartitions } from './refusals.ts';
 import { type Api, noPause } from './schemas/api.ts';
 import * as foreign from './schemas/foreign.ts';
 import * as messages from './schemas/lacking.ts';
@@ -12,41 +12,56 @@ const refused = <Q, A>(api: Api<Q, A>, answer: (request: Q) => NoInfer<A>): [num
   { api, handle: (_: unknown, request: Q) => answer(request), refuse: answer } as unknown as Served,
 ];
 
-const pause = noPause;
-const transactional = { error: ErrorCode.transactionalIdAuthorizationFailed };
-const unsupported = { error: ErrorCode.unsupportedVersion };
+const throttleTimeMs = noPause;
+const transactional = { errorCode: ErrorCode.transactionalIdAuthorizationFailed };
+const unsupported = { errorCode: ErrorCode.unsupportedVersion };
 const explained = {
   ...unsupported,
-  message: 'Warren lacks this operation of Kafka. Users and their limits are set by "warren users" and "warren limits"',
+  errorMessage:
+    'Warren lacks this operation of Kafka. Users and their limits are set by "warren users" and "warren limits"',
 };
 
 export const lackingByKey: ReadonlyMap<number, Served> = new Map([
   refused(messages.offsetForLeaderEpoch, ({ topics }) => ({
-    pause,
-    topics: forEarlierPartitions(topics, { ...unsupported, epoch: -1, offset: -1 }),
+    throttleTimeMs,
+    topics: topics.map(({ topic, partitions }) => ({
+      topic,
+      partitions: partitions.map(({ partition }) => ({ partition, ...unsupported, leaderEpoch: -1, endOffset: -1 })),
+    })),
   })),
-  refused(messages.addPartitionsToTxn, ({ topics }) => ({
-    pause,
-    topics: forEarlierPartitions(topics, transactional),
+  refused(messages.addPartitionsToTxn, ({ v3AndBelowTopics }) => ({
+    throttleTimeMs,
+    resultsByTopicV3AndBelow: v3AndBelowTopics.map(({ name, partitions }) => ({
+      name,
+      resultsByPartition: partitions.map((partitionIndex) => ({
+        partitionIndex,
+        partitionErrorCode: transactional.errorCode,
+      })),
+    })),
   })),
-  refused(messages.addOffsetsToTxn, () => ({ pause, ...transactional })),
-  refused(messages.endTxn, () => ({ pause, ...transactional, producer: -1n, epoch: -1 })),
-  refused(messages.txnOffsetCommit, ({ topics }) => ({ pause, topics: forEarlierPartitions(topics, transactional) })),
+  refused(messages.addOffsetsToTxn, () => ({ throttleTimeMs, ...transactional })),
+  refused(messages.endTxn, () => ({ throttleTimeMs, ...transactional, producerId: -1n, producerEpoch: -1 })),
+  refused(messages.txnOffsetCommit, ({ topics }) => ({ throttleTimeMs, topics: forPartitions(topics, transactional) })),
   refused(foreign.writeTxnMarkers, ({ markers }) => ({
-    markers: markers.map(({ producer, topics }) => ({ producer, topics: forEarlierPartitions(topics, unsupported) })),
+    markers: markers.map(({ producerId, topics }) => ({ producerId, topics: forIndexes(topics, unsupported) })),
   })),
   ...Object.values(foreign.refusedWhole).map((api) => refused(api, () => explained)),
   ...Object.values(foreign.refusedByName).map((api) =>
-    refused(api, (names) => ({ rows: names.map((name) => ({ name, ...explained })) })),
+    refused(api, (names) => ({ [api.list]: names.map((name) => ({ [api.nameField]: name, ...explained })) })),
   ),
-  refused(foreign.alterReplicaLogDirs, ({ folders }) => ({
-    topics: folders.flatMap(({ topics }) => forEarlierPartitions(topics, unsupported)),
+  refused(foreign.alterReplicaLogDirs, ({ dirs }) => ({
+    results: dirs
+      .flatMap(({ topics }) => topics)
+      .map(({ name, partitions }) => ({
+        topicName: name,
+        partitions: partitions.map((partitionIndex) => ({ partitionIndex, ...unsupported })),
+      })),
   })),
   refused(foreign.alterClientQuotas, ({ entries }) => ({
     entries: entries.map(({ entity }) => ({ entity, ...explained })),
   })),
-  refused(foreign.alterUserScramCredentials, ({ removed, set }) => ({
-    users: [...removed, ...set].map(({ name }) => ({ name, ...explained })),
+  refused(foreign.alterUserScramCredentials, ({ deletions, upsertions }) => ({
+    results: [...deletions, ...upsertions].map(({ name }) => ({ user: name, ...explained })),
   })),
-  refused(foreign.describeProducers, ({ topics }) => ({ topics: forEarlierPartitions(topics, explained) })),
+  refused(foreign.describeProducers, ({ topics }) => ({ topics: forIndexes(topics, explained) })),
 ]);

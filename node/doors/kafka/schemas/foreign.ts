@@ -19,7 +19,7 @@ import {
   uuid,
 } from '../wire/types.ts';
 import { type Api, api, noPause, operationsUnknown } from './api.ts';
-import { topicsOf, unread } from './lacking.ts';
+import { unread } from './lacking.ts';
 
 /** A field of an answer that always has this value. */
 const always = <T>(type: Type<T>, value: T): Type<undefined> => ({
@@ -28,7 +28,7 @@ const always = <T>(type: Type<T>, value: T): Type<undefined> => ({
 });
 const from = (version: number, type: Type<undefined>) => since(version, type, undefined);
 
-const pause = always(int32, noPause);
+const throttleTimeMs = always(int32, noPause);
 const [zero, noNumber, noText, nullText] = [
   always(int32, 0),
   always(int64, -1),
@@ -41,10 +41,11 @@ const [none, no, noId, noStruct] = [
   always(uuid, undefined),
   always(int8, -1),
 ];
-const error = int16;
-const told = { error, message: nullableText };
-const refusal = { pause, ...told };
-const failedPartitions = topicsOf(struct({ partition: int32, error }));
+const errorCode = int16;
+const told = { errorCode, errorMessage: nullableText };
+const refusal = { throttleTimeMs, ...told };
+const failedPartitions = array(struct({ partitionIndex: int32, errorCode }));
+const askedTopics = array(struct({ name: text, partitionIndexes: array(int32) }));
 
 // ---- one error for the whole request
 
@@ -59,112 +60,149 @@ const whole = (
     versions,
     flexibleSince,
     unread,
-    struct(fields) as unknown as Type<{ error: number; message?: string | null }>,
+    struct(fields) as unknown as Type<{ errorCode: number; errorMessage?: string | null }>,
   );
 
-const expiry = { error, expires: noNumber, pause };
-const heartbeat = { ...refusal, member: nullText, epoch: zero, interval: zero, assignment: noStruct };
-const shared = (lockSince: number) => ({ ...refusal, lock: from(lockSince, zero), topics: none, nodes: none });
+const expiry = { errorCode, expiryTimestampMs: noNumber, throttleTimeMs };
+const heartbeat = {
+  ...refusal,
+  memberId: nullText,
+  memberEpoch: zero,
+  heartbeatIntervalMs: zero,
+  assignment: noStruct,
+};
+const shared = (lockSince: number) => ({
+  ...refusal,
+  acquisitionLockTimeoutMs: from(lockSince, zero),
+  responses: none,
+  nodeEndpoints: none,
+});
 
 export const refusedWhole = {
   CreateDelegationToken: whole(38, [0, 3], 2, {
-    ...{ error, kind: noText, name: noText, requesterKind: from(3, noText), requester: from(3, noText) },
-    ...{ issued: noNumber, expires: noNumber, lasts: noNumber, id: noText, key: always(bytes, Buffer.alloc(0)), pause },
+    ...{ errorCode, principalType: noText, principalName: noText },
+    ...{ tokenRequesterPrincipalType: from(3, noText), tokenRequesterPrincipalName: from(3, noText) },
+    ...{ issueTimestampMs: noNumber, expiryTimestampMs: noNumber, maxTimestampMs: noNumber },
+    ...{ tokenId: noText, hmac: always(bytes, Buffer.alloc(0)), throttleTimeMs },
   }),
   RenewDelegationToken: whole(39, [0, 2], 2, expiry),
   ExpireDelegationToken: whole(40, [0, 2], 2, expiry),
-  DescribeDelegationToken: whole(41, [0, 3], 2, { error, tokens: none, pause }),
+  DescribeDelegationToken: whole(41, [0, 3], 2, { errorCode, tokens: none, throttleTimeMs }),
   DescribeClientQuotas: whole(48, [0, 1], 1, { ...refusal, entries: none }),
-  DescribeUserScramCredentials: whole(50, [0, 0], 0, { ...refusal, entries: none }),
+  DescribeUserScramCredentials: whole(50, [0, 0], 0, { ...refusal, results: none }),
   DescribeQuorum: whole(55, [0, 2], 0, {
-    error,
-    message: since(2, nullableText, null),
+    errorCode,
+    errorMessage: since(2, nullableText, null),
     topics: none,
     nodes: from(2, none),
   }),
   UpdateFeatures: whole(57, [0, 2], 0, { ...refusal, results: until(1, none, undefined) }),
   UnregisterBroker: whole(64, [0, 0], 0, refusal),
-  ListTransactions: whole(66, [0, 2], 0, { pause, error, unknownPhases: none, entries: none }),
+  ListTransactions: whole(66, [0, 2], 0, {
+    throttleTimeMs,
+    errorCode,
+    unknownStateFilters: none,
+    transactionStates: none,
+  }),
   ConsumerGroupHeartbeat: whole(68, [0, 1], 0, heartbeat),
   GetTelemetrySubscriptions: whole(71, [0, 0], 0, {
-    ...{ pause, error, client: noId, subscription: zero, codecs: none },
-    ...{ interval: zero, bytesMax: zero, isDelta: no, metrics: none },
+    ...{ throttleTimeMs, errorCode, clientInstanceId: noId, subscriptionId: zero, acceptedCompressionTypes: none },
+    ...{ pushIntervalMs: zero, telemetryMaxBytes: zero, deltaTemporality: no, requestedMetrics: none },
   }),
-  PushTelemetry: whole(72, [0, 0], 0, { pause, error }),
-  ListConfigResources: whole(74, [0, 1], 0, { pause, error, resources: none }),
+  PushTelemetry: whole(72, [0, 0], 0, { throttleTimeMs, errorCode }),
+  ListConfigResources: whole(74, [0, 1], 0, { throttleTimeMs, errorCode, configResources: none }),
   ShareGroupHeartbeat: whole(76, [1, 1], 0, heartbeat),
   ShareFetch: whole(78, [1, 2], 0, shared(1)),
   ShareAcknowledge: whole(79, [1, 2], 0, shared(2)),
   AddRaftVoter: whole(80, [0, 1], 0, refusal),
   RemoveRaftVoter: whole(81, [0, 0], 0, refusal),
   StreamsGroupHeartbeat: whole(88, [0, 1], 0, {
-    ...{ ...refusal, member: noText, epoch: zero, interval: zero, earlierLag: until(0, zero, undefined) },
-    ...{ offsetInterval: zero, lag: from(1, noNumber), status: none, active: none, standby: none, warming: none },
-    ...{ needsTopology: from(1, no), endpointEpoch: zero, endpoints: none },
+    ...{ ...refusal, memberId: noText, memberEpoch: zero },
+    ...{ heartbeatIntervalMs: zero, acceptableRecoveryLagLegacy: until(0, zero, undefined) },
+    ...{ taskOffsetIntervalMs: zero, acceptableRecoveryLag: from(1, noNumber), status: none },
+    ...{ activeTasks: none, standbyTasks: none, warmupTasks: none },
+    ...{ topologyDescriptionRequired: from(1, no), endpointInformationEpoch: zero, partitionsByUserEndpoint: none },
   }),
-  AlterShareGroupOffsets: whole(91, [0, 0], 0, { ...refusal, topics: none }),
-  DeleteShareGroupOffsets: whole(92, [0, 0], 0, { ...refusal, topics: none }),
+  AlterShareGroupOffsets: whole(91, [0, 0], 0, { ...refusal, responses: none }),
+  DeleteShareGroupOffsets: whole(92, [0, 0], 0, { ...refusal, responses: none }),
   StreamsGroupTopologyDescriptionUpdate: whole(93, [0, 0], 0, refusal),
   UnregisterController: whole(94, [0, 0], 0, refusal),
 };
 
 // ---- an error for each name. The rest of these requests stays unread
 
-const named = (
+/** `list`: the answer's field that has a row for each name. `nameField`: the row's field that has the name. */
+const named = <Row extends Readonly<Record<string, unknown>>>(
   key: number,
   last: number,
   asked: Type<readonly string[]>,
-  row: Readonly<Record<string, unknown>>,
+  [list, nameField]: readonly [list: string, nameField: keyof Row & string],
+  row: Row,
   more = {},
 ) => {
-  const rows = array(struct(row) as unknown as Type<{ name: string; error: number; message?: string | null }>);
-  return api(key, [0, last], 0, asked, struct({ pause, rows, ...more }));
+  const answer = struct({ throttleTimeMs, [list]: array(struct(row)), ...more });
+  return {
+    ...api(key, [0, last], 0, asked, answer as unknown as Type<Record<string, readonly object[]>>),
+    list,
+    nameField,
+  };
 };
 /** Names that are each the first field of a struct. */
-function namesOf<T extends { readonly name: string }>(type: Type<T>, rest: Omit<T, 'name'>): Type<readonly string[]> {
+function namesOf<Field extends string, T extends Readonly<Record<Field, string>>>(
+  field: Field,
+  type: Type<T>,
+  rest: Omit<T, Field>,
+): Type<readonly string[]> {
   return {
     read: (reader) =>
       array(type)
         .read(reader)
-        .map(({ name }) => name),
+        .map((entry) => entry[field]),
     write: (writer, names) =>
       array(type).write(
         writer,
-        names.map((name) => ({ ...rest, name }) as T),
+        names.map((name) => ({ ...rest, [field]: name }) as T),
       ),
   };
 }
 
 const names = array(text);
 const operations = always(int32, operationsUnknown);
-const group = { ...told, name: text, phase: noText, epoch: zero, assignmentEpoch: zero };
-const describedGroup = { ...group, assignor: noText, members: none, operations };
+const group = { ...told, groupId: text, groupState: noText, groupEpoch: zero, assignmentEpoch: zero };
+const byGroup = ['groups', 'groupId'] as const;
+const describedGroup = { ...group, assignorName: noText, members: none, authorizedOperations: operations };
 
 export const refusedByName = {
-  DescribeTransactions: named(65, 0, names, {
-    ...{ error, name: text, phase: noText, timeout: zero, begun: noNumber },
-    ...{ producer: noNumber, epoch: always(int16, -1), topics: none },
+  DescribeTransactions: named(65, 0, names, ['transactionStates', 'transactionalId'], {
+    ...{ errorCode, transactionalId: text, transactionState: noText },
+    ...{ transactionTimeoutMs: zero, transactionStartTimeMs: noNumber },
+    ...{ producerId: noNumber, producerEpoch: always(int16, -1), topics: none },
   }),
-  ConsumerGroupDescribe: named(69, 1, names, describedGroup),
+  ConsumerGroupDescribe: named(69, 1, names, byGroup, describedGroup),
   DescribeTopicPartitions: named(
     75,
     0,
-    namesOf(struct({ name: text }), {}),
-    { error, name: text, id: noId, isInternal: no, partitions: none, operations },
-    { cursor: noStruct },
+    namesOf('name', struct({ name: text }), {}),
+    ['topics', 'name'],
+    { errorCode, name: text, topicId: noId, isInternal: no, partitions: none, topicAuthorizedOperations: operations },
+    { nextCursor: noStruct },
   ),
-  ShareGroupDescribe: named(77, 1, names, describedGroup),
-  StreamsGroupDescribe: named(89, 1, names, {
-    ...{ ...group, topology: noStruct, members: none, operations },
-    ...{ description: from(1, noStruct), descriptionStatus: from(1, always(int8, 0)), assignor: from(1, nullText) },
+  ShareGroupDescribe: named(77, 1, names, byGroup, describedGroup),
+  StreamsGroupDescribe: named(89, 1, names, byGroup, {
+    ...{ ...group, topology: noStruct, members: none, authorizedOperations: operations },
+    ...{ topologyDescription: from(1, noStruct), topologyDescriptionStatus: from(1, always(int8, 0)) },
+    ...{ assignorName: from(1, nullText) },
   }),
   DescribeShareGroupOffsets: named(
     90,
     1,
-    namesOf(struct({ name: text, topics: nullableArray(struct({ name: text, partitions: array(int32) })) }), {
-      topics: null,
-    }),
-    { name: text, topics: none, ...told },
+    namesOf(
+      'groupId',
+      struct({ groupId: text, topics: nullableArray(struct({ topicName: text, partitions: array(int32) })) }),
+      { topics: null },
+    ),
+    byGroup,
+    { groupId: text, topics: none, ...told },
   ),
 };
 
@@ -177,37 +215,39 @@ export const writeTxnMarkers = api(
   struct({
     markers: array(
       struct({
-        producer: id64,
-        epoch: int16,
-        commits: boolean,
-        topics: topicsOf(int32),
-        term: int32,
-        kind: since(2, int8, 0),
+        producerId: id64,
+        producerEpoch: int16,
+        transactionResult: boolean,
+        topics: askedTopics,
+        coordinatorEpoch: int32,
+        transactionVersion: since(2, int8, 0),
       }),
     ),
   }),
-  struct({ markers: array(struct({ producer: id64, topics: failedPartitions })) }),
+  struct({
+    markers: array(struct({ producerId: id64, topics: array(struct({ name: text, partitions: failedPartitions })) })),
+  }),
 );
 
 export const alterReplicaLogDirs = api(
   34,
   [0, 2],
   2,
-  struct({ folders: array(struct({ path: text, topics: topicsOf(int32) })) }),
-  struct({ pause, topics: failedPartitions }),
+  struct({ dirs: array(struct({ path: text, topics: array(struct({ name: text, partitions: array(int32) })) })) }),
+  struct({ throttleTimeMs, results: array(struct({ topicName: text, partitions: failedPartitions })) }),
 );
 
-const entity = array(struct({ kind: text, name: nullableText }));
+const entity = array(struct({ entityType: text, entityName: nullableText }));
 export const alterClientQuotas = api(
   49,
   [0, 1],
   1,
   struct({
     // The value is a double, and has as many bytes.
-    entries: array(struct({ entity, changes: array(struct({ name: text, value: id64, removes: boolean })) })),
-    isTrial: boolean,
+    entries: array(struct({ entity, ops: array(struct({ key: text, value: id64, remove: boolean })) })),
+    validateOnly: boolean,
   }),
-  struct({ pause, entries: array(struct({ ...told, entity })) }),
+  struct({ throttleTimeMs, entries: array(struct({ ...told, entity })) }),
 );
 
 const credential = { name: text, mechanism: int8 };
@@ -216,16 +256,21 @@ export const alterUserScramCredentials = api(
   [0, 0],
   0,
   struct({
-    removed: array(struct(credential)),
-    set: array(struct({ ...credential, iterations: int32, salt: bytes, password: bytes })),
+    deletions: array(struct(credential)),
+    upsertions: array(struct({ ...credential, iterations: int32, salt: bytes, saltedPassword: bytes })),
   }),
-  struct({ pause, users: array(struct({ name: text, ...told })) }),
+  struct({ throttleTimeMs, results: array(struct({ user: text, ...told })) }),
 );
 
 export const describeProducers = api(
   61,
   [0, 0],
   0,
-  struct({ topics: topicsOf(int32) }),
-  struct({ pause, topics: topicsOf(struct({ partition: int32, ...told, producers: none })) }),
+  struct({ topics: askedTopics }),
+  struct({
+    throttleTimeMs,
+    topics: array(
+      struct({ name: text, partitions: array(struct({ partitionIndex: int32, ...told, activeProducers: none })) }),
+    ),
+  }),
 );

@@ -19,21 +19,23 @@ import { api, noPause } from './api.ts';
 /** A request whose content does not matter. */
 export const unread: Type<null> = { read: () => null, write: () => {} };
 
-const outcome = { pause: int32, error: int16 };
-const producer = { producer: id64, epoch: int16 };
-export const topicsOf = <P>(partition: Type<P>) => array(struct({ name: text, partitions: array(partition) }));
+const outcome = { throttleTimeMs: int32, errorCode: int16 };
+
+const epochsOf = <P>(partition: Type<P>) => array(struct({ topic: text, partitions: array(partition) }));
 
 export const offsetForLeaderEpoch = api(
   23,
   [0, 4],
   4,
   struct({
-    replica: since(3, int32, -1),
-    topics: topicsOf(struct({ partition: int32, current: since(2, int32, -1), epoch: int32 })),
+    replicaId: since(3, int32, -1),
+    topics: epochsOf(struct({ partition: int32, currentLeaderEpoch: since(2, int32, -1), leaderEpoch: int32 })),
   }),
   struct({
-    pause: since(2, int32, noPause),
-    topics: topicsOf(struct({ error: int16, partition: int32, epoch: since(1, int32, -1), offset: int64 })),
+    throttleTimeMs: since(2, int32, noPause),
+    topics: epochsOf(
+      struct({ errorCode: int16, partition: int32, leaderEpoch: since(1, int32, -1), endOffset: int64 }),
+    ),
   }),
 );
 
@@ -41,8 +43,18 @@ export const addPartitionsToTxn = api(
   24,
   [0, 3],
   3,
-  struct({ transactionalId: text, ...producer, topics: topicsOf(int32) }),
-  struct({ pause: int32, topics: topicsOf(struct({ partition: int32, error: int16 })) }),
+  struct({
+    v3AndBelowTransactionalId: text,
+    v3AndBelowProducerId: id64,
+    v3AndBelowProducerEpoch: int16,
+    v3AndBelowTopics: array(struct({ name: text, partitions: array(int32) })),
+  }),
+  struct({
+    throttleTimeMs: int32,
+    resultsByTopicV3AndBelow: array(
+      struct({ name: text, resultsByPartition: array(struct({ partitionIndex: int32, partitionErrorCode: int16 })) }),
+    ),
+  }),
 );
 export const addOffsetsToTxn = api(25, [0, 4], 3, unread, struct(outcome));
 export const endTxn = api(
@@ -50,22 +62,30 @@ export const endTxn = api(
   [0, 5],
   3,
   unread,
-  struct({ ...outcome, producer: since(5, id64, -1n), epoch: since(5, int16, -1) }),
+  struct({ ...outcome, producerId: since(5, id64, -1n), producerEpoch: since(5, int16, -1) }),
 );
 const committedOf = <P>(partition: Type<P>) =>
-  array(struct({ name: until(5, text, ''), id: since(6, uuid, undefined), partitions: array(partition) }));
+  array(struct({ name: until(5, text, ''), topicId: since(6, uuid, undefined), partitions: array(partition) }));
 export const txnOffsetCommit = api(
   28,
   [0, 6],
   3,
   struct({
     transactionalId: text,
-    group: text,
-    ...producer,
-    generation: since(3, int32, -1),
-    member: since(3, text, ''),
-    instance: since(3, nullableText, null),
-    topics: committedOf(struct({ partition: int32, offset: int64, epoch: since(2, int32, -1), note: nullableText })),
+    groupId: text,
+    producerId: id64,
+    producerEpoch: int16,
+    generationIdOrMemberEpoch: since(3, int32, -1),
+    memberId: since(3, text, ''),
+    groupInstanceId: since(3, nullableText, null),
+    topics: committedOf(
+      struct({
+        partitionIndex: int32,
+        committedOffset: int64,
+        committedLeaderEpoch: since(2, int32, -1),
+        committedMetadata: nullableText,
+      }),
+    ),
   }),
-  struct({ pause: int32, topics: committedOf(struct({ partition: int32, error: int16 })) }),
+  struct({ throttleTimeMs: int32, topics: committedOf(struct({ partitionIndex: int32, errorCode: int16 })) }),
 );

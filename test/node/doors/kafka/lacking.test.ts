@@ -24,8 +24,10 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => world.close());
 
-const errorsOf = (answer: { readonly topics: readonly { partitions: readonly { error: number }[] }[] } | null) =>
+const earlierErrorsOf = (answer: { readonly topics: readonly { partitions: readonly { error: number }[] }[] } | null) =>
   answer!.topics.map(({ partitions }) => partitions.map(({ error }) => error));
+const errorsOf = (topics: readonly { readonly partitions: readonly { readonly errorCode: number }[] }[]) =>
+  topics.map(({ partitions }) => partitions.map(({ errorCode }) => errorCode));
 
 test.each([1, 2, 3])('each ACL is refused with 54 in version %i, and the text names the command', async (version) => {
   const acl = { kind: 2, name: 't', pattern: 3, principal: 'User:ann', host: '*', operation: 3, permission: 3 };
@@ -43,7 +45,7 @@ test('no reassignment is listed, begun or cancelled', async () => {
   const topics = ['t', 'unknown'].map((name) => ({ name, partitions }));
   const altered = await client.ask(alterPartitionReassignments, 1, { timeout: 0, mayChangeCount: false, topics });
   expect(altered).toMatchObject({ error: 0, mayChangeCount: false });
-  expect(errorsOf(altered)).toEqual([
+  expect(earlierErrorsOf(altered)).toEqual([
     [39, 85, 3],
     [3, 3, 3],
   ]);
@@ -51,7 +53,7 @@ test('no reassignment is listed, begun or cancelled', async () => {
 
 test('no partition needs an election', async () => {
   const topics = ['t', 'unknown'].map((name) => ({ name, partitions: [1, -1] }));
-  expect(errorsOf(await client.ask(electLeaders, 2, { kind: 0, topics, timeout: 0 }))).toEqual([
+  expect(earlierErrorsOf(await client.ask(electLeaders, 2, { kind: 0, topics, timeout: 0 }))).toEqual([
     [84, 3],
     [3, 3],
   ]);
@@ -62,24 +64,35 @@ test('no partition needs an election', async () => {
 });
 
 test.each([0, 3])('the steps of a transaction are refused with 53 in version %i', async (version) => {
-  const producer = { transactionalId: 'x', producer: 1n, epoch: 0 };
   const added = await client.ask(lacking.addPartitionsToTxn, version, {
-    ...producer,
-    topics: [{ name: 't', partitions: [0, 1] }],
+    ...{ v3AndBelowTransactionalId: 'x', v3AndBelowProducerId: 1n, v3AndBelowProducerEpoch: 0 },
+    v3AndBelowTopics: [{ name: 't', partitions: [0, 1] }],
   });
-  const topics = [{ name: 't', partitions: [{ partition: 0, offset: 1, epoch: -1, note: null }] }];
-  const member = { group: 'g', generation: -1, member: '', instance: null };
+  const topics = [
+    {
+      name: 't',
+      partitions: [{ partitionIndex: 0, committedOffset: 1, committedLeaderEpoch: -1, committedMetadata: null }],
+    },
+  ];
+  const producer = { transactionalId: 'x', producerId: 1n, producerEpoch: 0 };
+  const member = { groupId: 'g', generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null };
   const committed = await client.ask(lacking.txnOffsetCommit, version, { ...producer, ...member, topics });
-  expect([errorsOf(added), errorsOf(committed)]).toEqual([[[53, 53]], [[53]]]);
+  const errors = added!.resultsByTopicV3AndBelow.map(({ resultsByPartition }) =>
+    resultsByPartition.map(({ partitionErrorCode }) => partitionErrorCode),
+  );
+  expect([errors, errorsOf(committed!.topics)]).toEqual([[[53, 53]], [[53]]]);
   for (const api of [lacking.addOffsetsToTxn, lacking.endTxn])
-    expect(await client.ask(api, version, null)).toMatchObject({ error: 53 });
+    expect(await client.ask(api, version, null)).toMatchObject({ errorCode: 53 });
 });
 
 test('other operations that are not announced are refused with 35', async () => {
-  const topics = [{ name: 't', partitions: [{ partition: 0, current: -1, epoch: 0 }] }];
-  expect(errorsOf(await client.ask(lacking.offsetForLeaderEpoch, 4, { replica: -1, topics }))).toEqual([[35]]);
+  const topics = [{ topic: 't', partitions: [{ partition: 0, currentLeaderEpoch: -1, leaderEpoch: 0 }] }];
+  const epochs = await client.ask(lacking.offsetForLeaderEpoch, 4, { replicaId: -1, topics });
+  expect(errorsOf(epochs!.topics)).toEqual([[35]]);
   for (const api of Object.values(refusedWhole))
-    expect(await client.ask(api, api.versions[1], null)).toMatchObject({ error: 35 });
+    expect(await client.ask(api, api.versions[1], null)).toMatchObject({ errorCode: 35 });
   for (const api of Object.values(refusedByName))
-    expect((await client.ask(api, api.versions[1], ['a']))!.rows).toMatchObject([{ name: 'a', error: 35 }]);
+    expect((await client.ask(api, api.versions[1], ['a']))![api.list]).toMatchObject([
+      { [api.nameField]: 'a', errorCode: 35 },
+    ]);
 });

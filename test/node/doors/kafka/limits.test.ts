@@ -87,14 +87,8 @@ test('a client may send only a few requests before its login', async () => {
 test('a member with too many protocols is disconnected', async () => {
   const join = (count: number) =>
     world.connect().ask(joinGroup, 4, {
-      ...{
-        groupId: 'g',
-        sessionTimeoutMs: 10_000,
-        rebalanceTimeoutMs: 0,
-        memberId: '',
-        groupInstanceId: null,
-        protocolType: 'consumer',
-      },
+      ...{ groupId: 'g', sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 0 },
+      ...{ memberId: '', groupInstanceId: null, protocolType: 'consumer' },
       reason: null,
       protocols: namesUpTo(count).map((name) => ({ name, metadata: Buffer.alloc(0) })),
     });
