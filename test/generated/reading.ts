@@ -109,7 +109,12 @@ async function readBySqs({ node }: Bench, { name }: Queue): Promise<number> {
 
 async function readByKafka(bench: Bench): Promise<void> {
   const speaker = new KafkaSpeaker(bench.kafkaPort);
-  const all = { topics: null, mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+  const all = {
+    topics: null,
+    allowAutoTopicCreation: false,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
+  };
   const { topics } = (await speaker.ask(metadata, 9, all))!;
   let witnessBytes = 0;
   for (const { name, partitions } of topics) {
@@ -117,8 +122,8 @@ async function readByKafka(bench: Bench): Promise<void> {
     expect(
       await speaker.ask(describeConfigs, 1, { resources, asksSynonyms: true, asksDocumentation: true }),
     ).toBeTruthy();
-    for (const { partition } of partitions) {
-      const bytes = await readPartition(speaker, name!, partition);
+    for (const { partitionIndex } of partitions) {
+      const bytes = await readPartition(speaker, name!, partitionIndex);
       if (name === witnesses.stream) witnessBytes += bytes;
     }
   }

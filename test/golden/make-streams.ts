@@ -116,7 +116,7 @@ async function makeEleventh(variant: Variant, script: string): Promise<void> {
   await fill(client, 'state', [keyed('a', '1'), keyed('b', '1'), keyed('a', '2')], compacted);
   await useByAmqp(node.url);
   while (`${await fetchLines(client, 'state')}` !== `${compactedState}`) await sleep(200);
-  await client.ask(findCoordinator, 0, { key: 'billing', kind: 0, keys: [] });
+  await client.ask(findCoordinator, 0, { key: 'billing', keyType: 0, coordinatorKeys: [] });
   check('the commit', (await client.ask(offsetCommit, 8, commitOf('billing')))!.topics[0]!.partitions[0]!.errorCode);
   await node.stop();
 

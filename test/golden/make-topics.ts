@@ -87,7 +87,7 @@ async function addToConverted({ node, kafkaPort }: GoldenNode): Promise<void> {
     groupInstanceId: null,
     retentionTimeMs: -1,
   };
-  await client.ask(findCoordinator, 0, { key: group.groupId, kind: 0, keys: [] });
+  await client.ask(findCoordinator, 0, { key: group.groupId, keyType: 0, coordinatorKeys: [] });
   await client.ask(offsetCommit, 8, { ...group, topics: [{ name: 'timed', partitions: committed }] });
   await ask('PUT', 'global-parameters/upgrade_hold', { value: { hours: 48 } });
   // Enough bytes for snapshots of the streams and of the metadata, which then hold all of this.

@@ -46,9 +46,9 @@ const signIn = (password: string) =>
 async function logInByKafka(mechanism: string, message: string): Promise<boolean> {
   const speaker = new KafkaSpeaker(kafkaPort);
   await speaker.ask(saslHandshake, 1, { mechanism });
-  const answer = await speaker.ask(saslAuthenticate, 1, { token: Buffer.from(message) });
+  const answer = await speaker.ask(saslAuthenticate, 1, { authBytes: Buffer.from(message) });
   speaker.end();
-  return answer?.error === 0;
+  return answer?.errorCode === 0;
 }
 
 /** Each returns whether the door took the token. */

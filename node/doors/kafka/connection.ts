@@ -272,14 +272,14 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #dispatch(head: Head): void {
     switch (head.key) {
       case apiVersions.key: {
-        const { software, softwareVersion } = apiVersions.request.read(head.reader);
-        if (software !== '') this.#software = { product: software, version: softwareVersion };
+        const { clientSoftwareName: product, clientSoftwareVersion: version } = apiVersions.request.read(head.reader);
+        if (product !== '') this.#software = { product, version };
         return this.#answerVersions(ErrorCode.none, head.version, head.number);
       }
       case saslHandshake.key:
         return this.#handshake(head);
       case saslAuthenticate.key:
-        return this.#takeToken(saslAuthenticate.request.read(head.reader).token, head);
+        return this.#takeToken(saslAuthenticate.request.read(head.reader).authBytes, head);
       default:
         if (this.#session !== null) return this.#run(head);
         if (this.#exchange !== null) return this.#end('a request before the login');
@@ -364,13 +364,17 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     this.#send(this.#encode(head, api as Api<never>, value));
   }
 
-  #answerVersions(error: ErrorCode, version: number, number: number): void {
+  #answerVersions(errorCode: ErrorCode, version: number, number: number): void {
     const all = [...connecting, ...Array.from(operationsByKey.values(), ({ api }) => api)];
     const earlier = this.#broker.hasTopicIds ? null : earlierLastVersions;
-    const apis = all.map(({ key, versions: [first, last] }) => ({ key, first, last: earlier?.get(key) ?? last }));
-    apis.sort((a, b) => a.key - b.key);
+    const apiKeys = all.map(({ key, versions: [first, last] }) => ({
+      apiKey: key,
+      minVersion: first,
+      maxVersion: earlier?.get(key) ?? last,
+    }));
+    apiKeys.sort((a, b) => a.apiKey - b.apiKey);
     const head = { key: apiVersions.key, version, number } as Head;
-    this.#reply(head, apiVersions as Api<never, unknown>, { error, apis, pause: noPause });
+    this.#reply(head, apiVersions as Api<never, unknown>, { errorCode, apiKeys, throttleTimeMs: noPause });
   }
 
   // ---- login
@@ -383,8 +387,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     const mayBegin = this.#session === null || this.#hasToken;
     const exchange = mayBegin && mechanisms.includes(mechanism) ? beginExchange(mechanism, context) : null;
     const refusal = mayBegin ? ErrorCode.unsupportedSaslMechanism : ErrorCode.illegalSaslState;
-    const error = exchange === null ? refusal : ErrorCode.none;
-    this.#reply(head, saslHandshake as Api<never, unknown>, { error, mechanisms });
+    const errorCode = exchange === null ? refusal : ErrorCode.none;
+    this.#reply(head, saslHandshake as Api<never, unknown>, { errorCode, mechanisms });
     if (exchange === null) this.#end(`login by ${mechanism.slice(0, 40)}; ${mechanisms.join(', ')} would work`);
     this.#exchange = exchange;
     // Then the tokens come without heads.
@@ -396,10 +400,15 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     const exchange = this.#exchange;
     if (exchange === null) return this.#end('a token without a handshake');
     let lifetime = 0;
-    const answer = (error: ErrorCode, message: string | null, given: Buffer = nothing) => {
+    const answer = (errorCode: ErrorCode, errorMessage: string | null, given: Buffer = nothing) => {
       if (head !== null)
-        this.#reply(head, saslAuthenticate as Api<never, unknown>, { error, message, token: given, lifetime });
-      else if (error === ErrorCode.none) this.#send([lengthOf(given), given]);
+        this.#reply(head, saslAuthenticate as Api<never, unknown>, {
+          errorCode,
+          errorMessage,
+          authBytes: given,
+          sessionLifetimeMs: lifetime,
+        });
+      else if (errorCode === ErrorCode.none) this.#send([lengthOf(given), given]);
     };
     this.#wait((done) => {
       const giveUp = exchange.take(token, (outcome) =>

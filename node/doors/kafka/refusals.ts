@@ -23,7 +23,9 @@ export type RefuserOf<A> =
 const pause = noPause;
 const throttleTimeMs = noPause;
 const nothing = Buffer.alloc(0);
-const nowhere = { node: -1, host: '', port: -1 };
+const nowhere = { nodeId: -1, host: '', port: -1 };
+
+const told = ({ error, message }: Refusal) => ({ errorCode: error, errorMessage: message });
 
 interface EarlierTopic {
   readonly name: string;
@@ -93,12 +95,12 @@ export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, { er
 /** The error has no place in the answer to a request for all topics, and a client that hears of no node forgets those that it knows. */
 export const metadata: RefuserOf<typeof connecting.metadata> = () => null;
 export const describeCluster: RefuserOf<typeof connecting.describeCluster> = (_, refusal) => ({
-  ...{ pause, ...refusal, endpoints: ofBrokers },
-  ...{ clusterId: '', controller: -1, brokers: [], operations: operationsUnknown },
+  ...{ throttleTimeMs, ...told(refusal), endpointType: ofBrokers },
+  ...{ clusterId: '', controllerId: -1, brokers: [], clusterAuthorizedOperations: operationsUnknown },
 });
-export const findCoordinator: RefuserOf<typeof connecting.findCoordinator> = ({ keys }, refusal) => ({
-  ...{ pause, ...refusal, ...nowhere },
-  coordinators: keys.map((key) => ({ key, ...refusal, ...nowhere })),
+export const findCoordinator: RefuserOf<typeof connecting.findCoordinator> = ({ coordinatorKeys }, refusal) => ({
+  ...{ throttleTimeMs, ...told(refusal), ...nowhere },
+  coordinators: coordinatorKeys.map((key) => ({ key, ...told(refusal), ...nowhere })),
 });
 
 // ---- consumer groups

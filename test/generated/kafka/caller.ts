@@ -26,7 +26,7 @@ export async function connect(port: number, caller: Caller): Promise<KafkaSpeake
   if (caller !== 'anonymous') await speaker.ask(saslHandshake, 1, { mechanism: 'PLAIN' });
   if (caller === 'anonymous' || caller === 'unfinished') return speaker;
   const { user, password } = caller === 'guest' ? guest : rightless;
-  await speaker.ask(saslAuthenticate, 1, { token: Buffer.from(`\0${user}\0${password}`) });
+  await speaker.ask(saslAuthenticate, 1, { authBytes: Buffer.from(`\0${user}\0${password}`) });
   return speaker;
 }
 

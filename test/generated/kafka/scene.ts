@@ -35,12 +35,20 @@ export const setScene = (
     const stored = await speaker.ask(produce, 3, { transactionalId: null, acks: -1, timeout, topics: records });
     expect(stored!.topics[0]!.partitions[0]).toMatchObject({ error: 0 });
     const group = `group-${++groups}`;
-    const { port, error } = (await speaker.ask(findCoordinator, 0, { key: group, kind: 0, keys: [] }))!;
-    expect(error).toBe(0);
+    const { port, errorCode } = (await speaker.ask(findCoordinator, 0, {
+      key: group,
+      keyType: 0,
+      coordinatorKeys: [],
+    }))!;
+    expect(errorCode).toBe(0);
     const joined = await speak(port, (coordinator) => fillGroup(coordinator, group, name, hasMember, rebalance));
-    const asks = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
-    const { id } = (await speaker.ask(metadata, 12, { topics: [{ name }], ...asks }))!.topics[0]!;
-    return { topics: [name], id, group, port, ...joined };
+    const asks = {
+      allowAutoTopicCreation: false,
+      includeClusterAuthorizedOperations: false,
+      includeTopicAuthorizedOperations: false,
+    };
+    const { topicId } = (await speaker.ask(metadata, 12, { topics: [{ name }], ...asks }))!.topics[0]!;
+    return { topics: [name], id: topicId, group, port, ...joined };
   });
 
 async function fillGroup(speaker: KafkaSpeaker, group: string, topic: string, hasMember: boolean, rebalance: number) {
@@ -80,7 +88,12 @@ async function fillGroup(speaker: KafkaSpeaker, group: string, topic: string, ha
 /** Deletes the topics whose names begin so. */
 export const deleteAll = (bench: Bench, prefix: string): Promise<void> =>
   insist(bench.kafkaPort, async (speaker) => {
-    const all = { topics: null, mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+    const all = {
+      topics: null,
+      allowAutoTopicCreation: false,
+      includeClusterAuthorizedOperations: false,
+      includeTopicAuthorizedOperations: false,
+    };
     const names = (await speaker.ask(metadata, 1, all))!.topics
       .map(({ name }) => name!)
       .filter((name) => name.startsWith(prefix));

@@ -5,7 +5,7 @@ import type { TopicPartition } from '../../../broker/topics/api.ts';
 import type { KafkaClient } from '../client.ts';
 
 export interface Broker {
-  readonly node: number;
+  readonly nodeId: number;
   readonly host: string;
   readonly port: number;
   readonly rack: string | null;
@@ -26,15 +26,15 @@ export function brokersFor(client: KafkaClient): Broker[] {
     else if (address !== undefined) {
       const place = placeOf(address);
       if (isRemote && isLoopbackHost(place.host)) client.reportUnreachable(node, address);
-      brokers.push({ node, ...place, rack: rackOfNode });
+      brokers.push({ nodeId: node, ...place, rack: rackOfNode });
     }
   }
-  brokers.push({ node: topics.node, host, port: own.port, rack });
-  return brokers.sort((a, b) => a.node - b.node);
+  brokers.push({ nodeId: topics.node, host, port: own.port, rack });
+  return brokers.sort((a, b) => a.nodeId - b.nodeId);
 }
 
 /** The node that clients should ask for a partition. Nodes without this door cannot be named, and any node passes requests on. */
 export const leaderAmong = (brokers: readonly Broker[], { leader, inSync }: TopicPartition, self: number): number => {
-  const has = (wanted: number) => brokers.some(({ node }) => node === wanted);
+  const has = (wanted: number) => brokers.some(({ nodeId }) => nodeId === wanted);
   return has(leader) ? leader : (inSync.find(has) ?? self);
 };

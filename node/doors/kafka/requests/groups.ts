@@ -35,26 +35,32 @@ export async function groupFor(client: KafkaClient, name: string, isFresh = fals
 export const awaitNextLook = (client: KafkaClient): Promise<void> =>
   new Promise((resolve) => void client.after(lookMilliseconds, resolve));
 
-export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (client, { key, kind, keys }, version) => {
+export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (
+  client,
+  { key, keyType, coordinatorKeys },
+  version,
+) => {
   const find = async (name: string) => {
-    const nowhere = { key: name, node: -1, host: '', port: -1, rack: null };
-    if (kind === ofTransactions)
-      return { ...nowhere, error: ErrorCode.transactionalIdAuthorizationFailed, message: noTransactions };
+    const nowhere = { key: name, nodeId: -1, host: '', port: -1, rack: null };
+    if (keyType === ofTransactions)
+      return { ...nowhere, errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: noTransactions };
     const refused = client.topics.groupRefusal(name);
-    if (refused !== null) return { ...nowhere, error: ErrorCode.groupAuthorizationFailed, message: refused.detail };
+    if (refused !== null)
+      return { ...nowhere, errorCode: ErrorCode.groupAuthorizationFailed, errorMessage: refused.detail };
     const node = await client.coordinator.coordinatorOf(client.vhost, name);
-    if (node === 'no-room') return { ...nowhere, error: ErrorCode.policyViolation, message: noRoom };
-    const broker = brokersFor(client).find((one) => one.node === node);
-    if (broker !== undefined) return { key: name, ...broker, error: ErrorCode.none, message: null };
+    if (node === 'no-room') return { ...nowhere, errorCode: ErrorCode.policyViolation, errorMessage: noRoom };
+    const broker = brokersFor(client).find((one) => one.nodeId === node);
+    if (broker !== undefined) return { key: name, ...broker, errorCode: ErrorCode.none, errorMessage: null };
     return {
       ...nowhere,
-      error: ErrorCode.coordinatorNotAvailable,
-      message: 'no node coordinates the group at the moment',
+      errorCode: ErrorCode.coordinatorNotAvailable,
+      errorMessage: 'no node coordinates the group at the moment',
     };
   };
-  const names = version < 4 ? [key] : keys;
+  const names = version < 4 ? [key] : coordinatorKeys;
   let coordinators = await client.turns.map(names, find);
-  const isMissing = ({ error }: { readonly error: ErrorCode }) => error === ErrorCode.coordinatorNotAvailable;
+  const isMissing = ({ errorCode }: { readonly errorCode: ErrorCode }) =>
+    errorCode === ErrorCode.coordinatorNotAvailable;
   // One group stands for all that wait, so that a long list is not searched again and again.
   const missing = coordinators.find(isMissing);
   if (missing !== undefined) {
@@ -67,8 +73,8 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (clien
     coordinators = await client.turns.map(names, find);
   }
   const [first] = coordinators;
-  const { error = 0, message = null, node = -1, host = '', port = -1 } = first ?? {};
-  return { pause: noPause, error, message, node, host, port, coordinators };
+  const { errorCode = 0, errorMessage = null, nodeId = -1, host = '', port = -1 } = first ?? {};
+  return { throttleTimeMs: noPause, errorCode, errorMessage, nodeId, host, port, coordinators };
 };
 
 export const memberNameOf = (asked: {

@@ -17,7 +17,7 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
   const { topics, options } = client;
   // An empty list means all topics in version 0, and none in later ones.
   const isForAll = request.topics === null || (version === 0 && request.topics.length === 0);
-  const mayCreate = request.mayCreate && options.createsTopics;
+  const mayCreate = request.allowAutoTopicCreation && options.createsTopics;
   const mayAdd = limitPartitions(client);
   const find = async (name: string): Promise<Topic | ErrorCode> => {
     let topic = topics.find(name, 'see');
@@ -34,46 +34,46 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
     }
     return topic instanceof BrokerError ? codeOf(topic) : topic;
   };
-  const findAsked = ({ id, name }: Asked): Topic | ErrorCode | Promise<Topic | ErrorCode> => {
-    if (id === undefined) return find(name ?? '');
+  const findAsked = ({ topicId, name }: Asked): Topic | ErrorCode | Promise<Topic | ErrorCode> => {
+    if (topicId === undefined) return find(name ?? '');
     if (version < metadataByIdSince) return ErrorCode.invalidRequest;
-    const topic = findById(topics, id, 'see') ?? ErrorCode.unknownTopicId;
+    const topic = findById(topics, topicId, 'see') ?? ErrorCode.unknownTopicId;
     return topic instanceof BrokerError ? codeOf(topic) : topic;
   };
   const asked = isForAll ? [] : request.topics!;
   const found = isForAll ? topics.all() : await client.turns.map(asked, findAsked);
-  const operations = request.asksTopicOperations
+  const operations = request.includeTopicAuthorizedOperations
     ? await client.turns.map(found, (topic) =>
         typeof topic === 'number' ? operationsUnknown : topicOperations(topics, topic),
       )
     : [];
   const brokers = brokersFor(client);
   return {
-    pause: noPause,
+    throttleTimeMs: noPause,
     brokers,
     clusterId: topics.clusterId,
-    controller: brokers[0]!.node,
+    controllerId: brokers[0]!.nodeId,
     topics: found.map((topic, at) =>
       typeof topic === 'number'
         ? missing(asked[at]!, topic, version)
         : describe(client, topic, brokers, operations[at]),
     ),
-    operations: request.asksClusterOperations ? clusterOperations : operationsUnknown,
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsUnknown,
   };
 };
 
 interface Asked {
-  readonly id?: string | undefined;
+  readonly topicId?: string | undefined;
   readonly name: string | null;
 }
 
-const missing = ({ id, name }: Asked, error: ErrorCode, version: number) => ({
-  error,
-  name: id !== undefined && version >= metadataByIdSince ? null : (name ?? ''),
-  id,
+const missing = ({ topicId, name }: Asked, errorCode: ErrorCode, version: number) => ({
+  errorCode,
+  name: topicId !== undefined && version >= metadataByIdSince ? null : (name ?? ''),
+  topicId,
   isInternal: false,
   partitions: [],
-  operations: operationsUnknown,
+  topicAuthorizedOperations: operationsUnknown,
 });
 
 const describe = (
@@ -82,33 +82,33 @@ const describe = (
   brokers: readonly Broker[],
   operations = operationsUnknown,
 ) => ({
-  error: ErrorCode.none,
+  errorCode: ErrorCode.none,
   name,
-  id: encodeTopicId(topics.clusterId, id),
+  topicId: encodeTopicId(topics.clusterId, id),
   isInternal: false,
   partitions: partitions.map((partition) => ({
-    error: ErrorCode.none,
-    partition: partition.number,
-    leader: leaderAmong(brokers, partition, topics.node),
+    errorCode: ErrorCode.none,
+    partitionIndex: partition.number,
+    leaderId: leaderAmong(brokers, partition, topics.node),
     // Not the term of the group, which may fall when a topic is made anew: Java ignores metadata with a lower epoch.
-    epoch: 0,
-    replicas: partition.replicas,
-    inSync: partition.inSync,
-    offline: partition.replicas.filter((node) => !partition.inSync.includes(node)),
+    leaderEpoch: 0,
+    replicaNodes: partition.replicas,
+    isrNodes: partition.inSync,
+    offlineReplicas: partition.replicas.filter((node) => !partition.inSync.includes(node)),
   })),
-  operations,
+  topicAuthorizedOperations: operations,
 });
 
-export const answerCluster: HandlerOf<typeof describeCluster> = (client, { asksOperations }) => {
+export const answerCluster: HandlerOf<typeof describeCluster> = (client, { includeClusterAuthorizedOperations }) => {
   const brokers = brokersFor(client);
   return {
-    pause: noPause,
-    error: ErrorCode.none,
-    message: null,
-    endpoints: ofBrokers,
+    throttleTimeMs: noPause,
+    errorCode: ErrorCode.none,
+    errorMessage: null,
+    endpointType: ofBrokers,
     clusterId: client.topics.clusterId,
-    controller: brokers[0]!.node,
-    brokers: brokers.map((broker) => ({ ...broker, isFenced: false })),
-    operations: asksOperations ? clusterOperations : operationsUnknown,
+    controllerId: brokers[0]!.nodeId,
+    brokers: brokers.map(({ nodeId, ...broker }) => ({ brokerId: nodeId, ...broker, isFenced: false })),
+    clusterAuthorizedOperations: includeClusterAuthorizedOperations ? clusterOperations : operationsUnknown,
   };
 };

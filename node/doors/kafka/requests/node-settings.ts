@@ -23,7 +23,7 @@ const defaultsOf: ReadonlyMap<string, string> = new Map([
 
 export function nodeSettings(client: KafkaClient): ShownSetting[] {
   const { topics, options } = client;
-  const { rack } = brokersFor(client).find(({ node }) => node === topics.node)!;
+  const { rack } = brokersFor(client).find(({ nodeId }) => nodeId === topics.node)!;
   const values = {
     'auto.create.topics.enable': options.createsTopics,
     'broker.id': topics.node,

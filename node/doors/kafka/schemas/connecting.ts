@@ -24,11 +24,11 @@ export const apiVersions = api(
   18,
   [0, 4],
   3,
-  struct({ software: since(3, text, ''), softwareVersion: since(3, text, '') }),
+  struct({ clientSoftwareName: since(3, text, ''), clientSoftwareVersion: since(3, text, '') }),
   struct({
-    error: int16,
-    apis: array(struct({ key: int16, first: int16, last: int16 })),
-    pause: since(1, int32, noPause),
+    errorCode: int16,
+    apiKeys: array(struct({ apiKey: int16, minVersion: int16, maxVersion: int16 })),
+    throttleTimeMs: since(1, int32, noPause),
   }),
 );
 
@@ -37,18 +37,18 @@ export const saslHandshake = api(
   [0, 1],
   never,
   struct({ mechanism: text }),
-  struct({ error: int16, mechanisms: array(text) }),
+  struct({ errorCode: int16, mechanisms: array(text) }),
 );
 
 export const saslAuthenticate = api(
   36,
   [0, 2],
   2,
-  struct({ token: bytes }),
-  struct({ error: int16, message: nullableText, token: bytes, lifetime: since(1, int64, 0) }),
+  struct({ authBytes: bytes }),
+  struct({ errorCode: int16, errorMessage: nullableText, authBytes: bytes, sessionLifetimeMs: since(1, int64, 0) }),
 );
 
-const broker = { node: int32, host: text, port: int32 };
+const address = { host: text, port: int32 };
 
 /** Earlier versions tell the ids of topics, but ask and answer by names. */
 export const metadataByIdSince = 12;
@@ -58,39 +58,40 @@ export const metadata = api(
   [0, 12],
   9,
   struct({
-    topics: distinct(nullableArray(struct({ id: since(10, uuid, undefined), name: nullableText })), ({ id, name }) =>
-      id === undefined ? `name ${name ?? ''}` : id,
+    topics: distinct(
+      nullableArray(struct({ topicId: since(10, uuid, undefined), name: nullableText })),
+      ({ topicId, name }) => (topicId === undefined ? `name ${name ?? ''}` : topicId),
     ),
-    mayCreate: since(4, boolean, true),
-    asksClusterOperations: between(8, 10, boolean, false),
-    asksTopicOperations: since(8, boolean, false),
+    allowAutoTopicCreation: since(4, boolean, true),
+    includeClusterAuthorizedOperations: between(8, 10, boolean, false),
+    includeTopicAuthorizedOperations: since(8, boolean, false),
   }),
   struct({
-    pause: since(3, int32, noPause),
-    brokers: array(struct({ ...broker, rack: since(1, nullableText, null) })),
+    throttleTimeMs: since(3, int32, noPause),
+    brokers: array(struct({ nodeId: int32, ...address, rack: since(1, nullableText, null) })),
     clusterId: since(2, nullableText, null),
-    controller: since(1, int32, -1),
+    controllerId: since(1, int32, -1),
     topics: array(
       struct({
-        error: int16,
+        errorCode: int16,
         name: nullableText,
-        id: since(10, uuid, undefined),
+        topicId: since(10, uuid, undefined),
         isInternal: since(1, boolean, false),
         partitions: array(
           struct({
-            error: int16,
-            partition: int32,
-            leader: int32,
-            epoch: since(7, int32, -1),
-            replicas: array(int32),
-            inSync: array(int32),
-            offline: since(5, array(int32), []),
+            errorCode: int16,
+            partitionIndex: int32,
+            leaderId: int32,
+            leaderEpoch: since(7, int32, -1),
+            replicaNodes: array(int32),
+            isrNodes: array(int32),
+            offlineReplicas: since(5, array(int32), []),
           }),
         ),
-        operations: since(8, int32, operationsUnknown),
+        topicAuthorizedOperations: since(8, int32, operationsUnknown),
       }),
     ),
-    operations: between(8, 10, int32, operationsUnknown),
+    clusterAuthorizedOperations: between(8, 10, int32, operationsUnknown),
   }),
 );
 
@@ -100,16 +101,20 @@ export const describeCluster = api(
   60,
   [0, 2],
   0,
-  struct({ asksOperations: boolean, endpoints: since(1, int8, ofBrokers), asksFenced: since(2, boolean, false) }),
   struct({
-    pause: int32,
-    error: int16,
-    message: nullableText,
-    endpoints: since(1, int8, ofBrokers),
+    includeClusterAuthorizedOperations: boolean,
+    endpointType: since(1, int8, ofBrokers),
+    includeFencedBrokers: since(2, boolean, false),
+  }),
+  struct({
+    throttleTimeMs: int32,
+    errorCode: int16,
+    errorMessage: nullableText,
+    endpointType: since(1, int8, ofBrokers),
     clusterId: text,
-    controller: int32,
-    brokers: array(struct({ ...broker, rack: nullableText, isFenced: since(2, boolean, false) })),
-    operations: int32,
+    controllerId: int32,
+    brokers: array(struct({ brokerId: int32, ...address, rack: nullableText, isFenced: since(2, boolean, false) })),
+    clusterAuthorizedOperations: int32,
   }),
 );
 
@@ -117,14 +122,18 @@ export const findCoordinator = api(
   10,
   [0, 4],
   3,
-  struct({ key: until(3, text, ''), kind: since(1, int8, 0), keys: since(4, array(text), []) }),
+  struct({ key: until(3, text, ''), keyType: since(1, int8, 0), coordinatorKeys: since(4, array(text), []) }),
   struct({
-    pause: since(1, int32, noPause),
-    error: until(3, int16, 0),
-    message: between(1, 3, nullableText, null),
-    node: until(3, int32, -1),
+    throttleTimeMs: since(1, int32, noPause),
+    errorCode: until(3, int16, 0),
+    errorMessage: between(1, 3, nullableText, null),
+    nodeId: until(3, int32, -1),
     host: until(3, text, ''),
     port: until(3, int32, -1),
-    coordinators: since(4, array(struct({ key: text, ...broker, error: int16, message: nullableText })), []),
+    coordinators: since(
+      4,
+      array(struct({ key: text, nodeId: int32, ...address, errorCode: int16, errorMessage: nullableText })),
+      [],
+    ),
   }),
 );

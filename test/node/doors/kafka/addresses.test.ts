@@ -23,7 +23,7 @@ function told(door: DoorName, own: string, client: { readonly isLocal: boolean; 
   const topics = { node: 1, nodes: () => others };
   const options = { addresses: { [door]: own } };
   const brokers = brokersFor({ ...client, door, topics, options, reportUnreachable } as unknown as KafkaClient);
-  return { brokers: brokers.map(({ node, host, port }) => `${node} ${host} ${port}`), unreachable };
+  return { brokers: brokers.map(({ nodeId, host, port }) => `${nodeId} ${host} ${port}`), unreachable };
 }
 const remote = { isLocal: false, dialledHost: '10.0.0.1' };
 const local = { isLocal: true, dialledHost: '::1' };

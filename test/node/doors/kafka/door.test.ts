@@ -83,16 +83,18 @@ describe('every operation', () => {
       saslAuthenticate,
       ...Array.from(operationsByKey.values(), ({ api }) => api),
     ]
-      .map(({ key, versions: [first, last] }) => ({ key, first, last }))
-      .sort((a, b) => a.key - b.key);
+      .map(({ key, versions: [first, last] }) => ({ apiKey: key, minVersion: first, maxVersion: last }))
+      .sort((a, b) => a.apiKey - b.apiKey);
     for (const version of [0, 1, 2, 3, 4]) {
       const client = world.connect();
-      const answer = await client.ask(apiVersions, version, { software: 'test', softwareVersion: '1' });
-      expect(answer).toEqual({ error: 0, apis: expected, pause: 0 });
+      const answer = await client.ask(apiVersions, version, { clientSoftwareName: 'test', clientSoftwareVersion: '1' });
+      expect(answer).toEqual({ errorCode: 0, apiKeys: expected, throttleTimeMs: 0 });
     }
     const later = world.connect();
     const frame = later.frame();
-    later.send(requestOf({ ...apiVersions, versions: [0, 99] }, 9, { software: '', softwareVersion: '' }, 5));
+    later.send(
+      requestOf({ ...apiVersions, versions: [0, 99] }, 9, { clientSoftwareName: '', clientSoftwareVersion: '' }, 5),
+    );
     const bytes = (await frame)!;
     expect([bytes.readInt32BE(0), bytes.readInt16BE(4), bytes.readInt32BE(6)]).toEqual([
       5,
@@ -300,16 +302,24 @@ describe('a topic', () => {
   test('is made by a producer that asks for it, and its partitions are spread', async () => {
     const client = world.connect();
     const ask = async (name: string, mayCreate: boolean) => {
-      const request = { topics: [{ name }], mayCreate, asksClusterOperations: false, asksTopicOperations: false };
+      const request = {
+        topics: [{ name }],
+        allowAutoTopicCreation: mayCreate,
+        includeClusterAuthorizedOperations: false,
+        includeTopicAuthorizedOperations: false,
+      };
       return (await client.ask(metadata, 9, request))!;
     };
-    expect((await ask('made', false)).topics[0]).toMatchObject({ error: ErrorCode.unknownTopicOrPartition });
-    expect((await ask('made', true)).topics[0]).toMatchObject({ error: 0, partitions: [{ partition: 0, epoch: 0 }] });
-    expect((await ask('no name', true)).topics[0]).toMatchObject({ error: ErrorCode.invalidTopic });
+    expect((await ask('made', false)).topics[0]).toMatchObject({ errorCode: ErrorCode.unknownTopicOrPartition });
+    expect((await ask('made', true)).topics[0]).toMatchObject({
+      errorCode: 0,
+      partitions: [{ partitionIndex: 0, leaderEpoch: 0 }],
+    });
+    expect((await ask('no name', true)).topics[0]).toMatchObject({ errorCode: ErrorCode.invalidTopic });
     await make(client, 'wide', { partitions: 6 });
     const { topics, brokers } = await ask('wide', false);
-    expect(topics[0]!.partitions.map(({ partition }) => partition)).toEqual([0, 1, 2, 3, 4, 5]);
-    for (const { leader } of topics[0]!.partitions) expect(brokers.map(({ node }) => node)).toContain(leader);
+    expect(topics[0]!.partitions.map(({ partitionIndex }) => partitionIndex)).toEqual([0, 1, 2, 3, 4, 5]);
+    for (const { leaderId } of topics[0]!.partitions) expect(brokers.map(({ nodeId }) => nodeId)).toContain(leaderId);
   });
 
   test('appears with all its partitions at once: a producer chooses them by their number', async () => {
@@ -502,9 +512,9 @@ describe('bad input', () => {
   test('a wrong password is refused with 58, and a right one is welcome in its virtual host', async () => {
     const logIn = async (token: string, mechanism = 'PLAIN') => {
       const client = world.connect();
-      const { error } = (await client.ask(saslHandshake, 1, { mechanism }))!;
-      if (error !== 0) return error;
-      return (await client.ask(saslAuthenticate, 2, { token: Buffer.from(token) }))!.error;
+      const { errorCode } = (await client.ask(saslHandshake, 1, { mechanism }))!;
+      if (errorCode !== 0) return errorCode;
+      return (await client.ask(saslAuthenticate, 2, { authBytes: Buffer.from(token) }))!.errorCode;
     };
     expect(await logIn('\0guest\0guest')).toBe(0);
     expect(await logIn('\0guest\0wrong')).toBe(ErrorCode.saslAuthenticationFailed);

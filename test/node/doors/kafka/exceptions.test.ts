@@ -37,8 +37,8 @@ function sampleOf(api: Api, version: number): unknown {
 }
 
 const withTopic = (name: string) => ({
-  ...{ topics: [{ name }], mayCreate: true },
-  ...{ asksClusterOperations: false, asksTopicOperations: false },
+  ...{ topics: [{ name }], allowAutoTopicCreation: true },
+  ...{ includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false },
 });
 
 test('each operation answers an exception with error −1 in each version, and the connection goes on', async () => {
@@ -70,7 +70,7 @@ test('an exception in Metadata ends its connection, and no other', async () => {
   vi.spyOn(operations.Metadata, 'handle').mockImplementationOnce(planted);
   expect(await client.ask(metadata, 9, withTopic('orders'))).toBeNull();
   expect(caught()).toEqual(['planted']);
-  expect((await other.ask(metadata, 9, withTopic('orders')))!.topics).toMatchObject([{ error: 0 }]);
+  expect((await other.ask(metadata, 9, withTopic('orders')))!.topics).toMatchObject([{ errorCode: 0 }]);
 });
 
 test('a change of settings without a majority is a timeout, and no internal error', async () => {

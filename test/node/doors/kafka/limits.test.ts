@@ -40,12 +40,13 @@ async function create(partitionsOf: Record<string, number>) {
 const askFor = (names: string[], mayCreate = false) =>
   world.connect().ask(metadata, 9, {
     topics: names.map((name) => ({ name })),
-    mayCreate,
-    asksClusterOperations: false,
-    asksTopicOperations: false,
+    allowAutoTopicCreation: mayCreate,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
   });
 const namesUpTo = (count: number, prefix = 'n') => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
-const errorsOf = (entries: readonly { readonly error: number }[]) => entries.map(({ error }) => error);
+const errorsOf = (entries: readonly ({ readonly errorCode: number } | { readonly error: number })[]) =>
+  entries.map((one) => ('errorCode' in one ? one.errorCode : one.error));
 
 test('a request with too many entries ends its connection, and the log names the setting', async () => {
   expect((await askFor(namesUpTo(1_000)))!.topics).toHaveLength(1_000);
@@ -77,7 +78,8 @@ test('tagged fields count as entries', () => {
 
 test('a client may send only a few requests before its login', async () => {
   const [stranger, guest] = [world.connect(), world.connect()];
-  const versions = (client: typeof guest) => client.ask(apiVersions, 0, { software: '', softwareVersion: '' });
+  const versions = (client: typeof guest) =>
+    client.ask(apiVersions, 0, { clientSoftwareName: '', clientSoftwareVersion: '' });
   await guest.ask(describeGroups, 0, { groups: [], includeAuthorizedOperations: false });
   for (let count = 0; count < 5; count++) expect([await versions(stranger), await versions(guest)]).not.toContain(null);
   expect([await versions(stranger), await versions(guest)]).toEqual([null, expect.anything()]);

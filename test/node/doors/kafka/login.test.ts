@@ -68,13 +68,18 @@ test('an idle client without a login stays as long as it needs none, and can sti
   const world = await KafkaWorld.start(1, 1, { handshakeMilliseconds: 1_000 }, logins);
   onTestFinished(() => world.close());
   const [guest, ann, idle, halfway] = [world.connect(), world.connect(), world.connect(), world.connect()];
-  await guest.ask(apiVersions, 0, { software: '', softwareVersion: '' });
+  await guest.ask(apiVersions, 0, { clientSoftwareName: '', clientSoftwareVersion: '' });
   await halfway.ask(saslHandshake, 1, { mechanism: 'PLAIN' });
   await halfway.ended;
   await expect.poll(() => checks, { timeout: 30_000 }).toBeGreaterThanOrEqual(6);
-  const topics = { topics: [], mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
-  expect((await ann.ask(saslHandshake, 1, { mechanism: 'PLAIN' }))?.error).toBe(0);
-  expect((await ann.ask(saslAuthenticate, 2, { token: Buffer.from('\0ann\0x') }))?.error).toBe(0);
+  const topics = {
+    topics: [],
+    allowAutoTopicCreation: false,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
+  };
+  expect((await ann.ask(saslHandshake, 1, { mechanism: 'PLAIN' }))?.errorCode).toBe(0);
+  expect((await ann.ask(saslAuthenticate, 2, { authBytes: Buffer.from('\0ann\0x') }))?.errorCode).toBe(0);
   expect(await guest.ask(metadata, 9, topics)).not.toBeNull();
   users.delete('guest');
   await Promise.all([idle.ended, world.connect().ended]);

@@ -45,8 +45,8 @@ const change = (command: TenantCommand) =>
 
 async function logIn(user: string): Promise<KafkaSpeaker> {
   const client = world.connect();
-  expect((await client.ask(saslHandshake, 1, { mechanism: 'PLAIN' }))!.error).toBe(0);
-  expect((await client.ask(saslAuthenticate, 2, { token: Buffer.from(`\0${user}\0x`) }))!.error).toBe(0);
+  expect((await client.ask(saslHandshake, 1, { mechanism: 'PLAIN' }))!.errorCode).toBe(0);
+  expect((await client.ask(saslAuthenticate, 2, { authBytes: Buffer.from(`\0${user}\0x`) }))!.errorCode).toBe(0);
   return client;
 }
 
@@ -89,9 +89,13 @@ async function fetchFrom(client: KafkaSpeaker, name: string, partition = 0, wait
   return answer!.topics[0]!.partitions[0]!;
 }
 
-const asks = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: true };
+const asks = {
+  allowAutoTopicCreation: false,
+  includeClusterAuthorizedOperations: false,
+  includeTopicAuthorizedOperations: true,
+};
 const idOf = async (name: string) =>
-  (await (await logIn('all')).ask(metadata, 12, { ...asks, topics: [{ name }] }))!.topics[0]!.id;
+  (await (await logIn('all')).ask(metadata, 12, { ...asks, topics: [{ name }] }))!.topics[0]!.topicId;
 
 const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSpeaker) => Promise<number>]>> = {
   Produce: ['write', (client) => send(client, 't', 1)],
@@ -100,22 +104,26 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   'Metadata by id': [
     'configure,write,read',
     async (client) => {
-      const answer = await client.ask(metadata, 12, { ...asks, topics: [{ name: null, id: await idOf('t') }] });
-      const { error, name } = answer!.topics[0]!;
-      expect(name).toBe(error === 0 ? 't' : null);
-      return error;
+      const answer = await client.ask(metadata, 12, { ...asks, topics: [{ name: null, topicId: await idOf('t') }] });
+      const { errorCode, name } = answer!.topics[0]!;
+      expect(name).toBe(errorCode === 0 ? 't' : null);
+      return errorCode;
     },
   ],
   Metadata: [
     'configure,write,read',
     async (client) => {
-      const common = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+      const common = {
+        allowAutoTopicCreation: false,
+        includeClusterAuthorizedOperations: false,
+        includeTopicAuthorizedOperations: false,
+      };
       const named = await client.ask(metadata, 9, { ...common, topics: [{ name: 't' }] });
       const all = await client.ask(metadata, 9, { ...common, topics: null });
-      const { error } = named!.topics[0]!;
+      const { errorCode } = named!.topics[0]!;
       // A list has only what its reader may see.
-      expect(all!.topics.length).toBe(error === 0 ? 1 : 0);
-      return error;
+      expect(all!.topics.length).toBe(errorCode === 0 ? 1 : 0);
+      return errorCode;
     },
   ],
   ListOffsets: [
@@ -268,9 +276,10 @@ test('the id of a topic is unknown in another virtual host', async () => {
 
 test("the authorized operations of a topic are the user's rights", async () => {
   const bitsOf = async (user: string) => {
-    const { operations } = (await (await logIn(user)).ask(metadata, 9, { ...asks, topics: [{ name: 't' }] }))!
-      .topics[0]!;
-    return Array.from({ length: 32 }, (_, bit) => bit).filter((bit) => (operations >> bit) & 1);
+    const { topicAuthorizedOperations } = (await (
+      await logIn(user)
+    ).ask(metadata, 9, { ...asks, topics: [{ name: 't' }] }))!.topics[0]!;
+    return Array.from({ length: 32 }, (_, bit) => bit).filter((bit) => (topicAuthorizedOperations >> bit) & 1);
   };
   expect([await bitsOf('read'), await bitsOf('write'), await bitsOf('configure')]).toEqual([
     [3, 8, 10],
@@ -333,7 +342,11 @@ test('lists leave out what the user may not see, without a line in the audit log
     topics,
   });
   world.audit.length = 0;
-  const common = { mayCreate: false, asksClusterOperations: false, asksTopicOperations: false };
+  const common = {
+    allowAutoTopicCreation: false,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
+  };
   expect((await stranger.ask(metadata, 9, { ...common, topics: null }))!.topics).toEqual([]);
   expect((await stranger.ask(listGroups, 4, { statesFilter: [], typesFilter: [] }))!.groups).toEqual([]);
   await owner.ask(deleteGroups, 2, { groupsNames: ['lists'] });

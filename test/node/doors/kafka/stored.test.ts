@@ -21,8 +21,8 @@ beforeAll(async () => {
 afterAll(() => world.close());
 
 const asking = (name: string) => ({
-  ...{ topics: [{ name }], mayCreate: true },
-  ...{ asksClusterOperations: false, asksTopicOperations: false },
+  ...{ topics: [{ name }], allowAutoTopicCreation: true },
+  ...{ includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false },
 });
 async function withTopic(name: string): Promise<KafkaSpeaker> {
   const client = world.connect();

@@ -280,7 +280,7 @@ describe('groups on three nodes', () => {
   afterAll(() => world.close());
 
   const coordinatorOf = async (client: KafkaSpeaker, group: string) =>
-    (await client.ask(findCoordinator, 4, { key: '', kind: 0, keys: [group] }))!.coordinators[0]!;
+    (await client.ask(findCoordinator, 4, { key: '', keyType: 0, coordinatorKeys: [group] }))!.coordinators[0]!;
   const named = { groupId: 'g', groupInstanceId: null };
   const place = { partitionIndex: 0, committedOffset: 42, committedLeaderEpoch: -1, committedMetadata: 'here' };
   const topics = [{ name: 't', partitions: [place] }];
@@ -294,15 +294,15 @@ describe('groups on three nodes', () => {
       });
     await limit(0);
     expect(await coordinatorOf(client, 'g')).toMatchObject({
-      error: ErrorCode.policyViolation,
-      message: expect.stringContaining('raise its limit max-queues'),
+      errorCode: ErrorCode.policyViolation,
+      errorMessage: expect.stringContaining('raise its limit max-queues'),
     });
     await limit(null);
-    expect(await coordinatorOf(client, 'g')).toMatchObject({ error: 0 });
+    expect(await coordinatorOf(client, 'g')).toMatchObject({ errorCode: 0 });
   });
 
   it('are not deleted with a queue', async () => {
-    expect((await coordinatorOf(world.connect(), 'g')).error).toBe(0);
+    expect((await coordinatorOf(world.connect(), 'g')).errorCode).toBe(0);
     const principal = { user: 'guest', uid: null, tags: [] };
     const info = { principal, vhost: '/', protocol: 'test', remoteAddress: 'here', clientProperties: {} };
     const operator = new RequestClient(world.brokers[0]!, info);
@@ -315,10 +315,10 @@ describe('groups on three nodes', () => {
     const first = world.connect();
     const topic = { name: 't', partitions: 1, replicas: -1, assignments: [], settings: [] };
     await first.ask(createTopics, 7, { topics: [topic], timeout: 0, isTrial: false });
-    const { node, error } = await coordinatorOf(first, 'g');
-    expect(error).toBe(0);
-    const client = world.connect(node);
-    const other = world.connect((node % 3) + 1);
+    const { nodeId, errorCode } = await coordinatorOf(first, 'g');
+    expect(errorCode).toBe(0);
+    const client = world.connect(nodeId);
+    const other = world.connect((nodeId % 3) + 1);
     expect((await other.ask(heartbeat, 4, { ...named, generationId: 0, memberId: 'x' }))!.errorCode).toBe(
       notCoordinator,
     );
@@ -339,10 +339,10 @@ describe('groups on three nodes', () => {
     const commit = { ...named, generationIdOrMemberEpoch: generationId, memberId, retentionTimeMs: -1, topics };
     expect((await client.ask(offsetCommit, 8, commit))!.topics[0]!.partitions[0]!.errorCode).toBe(0);
 
-    world.cluster.kill(node);
-    const survivor = world.connect((node % 3) + 1);
-    await expect.poll(async () => (await coordinatorOf(survivor, 'g')).node, { timeout: 20_000 }).not.toBe(node);
-    const next = world.connect((await coordinatorOf(survivor, 'g')).node);
+    world.cluster.kill(nodeId);
+    const survivor = world.connect((nodeId % 3) + 1);
+    await expect.poll(async () => (await coordinatorOf(survivor, 'g')).nodeId, { timeout: 20_000 }).not.toBe(nodeId);
+    const next = world.connect((await coordinatorOf(survivor, 'g')).nodeId);
     expect((await next.ask(heartbeat, 4, { ...named, generationId, memberId }))!.errorCode).toBe(0);
     const again = await next.ask(syncGroup, 5, { ...sync, assignments: [] });
     expect(`${again!.assignment}`).toBe('mine');

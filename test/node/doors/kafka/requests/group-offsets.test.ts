@@ -40,7 +40,8 @@ beforeAll(async () => {
 afterAll(() => world.close());
 
 const nodeOf = async (group: string, at = world) =>
-  (await at.connect().ask(findCoordinator, 4, { key: '', kind: 0, keys: [group] }))!.coordinators[0]!.node;
+  (await at.connect().ask(findCoordinator, 4, { key: '', keyType: 0, coordinatorKeys: [group] }))!.coordinators[0]!
+    .nodeId;
 
 /** Commits the first partitions of a topic, and returns their errors. */
 async function commit(client: KafkaSpeaker, group: string, name: string, ...places: readonly [number, number][]) {

@@ -20,8 +20,8 @@ const batchOf = (time: number, laters: readonly number[], count = laters.length)
 
 async function filled(name: string, ...batches: Buffer[]): Promise<KafkaSpeaker> {
   const client = world.connect();
-  const asks = { asksClusterOperations: false, asksTopicOperations: false };
-  await client.ask(metadata, 9, { topics: [{ name }], mayCreate: true, ...asks });
+  const asks = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false };
+  await client.ask(metadata, 9, { topics: [{ name }], allowAutoTopicCreation: true, ...asks });
   const topics = [{ name, partitions: batches.map((records) => ({ partition: 0, records })) }];
   await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 1_000, topics });
   return client;

@@ -45,8 +45,12 @@ describe.each([
     return (await client.ask(createTopics, 7, { topics, timeout: 0, isTrial: false }))!.topics[0]!;
   }
   async function lookUp(name: string | null, id?: string) {
-    const asks = { mayCreate: true, asksClusterOperations: false, asksTopicOperations: false };
-    return (await client.ask(metadata, 12, { topics: [{ name, id }], ...asks }))!.topics[0]!;
+    const asks = {
+      allowAutoTopicCreation: true,
+      includeClusterAuthorizedOperations: false,
+      includeTopicAuthorizedOperations: false,
+    };
+    return (await client.ask(metadata, 12, { topics: [{ name, topicId: id }], ...asks }))!.topics[0]!;
   }
   async function send(name: string, time: number, laters = [0], value = '') {
     const body = Buffer.concat(laters.map((later, place) => rawRecord({ later, place, value })));
@@ -73,16 +77,16 @@ describe.each([
   }
 
   test('a node announces the versions with ids only if topics have ids, and answers Metadata 12 in any case', async () => {
-    const { apis } = (await client.ask(apiVersions, 3, { software: 'test', softwareVersion: '1' }))!;
-    const lasts = [fetchRecords, metadata].map((api) => apis.find(({ key }) => key === api.key)!.last);
+    const { apiKeys } = (await client.ask(apiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' }))!;
+    const lasts = [fetchRecords, metadata].map((api) => apiKeys.find(({ apiKey }) => apiKey === api.key)!.maxVersion);
     expect(lasts).toEqual(hasIds ? [13, 12] : [12, 9]);
-    expect(await lookUp('first')).toMatchObject({ error: 0, id: hasIds ? expect.any(String) : undefined });
+    expect(await lookUp('first')).toMatchObject({ errorCode: 0, topicId: hasIds ? expect.any(String) : undefined });
   });
 
   test.runIf(hasIds)('an id finds its topic, and no later one of that name', async () => {
     const { id } = await create('again');
     await send('again', 5);
-    expect(await lookUp(null, id)).toMatchObject({ error: 0, name: 'again', id });
+    expect(await lookUp(null, id)).toMatchObject({ errorCode: 0, name: 'again', topicId: id });
     expect(await fetchFrom('', id)).toMatchObject({ error: 0, next: 1 });
     const remove = async () =>
       (await client.ask(deleteTopics, 6, { topics: [{ name: null, id }], names: [], timeout: 0 }))!.topics[0]!;
@@ -94,8 +98,10 @@ describe.each([
       await remove(),
       await lookUp(null, `2${later.slice(1)}`),
     ];
-    expect(errors.map(({ error }) => error)).toEqual(new Array(4).fill(ErrorCode.unknownTopicId));
-    expect(await lookUp('again')).toMatchObject({ error: 0, id: later });
+    expect(errors.map((one) => ('errorCode' in one ? one.errorCode : one.error))).toEqual(
+      new Array(4).fill(ErrorCode.unknownTopicId),
+    );
+    expect(await lookUp('again')).toMatchObject({ errorCode: 0, topicId: later });
   });
 
   test("a new topic gets the node's retention, which is a setting of its own until topics have records", async () => {
