@@ -88,17 +88,17 @@ describe.each(variants)('the %s golden folder with streams', (variant) => {
   });
 
   it('knows the last batch of an idempotent producer', async () => {
-    const topics = [{ name: 'orders', partitions: [{ partition: 0, records: idempotent }] }];
-    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
-    expect(answer!.topics[0]!.partitions).toMatchObject([{ error: 0, offset: idempotentOffset }]);
+    const topicData = [{ name: 'orders', partitionData: [{ index: 0, records: idempotent }] }];
+    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 0, topicData });
+    expect(answer!.responses[0]!.partitionResponses).toMatchObject([{ errorCode: 0, baseOffset: idempotentOffset }]);
   });
 
   it('compacts records with times beyond 2^53, and keeps every digit', async () => {
     const lines = timedRecords.map(({ key, value, time }, offset) => `${offset} ${key}=${value} at ${time}`);
     await expect.poll(() => fetchLines(client, 'times')).toEqual(lines.filter((line) => !line.includes('=old')));
-    const topics = [{ name: 'times', partitions: [{ partition: 0, epoch: -1, time: 0 }] }];
-    const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
-    expect(answer!.topics[0]!.partitions).toMatchObject([{ error: 0, offset: 0, time: timedRecords[0].time }]);
+    const topics = [{ name: 'times', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: 0 }] }];
+    const answer = await client.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
+    expect(answer!.topics[0]!.partitions).toMatchObject([{ errorCode: 0, offset: 0, timestamp: timedRecords[0].time }]);
     expect(await readUntil('times-0', 'new')).toHaveLength(3);
   });
 
@@ -145,9 +145,9 @@ describe('the golden folder with streams of machine version 13', () => {
 
   it('knows the last batch of each producer, also in borrowed places', async () => {
     for (const offset of [0, 1_024, producerBatches.length - 1]) {
-      const topics = [{ name: 'busy', partitions: [{ partition: 0, records: producerBatches[offset]! }] }];
-      const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
-      expect(answer!.topics[0]!.partitions).toMatchObject([{ error: 0, offset }]);
+      const topicData = [{ name: 'busy', partitionData: [{ index: 0, records: producerBatches[offset]! }] }];
+      const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 0, topicData });
+      expect(answer!.responses[0]!.partitionResponses).toMatchObject([{ errorCode: 0, baseOffset: offset }]);
     }
   });
 

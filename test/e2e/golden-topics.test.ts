@@ -99,9 +99,9 @@ describe.each([
 
   it('knows the times of records, the offsets of its group, and the hold', async () => {
     const client = new KafkaSpeaker(golden.kafkaPort);
-    const searched = [{ name: 'timed', partitions: [{ partition: 0, epoch: -1, time: 6_000 }] }];
-    const found = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics: searched });
-    expect(found!.topics[0]!.partitions).toMatchObject([{ error: 0, offset: 1, time: recordTimes[1] }]);
+    const searched = [{ name: 'timed', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: 6_000 }] }];
+    const found = await client.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics: searched });
+    expect(found!.topics[0]!.partitions).toMatchObject([{ errorCode: 0, offset: 1, timestamp: recordTimes[1] }]);
     const request = { groupId: 'restarting', topics: null, groups: [], requireStable: false };
     const offsets = async () => (await client.ask(offsetFetch, 7, request))!.topics;
     const partitions = committed.map(({ committedMetadata, ...rest }) => ({ ...rest, metadata: committedMetadata }));

@@ -145,21 +145,29 @@ async function readPartition(speaker: KafkaSpeaker, name: string, partition: num
   let bytes = 0;
   const attempt = async () => {
     const find = async (time: number) => {
-      const topics = [{ name, partitions: [{ partition, epoch: -1, time }] }];
-      return (await speaker.ask(listOffsets, 7, { replica: -1, isolation: 0, topics }))!.topics[0]!.partitions[0]!;
+      const topics = [{ name, partitions: [{ partitionIndex: partition, currentLeaderEpoch: -1, timestamp: time }] }];
+      return (await speaker.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics }))!.topics[0]!
+        .partitions[0]!;
     };
     // The latest time, any time, and the first offset.
     const found = [await find(-3), await find(1), await find(-2)];
-    const place = { partition, epoch: -1, offset: found[2]!.offset, lastEpoch: -1, first: -1, bytesMax: 2 ** 30 };
+    const place = {
+      partition,
+      currentLeaderEpoch: -1,
+      fetchOffset: found[2]!.offset,
+      lastFetchedEpoch: -1,
+      logStartOffset: -1,
+      partitionMaxBytes: 2 ** 30,
+    };
     const answer = await speaker.ask(fetchRecords, 11, {
-      ...{ replica: -1, waitMilliseconds: name === witnesses.stream ? 10_000 : 0, bytesMin: 1, bytesMax: 2 ** 30 },
-      ...{ isolation: 0, session: 0, sessionEpoch: -1, forgotten: [], rack: '' },
-      topics: [{ name, partitions: [place] }],
+      ...{ replicaId: -1, maxWaitMs: name === witnesses.stream ? 10_000 : 0, minBytes: 1, maxBytes: 2 ** 30 },
+      ...{ isolationLevel: 0, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
+      topics: [{ topic: name, partitions: [place] }],
     });
-    const fetched = answer!.topics[0]!.partitions[0]!;
+    const fetched = answer!.responses[0]!.partitions[0]!;
     bytes = fetched.records[0]!.length;
     // 3: the stream has expired, or was deleted under its topic.
-    return [...found, fetched].map(({ error }) => error).filter((error) => error !== 0 && error !== 3);
+    return [...found, fetched].map(({ errorCode }) => errorCode).filter((error) => error !== 0 && error !== 3);
   };
   await expect.poll(attempt, { message: `errors of ${name}, partition ${partition}` }).toEqual([]);
   return bytes;

@@ -47,9 +47,9 @@ async function fill(client: KafkaSpeaker, name: string, batches: readonly Buffer
   const topic = { name, partitions: 1, replicas: -1, assignments: [], settings };
   check(name, (await client.ask(createTopics, 7, { topics: [topic], timeout: 0, isTrial: false }))!.topics[0]!.error);
   for (const records of batches) {
-    const topics = [{ name, partitions: [{ partition: 0, records }] }];
-    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
-    check(`a batch of ${name}`, answer!.topics[0]!.partitions[0]!.error);
+    const topicData = [{ name, partitionData: [{ index: 0, records }] }];
+    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 0, topicData });
+    check(`a batch of ${name}`, answer!.responses[0]!.partitionResponses[0]!.errorCode);
   }
 }
 

@@ -70,9 +70,9 @@ async function addToConverted({ node, kafkaPort }: GoldenNode): Promise<void> {
   const client = new KafkaSpeaker(kafkaPort);
   const ask = (method: string, path: string, body?: object) => askNode(node, method, path, body);
   const store = async (name: string, records: Buffer) => {
-    const topics = [{ name, partitions: [{ partition: 0, records }] }];
-    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
-    if (answer!.topics[0]!.partitions[0]!.error !== 0) throw new Error(`topic ${name} took no batch`);
+    const topicData = [{ name, partitionData: [{ index: 0, records }] }];
+    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 0, topicData });
+    if (answer!.responses[0]!.partitionResponses[0]!.errorCode !== 0) throw new Error(`topic ${name} took no batch`);
   };
   while (((await ask('GET', 'upgrade')) as { readonly machine_version: number }).machine_version < 14) await sleep(100);
   // A short retention lets the group close its ranges, so that they become segments.

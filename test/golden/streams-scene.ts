@@ -99,13 +99,22 @@ export async function stopAndKeep(node: LocalNode, folder: string): Promise<void
 export async function fetchBatches(client: KafkaSpeaker, name: string): Promise<Buffer[]> {
   const found: Buffer[] = [];
   for (let offset = 0; ; ) {
-    const partitions = [{ partition: 0, offset, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 10_000_000 }];
+    const partitions = [
+      {
+        partition: 0,
+        fetchOffset: offset,
+        currentLeaderEpoch: -1,
+        lastFetchedEpoch: -1,
+        logStartOffset: -1,
+        partitionMaxBytes: 10_000_000,
+      },
+    ];
     const answer = await client.ask(fetchRecords, 12, {
-      ...{ replica: -1, waitMilliseconds: 0, bytesMin: 1, bytesMax: 10_000_000, isolation: 0 },
-      ...{ session: 0, sessionEpoch: -1, forgotten: [], rack: '', topics: [{ name, partitions }] },
+      ...{ replicaId: -1, maxWaitMs: 0, minBytes: 1, maxBytes: 10_000_000, isolationLevel: 0 },
+      ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '', topics: [{ topic: name, partitions }] },
     });
-    const { error, records } = answer!.topics[0]!.partitions[0]!;
-    if (error !== 0) throw new Error(`topic ${name} gave error ${error} at offset ${offset}`);
+    const { errorCode, records } = answer!.responses[0]!.partitions[0]!;
+    if (errorCode !== 0) throw new Error(`topic ${name} gave error ${errorCode} at offset ${offset}`);
     const more = splitBatches(records);
     if (more.length === 0) return found;
     found.push(...more);

@@ -102,10 +102,10 @@ async function answersOf(kafkaPort: number): Promise<unknown[]> {
   // Kafka makes its coordinator at the first use. A scene that waits for it repeats its batch.
   await setScene({ kafkaPort }, 'first', 1, true, undefined, 60_000);
   // Kafka takes its first ids of producers from the controller, and refuses requests meanwhile.
-  const producer = { transactionalId: null, timeout: 0, producer: -1n, epoch: -1 };
+  const producer = { transactionalId: null, transactionTimeoutMs: 0, producerId: -1n, producerEpoch: -1 };
   await expect
     .poll(() => speak(kafkaPort, (speaker) => speaker.ask(initProducerId, 0, producer)))
-    .toMatchObject({ error: 0 });
+    .toMatchObject({ errorCode: 0 });
   const answers: unknown[] = [];
   for (let first = 0; first < cases.length; first += 20) {
     const some = cases.slice(first, first + 20);

@@ -67,27 +67,38 @@ export const forIndexes = <Fields extends object>(
 
 // ---- records
 
-export const produce: RefuserOf<typeof records.produce> = (request, refusal) => {
-  const fields = { ...refusal, offset: -1, appendTime: -1, first: -1, recordErrors: [] };
-  return request.acks === 0 ? null : { pause, topics: forEarlierPartitions(request.topics, fields) };
+export const produce: RefuserOf<typeof records.produce> = ({ acks, topicData }, refusal) => {
+  if (acks === 0) return null;
+  const fields = { ...told(refusal), baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1, recordErrors: [] };
+  const responses = topicData.map(({ name, partitionData }) => ({
+    name,
+    partitionResponses: partitionData.map(({ index }) => ({ index, ...fields })),
+  }));
+  return { throttleTimeMs, responses };
 };
-export const fetchRecords: RefuserOf<typeof records.fetchRecords> = (request, { error }) => {
-  const fields = { error, next: -1, lastStable: -1, first: -1, aborted: null, preferredReplica: -1, records: [] };
-  return { pause, error, session: 0, topics: forEarlierPartitions(request.topics, fields) };
+export const fetchRecords: RefuserOf<typeof records.fetchRecords> = (request, { error: errorCode }) => {
+  const offsets = { highWatermark: -1, lastStableOffset: -1, logStartOffset: -1 };
+  const fields = { errorCode, ...offsets, abortedTransactions: null, preferredReadReplica: -1, records: [] };
+  const responses = request.topics.map(({ topic, topicId, partitions }) => ({
+    topic,
+    topicId,
+    partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, ...fields })),
+  }));
+  return { throttleTimeMs, errorCode, sessionId: 0, responses };
 };
-export const listOffsets: RefuserOf<typeof records.listOffsets> = (request, { error }) => ({
-  pause,
-  topics: forEarlierPartitions(request.topics, { error, time: -1, offset: -1, epoch: -1 }),
+export const listOffsets: RefuserOf<typeof records.listOffsets> = (request, { error: errorCode }) => ({
+  throttleTimeMs,
+  topics: forPartitions(request.topics, { errorCode, timestamp: -1, offset: -1, leaderEpoch: -1 }),
 });
-export const deleteRecords: RefuserOf<typeof records.deleteRecords> = (request, { error }) => ({
-  pause,
-  topics: forEarlierPartitions(request.topics, { error, first: -1 }),
+export const deleteRecords: RefuserOf<typeof records.deleteRecords> = (request, { error: errorCode }) => ({
+  throttleTimeMs,
+  topics: forPartitions(request.topics, { errorCode, lowWatermark: -1 }),
 });
-export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, { error }) => ({
-  pause,
-  error,
-  producer: -1n,
-  epoch: -1,
+export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, { error: errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
+  producerId: -1n,
+  producerEpoch: -1,
 });
 
 // ---- nodes

@@ -31,9 +31,14 @@ export const setScene = (
   insist(bench.kafkaPort, async (speaker) => {
     const topics = [{ name, partitions, replicas: -1, assignments: [], settings: [] }];
     await speaker.ask(createTopics, 2, { topics, timeout, isTrial: false });
-    const records = [{ name, partitions: [{ partition: 0, records: batch }] }];
-    const stored = await speaker.ask(produce, 3, { transactionalId: null, acks: -1, timeout, topics: records });
-    expect(stored!.topics[0]!.partitions[0]).toMatchObject({ error: 0 });
+    const records = [{ name, partitionData: [{ index: 0, records: batch }] }];
+    const stored = await speaker.ask(produce, 3, {
+      transactionalId: null,
+      acks: -1,
+      timeoutMs: timeout,
+      topicData: records,
+    });
+    expect(stored!.responses[0]!.partitionResponses[0]).toMatchObject({ errorCode: 0 });
     const group = `group-${++groups}`;
     const { port, errorCode } = (await speaker.ask(findCoordinator, 0, {
       key: group,

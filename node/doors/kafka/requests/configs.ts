@@ -7,7 +7,7 @@ import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../schemas/api.ts';
 import type { alterConfigs, describeConfigs, describeLogDirs, incrementalAlterConfigs } from '../schemas/topics.ts';
 import { attempt, changeTopic } from './creating.ts';
-import { mapTopics, repeatsIn } from './lists.ts';
+import { mapTopics, nameOf, repeatsIn } from './lists.ts';
 import { nodeSettings } from './node-settings.ts';
 import { byName, describeSettings } from './settings.ts';
 
@@ -61,7 +61,7 @@ async function change(
   if (kind !== Resource.topic)
     return refuse(ErrorCode.invalidRequest, 'settings of nodes are in their files and variables: see the manual');
   if (repeated.has(name)) return refuse(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
-  const [twice] = repeatsIn(changes);
+  const [twice] = repeatsIn(changes, nameOf);
   if (twice !== undefined) return refuse(ErrorCode.invalidRequest, `setting '${twice}' is named twice`);
   const topic = client.topics.find(name, 'configure');
   if (topic instanceof BrokerError) return refuse(codeOf(topic), topic.detail);
@@ -86,7 +86,10 @@ async function changeAll(
   replacesAll: boolean,
   isTrial: boolean,
 ) {
-  const repeated = repeatsIn(resources.filter(({ kind }) => kind === Resource.topic));
+  const repeated = repeatsIn(
+    resources.filter(({ kind }) => kind === Resource.topic),
+    nameOf,
+  );
   const changed = client.turns.map(resources, (resource) => change(client, resource, repeated, replacesAll, isTrial));
   return { pause: noPause, resources: await changed };
 }

@@ -8,7 +8,7 @@ import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../schemas/api.ts';
 import type { createPartitions, createTopics, deleteTopics } from '../schemas/topics.ts';
 import { encodeTopicId, resolveTopicId } from '../topic-ids.ts';
-import { repeatsIn } from './lists.ts';
+import { nameOf, repeatsIn } from './lists.ts';
 import { byName, describeSettings } from './settings.ts';
 
 /** An error for one topic of a request. */
@@ -68,7 +68,7 @@ const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `t
 export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, isTrial }) => {
   const { options } = client;
   const nodes = client.topics.countNodes();
-  const repeated = repeatsIn(topics);
+  const repeated = repeatsIn(topics, nameOf);
   const mayAdd = limitPartitions(client);
   const create = async (wanted: (typeof topics)[number]) => {
     const { name, replicas, assignments, settings } = wanted;
@@ -157,7 +157,7 @@ async function deleteById(client: KafkaClient, id: string): Promise<Deleted> {
 }
 
 export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async (client, { topics, isTrial }) => {
-  const repeated = repeatsIn(topics);
+  const repeated = repeatsIn(topics, nameOf);
   const mayAdd = limitPartitions(client);
   const enlarge = async ({ name, count, assignments }: (typeof topics)[number]) => {
     if (repeated.has(name)) throw namedTwice(name);

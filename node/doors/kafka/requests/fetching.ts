@@ -27,7 +27,7 @@ import { mapTopics, mapTopicsById } from './lists.ts';
 
 type Request = ValueOf<(typeof fetchRecords)['request']>;
 type Answer = ValueOf<(typeof fetchRecords)['answer']>;
-type PartitionAnswer = Answer['topics'][number]['partitions'][number];
+type PartitionAnswer = Answer['responses'][number]['partitions'][number];
 type PartitionRequest = Request['topics'][number]['partitions'][number];
 
 /** Longest wait that a client may ask for. */
@@ -38,11 +38,11 @@ const committed = 1;
 const fullEpochs = [-1, 0];
 
 export const answerFetch: HandlerOf<typeof fetchRecords> = async (client, request, version) => {
-  const isFull = request.session === 0 || fullEpochs.includes(request.sessionEpoch);
-  const error = isFull ? ErrorCode.none : ErrorCode.fetchSessionNotFound;
-  if (error !== ErrorCode.none) return { pause: noPause, error, session: 0, topics: [] };
+  const isFull = request.sessionId === 0 || fullEpochs.includes(request.sessionEpoch);
+  const errorCode = isFull ? ErrorCode.none : ErrorCode.fetchSessionNotFound;
+  if (errorCode !== ErrorCode.none) return { throttleTimeMs: noPause, errorCode, sessionId: 0, responses: [] };
   const fetching = new Fetching(client, request);
-  return { pause: noPause, error, session: 0, topics: await fetching.run(version >= fetchByIdSince) };
+  return { throttleTimeMs: noPause, errorCode, sessionId: 0, responses: await fetching.run(version >= fetchByIdSince) };
 };
 
 interface Wanted {
@@ -70,10 +70,10 @@ class Fetching {
     this.#client = client;
     this.#request = request;
     this.#whenUpToDate = catchingUp(client);
-    this.#bytesMax = Math.max(1, Math.min(request.bytesMax, client.options.fetchBytesMax));
+    this.#bytesMax = Math.max(1, Math.min(request.maxBytes, client.options.fetchBytesMax));
   }
 
-  async run(isById: boolean): Promise<Answer['topics']> {
+  async run(isById: boolean): Promise<Answer['responses']> {
     const stopListening = this.#client.onGone(() => {
       this.#isOver = true;
       this.#giveUp();
@@ -82,9 +82,9 @@ class Fetching {
       const topics = await this.#findPartitions(isById);
       for (const wanted of this.#wanted) if (!this.#isOver) await this.#read(wanted);
       if (!this.#isEnough) await this.#wait();
-      return topics.map(({ name, id, topic, partitions }) => ({
-        name,
-        id,
+      return topics.map(({ name, topicId, topic, partitions }) => ({
+        topic: name,
+        topicId,
         partitions: this.#answersOf(topic, partitions),
       }));
     } finally {
@@ -93,10 +93,13 @@ class Fetching {
   }
 
   #findPartitions(isById: boolean) {
-    const find = ({ name, id, partitions }: Request['topics'][number], topic: Topic | BrokerError | null) => {
+    const find = (
+      { topic: name, topicId, partitions }: Request['topics'][number],
+      topic: Topic | BrokerError | null,
+    ) => {
       return {
         name,
-        id,
+        topicId,
         topic,
         partitions: partitions.map((request) => {
           const place = topic instanceof BrokerError ? undefined : topic?.partitions[request.partition];
@@ -131,25 +134,43 @@ class Fetching {
     // The user may have lost the right while the request waited.
     const refused =
       topic === null || topic instanceof BrokerError || filled.length === 0 ? null : topics.readRefusal(topic);
-    if (refused !== null) return asked.map(({ answer }) => this.#empty(answer.partition, codeOf(refused)));
+    if (refused !== null) return asked.map(({ answer }) => this.#empty(answer.partitionIndex, codeOf(refused)));
     for (const { place, count } of filled) topics.delivered(place, count);
     return asked.map(({ answer }) => answer);
   }
 
   get #isEnough(): boolean {
-    return this.#hasError || this.#isOver || this.#bytes >= Math.min(this.#request.bytesMin, this.#bytesMax);
+    return this.#hasError || this.#isOver || this.#bytes >= Math.min(this.#request.minBytes, this.#bytesMax);
   }
 
-  #empty(partition: number, error: ErrorCode, { first, next }: Pick<PartitionState, 'first' | 'next'> = unknown) {
-    const aborted = this.#request.isolation === committed ? [] : null;
-    return { partition, error, next, lastStable: next, first, aborted, preferredReplica: -1, records: [] };
+  #empty(
+    partitionIndex: number,
+    errorCode: ErrorCode,
+    { first, next }: Pick<PartitionState, 'first' | 'next'> = unknown,
+  ) {
+    const abortedTransactions = this.#request.isolationLevel === committed ? [] : null;
+    return {
+      partitionIndex,
+      errorCode,
+      highWatermark: next,
+      lastStableOffset: next,
+      logStartOffset: first,
+      abortedTransactions,
+      preferredReadReplica: -1,
+      records: [],
+    };
   }
 
   async #read(wanted: Wanted): Promise<void> {
     const { request, place } = wanted;
     const found = await new Promise<ReadAnswer>((resolve) => {
       if (wanted.count === 0 && this.#bytes >= this.#bytesMax) return resolve([]);
-      const giveUp = this.#client.topics.read(place, request.offset, Math.max(1, this.#bytesLeftFor(wanted)), resolve);
+      const giveUp = this.#client.topics.read(
+        place,
+        request.fetchOffset,
+        Math.max(1, this.#bytesLeftFor(wanted)),
+        resolve,
+      );
       this.#giveUp = () => {
         giveUp();
         resolve([]);
@@ -174,7 +195,7 @@ class Fetching {
   }
 
   #bytesLeftFor({ request, bytes }: Wanted): number {
-    return Math.min(request.bytesMax, this.#bytesMax - this.#bytes + bytes);
+    return Math.min(request.partitionMaxBytes, this.#bytesMax - this.#bytes + bytes);
   }
 
   /** Null: the partition is gone, or this node cannot tell where it ends. */
@@ -182,7 +203,7 @@ class Fetching {
     const { topics } = this.#client;
     const ask = () => new Promise<PartitionState | null>((resolve) => topics.state(wanted.place, resolve));
     const state = await ask();
-    if (state === null || wanted.request.offset <= state.next) return state;
+    if (state === null || wanted.request.fetchOffset <= state.next) return state;
     // Any node may be behind, even one that is named as the leader. A client that hears `offsetOutOfRange` gives up its place.
     return (await this.#whenUpToDate(wanted.place.group)) ? ask() : null;
   }
@@ -191,7 +212,7 @@ class Fetching {
     if (found === null || state === null) return ErrorCode.notLeader;
     // Clients stop at this error. With `offsetOutOfRange` they would jump to the first or the next record.
     if (isLost(found)) return ErrorCode.corruptMessage;
-    const isOutside = wanted.request.offset < state.first || wanted.request.offset > state.next;
+    const isOutside = wanted.request.fetchOffset < state.first || wanted.request.fetchOffset > state.next;
     return isOutside ? ErrorCode.offsetOutOfRange : ErrorCode.none;
   }
 
@@ -205,11 +226,11 @@ class Fetching {
         for (const stop of stops.values()) stop();
         resolve();
       };
-      const milliseconds = Math.max(0, Math.min(this.#request.waitMilliseconds, waitMillisecondsMax));
+      const milliseconds = Math.max(0, Math.min(this.#request.maxWaitMs, waitMillisecondsMax));
       const timer = this.#client.after(milliseconds, end);
       this.#giveUp = end;
       const listen = (wanted: Wanted) => {
-        const from = Math.max(wanted.request.offset, wanted.answer.next);
+        const from = Math.max(wanted.request.fetchOffset, wanted.answer.highWatermark);
         stops.set(
           wanted,
           topics.wait(wanted.place, from, () => void readAgain(wanted).catch(fail)),

@@ -5,26 +5,31 @@ import type { BrokerTopics, Topic, TopicUse } from '../../../broker/topics/api.t
 import type { KafkaClient } from '../client.ts';
 import { resolveTopicId } from '../topic-ids.ts';
 
+/** Kafka has two names for the field that names a topic. */
+type Named = { readonly name: string } | { readonly topic: string };
+export const nameOf = (asked: Named): string => ('name' in asked ? asked.name : asked.topic);
+const idOf = (asked: { readonly topicId?: string | undefined }): string => asked.topicId ?? '';
+
 /** Calls `work` for each entry with the topic that it names, in turns. A topic is looked up once, because that takes a step for each of its partitions. */
-export function mapTopics<Asked extends { readonly name: string }, T>(
+export function mapTopics<Asked extends Named, T>(
   { topics, turns }: KafkaClient,
   entries: readonly Asked[],
   use: TopicUse,
   work: (asked: Asked, topic: Topic | BrokerError) => T | Promise<T>,
 ): Promise<T[]> {
-  const find = findOnce(repeatsIn(entries), (name) => topics.find(name, use));
-  return turns.map(entries, (asked) => work(asked, find(asked.name)));
+  const find = findOnce(repeatsIn(entries, nameOf), (name) => topics.find(name, use));
+  return turns.map(entries, (asked) => work(asked, find(nameOf(asked))));
 }
 
 /** Works as `mapTopics` for entries that name their topics by ids. Null: no topic has the id. */
-export function mapTopicsById<Asked extends { readonly id?: string | undefined }, T>(
+export function mapTopicsById<Asked extends { readonly topicId?: string | undefined }, T>(
   { topics, turns }: KafkaClient,
   entries: readonly Asked[],
   use: TopicUse,
   work: (asked: Asked, topic: Topic | BrokerError | null) => T,
 ): Promise<T[]> {
-  const find = findOnce(repeatsIn(entries.map(({ id = '' }) => ({ name: id }))), (id) => findById(topics, id, use));
-  return turns.map(entries, (asked) => work(asked, find(asked.id ?? '')));
+  const find = findOnce(repeatsIn(entries, idOf), (id) => findById(topics, id, use));
+  return turns.map(entries, (asked) => work(asked, find(idOf(asked))));
 }
 
 /** Null: no topic has the id. The text of an error names the topic, so the client must not get it. */
@@ -42,9 +47,12 @@ function findOnce<Found>(repeated: ReadonlySet<string>, find: (key: string) => F
   };
 }
 
-/** The names that several entries have. */
-export function repeatsIn(entries: readonly { readonly name: string }[]): ReadonlySet<string> {
+/** The keys that several entries have. */
+export function repeatsIn<Entry>(entries: readonly Entry[], keyOf: (entry: Entry) => string): ReadonlySet<string> {
   const [seen, repeated] = [new Set<string>(), new Set<string>()];
-  for (const { name } of entries) (seen.has(name) ? repeated : seen).add(name);
+  for (const entry of entries) {
+    const key = keyOf(entry);
+    (seen.has(key) ? repeated : seen).add(key);
+  }
   return repeated;
 }

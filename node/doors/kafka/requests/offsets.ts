@@ -23,52 +23,53 @@ const none: Found = { offset: -1, time: -1 };
 export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, { topics }) => {
   const whenUpToDate = catchingUp(client);
   const answers = mapTopics(client, topics, 'see', async ({ name, partitions }, topic) => {
-    const found = partitions.map(async ({ partition, time }) => {
-      const answer = (error: ErrorCode, { offset, time: at }: Found) => ({
-        partition,
-        error,
+    const found = partitions.map(async ({ partitionIndex, timestamp }) => {
+      const answer = (errorCode: ErrorCode, { offset, time: at }: Found) => ({
+        partitionIndex,
+        errorCode,
         offset,
-        time: at,
-        epoch: offset < 0 ? -1 : 0,
+        timestamp: at,
+        leaderEpoch: offset < 0 ? -1 : 0,
       });
       if (topic instanceof BrokerError) return answer(codeOf(topic), none);
       // These times stand for places in Kafka's tiered storage.
-      if (time < Place.highestTime) return answer(ErrorCode.unsupportedVersion, none);
-      const place = topic.partitions[partition];
+      if (timestamp < Place.highestTime) return answer(ErrorCode.unsupportedVersion, none);
+      const place = topic.partitions[partitionIndex];
       if (place === undefined) return answer(ErrorCode.unknownTopicOrPartition, none);
-      const isKnown = time === Place.first || (await whenUpToDate(place.group));
-      const offset = isKnown ? await find(client, place, time) : null;
+      const isKnown = timestamp === Place.first || (await whenUpToDate(place.group));
+      const offset = isKnown ? await find(client, place, timestamp) : null;
       return offset === null ? answer(ErrorCode.leaderNotAvailable, none) : answer(ErrorCode.none, offset);
     });
     return { name, partitions: await Promise.all(found) };
   });
-  return { pause: noPause, topics: await answers };
+  return { throttleTimeMs: noPause, topics: await answers };
 };
 
 export const answerDeleteRecords: HandlerOf<typeof deleteRecords> = async (client, { topics }) => {
   const remove = async (place: TopicPartition, offset: number) => {
     const isKnown = await new Promise<boolean>((resolve) => client.topics.whenUpToDate(place.group, resolve));
     const state = isKnown ? await stateOf(client, place) : null;
-    if (state === null) return { first: -1, error: ErrorCode.requestTimedOut };
+    if (state === null) return { lowWatermark: -1, errorCode: ErrorCode.requestTimedOut };
     const end = offset === Place.next ? state.next : offset;
-    if (end < 0 || end > state.next) return { first: -1, error: ErrorCode.offsetOutOfRange };
+    if (end < 0 || end > state.next) return { lowWatermark: -1, errorCode: ErrorCode.offsetOutOfRange };
     const isDone = await new Promise<boolean>((resolve) => client.topics.trim(place, end, resolve));
-    if (!isDone) return { first: -1, error: ErrorCode.requestTimedOut };
-    return { first: Math.max(end, state.first), error: ErrorCode.none };
+    if (!isDone) return { lowWatermark: -1, errorCode: ErrorCode.requestTimedOut };
+    return { lowWatermark: Math.max(end, state.first), errorCode: ErrorCode.none };
   };
   const answers = mapTopics(client, topics, 'configure', async ({ name, partitions }, topic) => {
-    const removed = partitions.map(async ({ partition, offset }) => {
-      if (topic instanceof BrokerError) return { partition, first: -1, error: codeOf(topic) };
-      const place = topic.partitions[partition];
-      if (place === undefined) return { partition, first: -1, error: ErrorCode.unknownTopicOrPartition };
+    const removed = partitions.map(async ({ partitionIndex, offset }) => {
+      if (topic instanceof BrokerError) return { partitionIndex, lowWatermark: -1, errorCode: codeOf(topic) };
+      const place = topic.partitions[partitionIndex];
+      if (place === undefined)
+        return { partitionIndex, lowWatermark: -1, errorCode: ErrorCode.unknownTopicOrPartition };
       // The latest record of each key is all that such a topic has.
       if (topic.settings['cleanup.policy']?.includes('delete') === false)
-        return { partition, first: -1, error: ErrorCode.policyViolation };
-      return { partition, ...(await remove(place, offset)) };
+        return { partitionIndex, lowWatermark: -1, errorCode: ErrorCode.policyViolation };
+      return { partitionIndex, ...(await remove(place, offset)) };
     });
     return { name, partitions: await Promise.all(removed) };
   });
-  return { pause: noPause, topics: await answers };
+  return { throttleTimeMs: noPause, topics: await answers };
 };
 
 const stateOf = (client: KafkaClient, place: TopicPartition): Promise<PartitionState | null> =>

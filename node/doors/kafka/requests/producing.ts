@@ -80,7 +80,7 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
 const messageLengthMax = 500;
 
 export const answerProduce: HandlerOf<typeof produce> = async (client, request, version) => {
-  const { transactionalId, acks, topics } = request;
+  const { transactionalId, acks, topicData } = request;
   const refusal: Refusal | null =
     version < produceSince
       ? { error: ErrorCode.unsupportedVersion, message: 'this version of the request is too old' }
@@ -89,28 +89,32 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
         : acks < -1 || acks > 1
           ? { error: ErrorCode.invalidRequiredAcks, message: `acks must be all, 0 or 1, and not ${acks}` }
           : null;
-  const answers = await mapTopics(client, topics, 'write', async ({ name, partitions }, topic) => {
-    const stored = client.turns.map(partitions, async ({ partition, records }) => {
-      const outcome: Refused | Stored = refusal ?? (await store(client, topic, partition, records));
+  const answers = await mapTopics(client, topicData, 'write', async ({ name, partitionData }, topic) => {
+    const stored = client.turns.map(partitionData, async ({ index, records }) => {
+      const outcome: Refused | Stored = refusal ?? (await store(client, topic, index, records));
       const isStored = 'offset' in outcome;
       const record = isStored ? null : (outcome.record ?? null);
       return {
-        partition,
-        error: isStored ? ErrorCode.none : outcome.error,
-        offset: isStored ? outcome.offset : -1,
-        appendTime: isStored ? outcome.appendTime : -1,
-        first: -1,
-        recordErrors: isStored || record === null ? [] : [{ record, message: outcome.message }],
-        message: isStored ? null : outcome.message,
+        index,
+        errorCode: isStored ? ErrorCode.none : outcome.error,
+        baseOffset: isStored ? outcome.offset : -1,
+        logAppendTimeMs: isStored ? outcome.appendTime : -1,
+        logStartOffset: -1,
+        recordErrors:
+          isStored || record === null ? [] : [{ batchIndex: record, batchIndexErrorMessage: outcome.message }],
+        errorMessage: isStored ? null : outcome.message,
       };
     });
-    return { name, partitions: await stored };
+    return { name, partitionResponses: await stored };
   });
   // The session pauses as long: that slows clients that ignore the field.
-  if (acks !== 0) return { topics: answers, pause: client.topics.waitMilliseconds };
+  if (acks !== 0) return { responses: answers, throttleTimeMs: client.topics.waitMilliseconds };
   // The client hears nothing else, so the end of its connection must tell it.
-  const failed = answers.flatMap(({ partitions }) => partitions).find(({ error }) => error !== ErrorCode.none);
-  if (failed !== undefined) throw new EndConnection(`records without acknowledgement were refused: ${failed.message}`);
+  const failed = answers
+    .flatMap(({ partitionResponses }) => partitionResponses)
+    .find(({ errorCode }) => errorCode !== ErrorCode.none);
+  if (failed !== undefined)
+    throw new EndConnection(`records without acknowledgement were refused: ${failed.errorMessage}`);
   return null;
 };
 
@@ -150,5 +154,10 @@ const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffe
 
 export const answerInitProducerId: HandlerOf<typeof initProducerId> = ({ topics }, { transactionalId }) =>
   transactionalId === null
-    ? { pause: noPause, error: ErrorCode.none, producer: topics.newProducer(), epoch: 0 }
-    : { pause: noPause, error: ErrorCode.transactionalIdAuthorizationFailed, producer: -1n, epoch: -1 };
+    ? { throttleTimeMs: noPause, errorCode: ErrorCode.none, producerId: topics.newProducer(), producerEpoch: 0 }
+    : {
+        throttleTimeMs: noPause,
+        errorCode: ErrorCode.transactionalIdAuthorizationFailed,
+        producerId: -1n,
+        producerEpoch: -1,
+      };

@@ -31,44 +31,44 @@ export const produce = api(
   struct({
     transactionalId: since(produceSince, nullableText, null),
     acks: int16,
-    timeout: int32,
-    topics: array(struct({ name: text, partitions: array(struct({ partition: int32, records: nullableBytes })) })),
+    timeoutMs: int32,
+    topicData: array(struct({ name: text, partitionData: array(struct({ index: int32, records: nullableBytes })) })),
   }),
   struct({
-    topics: array(
+    responses: array(
       struct({
         name: text,
-        partitions: array(
+        partitionResponses: array(
           struct({
-            partition: int32,
-            error: int16,
-            offset: int64,
-            appendTime: since(2, int64, -1),
-            first: since(5, int64, -1),
-            recordErrors: since(8, array(struct({ record: int32, message: nullableText })), []),
-            message: since(8, nullableText, null),
+            index: int32,
+            errorCode: int16,
+            baseOffset: int64,
+            logAppendTimeMs: since(2, int64, -1),
+            logStartOffset: since(5, int64, -1),
+            recordErrors: since(8, array(struct({ batchIndex: int32, batchIndexErrorMessage: nullableText })), []),
+            errorMessage: since(8, nullableText, null),
           }),
         ),
       }),
     ),
-    pause: since(1, int32, noPause),
+    throttleTimeMs: since(1, int32, noPause),
   }),
 );
 
 export const fetchByIdSince = 13;
-const fetchedTopic = { name: until(fetchByIdSince - 1, text, ''), id: since(fetchByIdSince, uuid, undefined) };
+const fetchedTopic = { topic: until(fetchByIdSince - 1, text, ''), topicId: since(fetchByIdSince, uuid, undefined) };
 
 export const fetchRecords = api(
   1,
   [4, 13],
   12,
   struct({
-    replica: int32,
-    waitMilliseconds: int32,
-    bytesMin: int32,
-    bytesMax: int32,
-    isolation: int8,
-    session: since(7, int32, 0),
+    replicaId: int32,
+    maxWaitMs: int32,
+    minBytes: int32,
+    maxBytes: int32,
+    isolationLevel: int8,
+    sessionId: since(7, int32, 0),
     sessionEpoch: since(7, int32, -1),
     topics: distinctPartitions(
       array(
@@ -77,38 +77,38 @@ export const fetchRecords = api(
           partitions: array(
             struct({
               partition: int32,
-              epoch: since(9, int32, -1),
-              offset: int64,
-              lastEpoch: since(12, int32, -1),
-              first: since(5, int64, -1),
-              bytesMax: int32,
+              currentLeaderEpoch: since(9, int32, -1),
+              fetchOffset: int64,
+              lastFetchedEpoch: since(12, int32, -1),
+              logStartOffset: since(5, int64, -1),
+              partitionMaxBytes: int32,
             }),
           ),
         }),
       ),
-      ({ id, name }) => id ?? name,
+      ({ topicId, topic }) => topicId ?? topic,
       'partitions',
       ({ partition }) => partition,
     ),
-    forgotten: since(7, array(struct({ ...fetchedTopic, partitions: array(int32) })), []),
-    rack: since(11, text, ''),
+    forgottenTopicsData: since(7, array(struct({ ...fetchedTopic, partitions: array(int32) })), []),
+    rackId: since(11, text, ''),
   }),
   struct({
-    pause: int32,
-    error: since(7, int16, 0),
-    session: since(7, int32, 0),
-    topics: array(
+    throttleTimeMs: int32,
+    errorCode: since(7, int16, 0),
+    sessionId: since(7, int32, 0),
+    responses: array(
       struct({
         ...fetchedTopic,
         partitions: array(
           struct({
-            partition: int32,
-            error: int16,
-            next: int64,
-            lastStable: int64,
-            first: since(5, int64, -1),
-            aborted: nullableArray(struct({ producer: id64, first: int64 })),
-            preferredReplica: since(11, int32, -1),
+            partitionIndex: int32,
+            errorCode: int16,
+            highWatermark: int64,
+            lastStableOffset: int64,
+            logStartOffset: since(5, int64, -1),
+            abortedTransactions: nullableArray(struct({ producerId: id64, firstOffset: int64 })),
+            preferredReadReplica: since(11, int32, -1),
             records,
           }),
         ),
@@ -122,27 +122,35 @@ export const listOffsets = api(
   [1, 7],
   6,
   struct({
-    replica: int32,
-    isolation: since(2, int8, 0),
+    replicaId: int32,
+    isolationLevel: since(2, int8, 0),
     topics: distinctPartitions(
       array(
         struct({
           name: text,
-          partitions: array(struct({ partition: int32, epoch: since(4, int32, -1), time: int64 })),
+          partitions: array(
+            struct({ partitionIndex: int32, currentLeaderEpoch: since(4, int32, -1), timestamp: int64 }),
+          ),
         }),
       ),
       ({ name }) => name,
       'partitions',
-      ({ partition }) => partition,
+      ({ partitionIndex }) => partitionIndex,
     ),
   }),
   struct({
-    pause: since(2, int32, noPause),
+    throttleTimeMs: since(2, int32, noPause),
     topics: array(
       struct({
         name: text,
         partitions: array(
-          struct({ partition: int32, error: int16, time: time64, offset: int64, epoch: since(4, int32, -1) }),
+          struct({
+            partitionIndex: int32,
+            errorCode: int16,
+            timestamp: time64,
+            offset: int64,
+            leaderEpoch: since(4, int32, -1),
+          }),
         ),
       }),
     ),
@@ -155,11 +163,11 @@ export const initProducerId = api(
   2,
   struct({
     transactionalId: nullableText,
-    timeout: int32,
-    producer: since(3, id64, -1n),
-    epoch: since(3, int16, -1),
+    transactionTimeoutMs: int32,
+    producerId: since(3, id64, -1n),
+    producerEpoch: since(3, int16, -1),
   }),
-  struct({ pause: int32, error: int16, producer: id64, epoch: int16 }),
+  struct({ throttleTimeMs: int32, errorCode: int16, producerId: id64, producerEpoch: int16 }),
 );
 
 export const deleteRecords = api(
@@ -168,15 +176,20 @@ export const deleteRecords = api(
   2,
   struct({
     topics: distinctPartitions(
-      array(struct({ name: text, partitions: array(struct({ partition: int32, offset: int64 })) })),
+      array(struct({ name: text, partitions: array(struct({ partitionIndex: int32, offset: int64 })) })),
       ({ name }) => name,
       'partitions',
-      ({ partition }) => partition,
+      ({ partitionIndex }) => partitionIndex,
     ),
-    timeout: int32,
+    timeoutMs: int32,
   }),
   struct({
-    pause: int32,
-    topics: array(struct({ name: text, partitions: array(struct({ partition: int32, first: int64, error: int16 })) })),
+    throttleTimeMs: int32,
+    topics: array(
+      struct({
+        name: text,
+        partitions: array(struct({ partitionIndex: int32, lowWatermark: int64, errorCode: int16 })),
+      }),
+    ),
   }),
 );

@@ -21,8 +21,8 @@ async function store(name: string, count: number, headers: Buffer): Promise<void
   const operations = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false };
   await client.ask(metadata, 9, { topics: [{ name }], allowAutoTopicCreation: true, ...operations });
   const records = Buffer.concat(Array.from({ length: count }, (_, place) => rawRecord({ place, headers })));
-  const topics = [{ name, partitions: [{ partition: 0, records: rawBatch(records, count) }] }];
-  await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 1_000, topics });
+  const topicData = [{ name, partitionData: [{ index: 0, records: rawBatch(records, count) }] }];
+  await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 1_000, topicData });
 }
 
 async function read(name: string, more: Partial<ReadRequest>): Promise<ReadRecords> {

@@ -46,28 +46,28 @@ const record = (value: string, time = 1_000): KafkaRecord => ({
 });
 
 const send = async (client: KafkaSpeaker, topic: string, records: Buffer | null, partition = 0, version = 9) => {
-  const topics = [{ name: topic, partitions: [{ partition, records }] }];
-  const answer = await client.ask(produce, version, { transactionalId: null, acks: -1, timeout: 1_000, topics });
-  const { error, offset } = answer!.topics[0]!.partitions[0]!;
-  return [error, offset];
+  const topicData = [{ name: topic, partitionData: [{ index: partition, records }] }];
+  const answer = await client.ask(produce, version, { transactionalId: null, acks: -1, timeoutMs: 1_000, topicData });
+  const { errorCode, baseOffset } = answer!.responses[0]!.partitionResponses[0]!;
+  return [errorCode, baseOffset];
 };
 
-const wanted = { epoch: -1, lastEpoch: -1, first: -1, bytesMax: 1_000_000 };
+const wanted = { currentLeaderEpoch: -1, lastFetchedEpoch: -1, logStartOffset: -1, partitionMaxBytes: 1_000_000 };
 const common = {
-  replica: -1,
-  bytesMax: 10_000_000,
-  isolation: 1,
-  session: 0,
+  replicaId: -1,
+  maxBytes: 10_000_000,
+  isolationLevel: 1,
+  sessionId: 0,
   sessionEpoch: -1,
-  forgotten: [],
-  rack: '',
+  forgottenTopicsData: [],
+  rackId: '',
 };
-const read = async (client: KafkaSpeaker, topic: string, offset: number, waitMilliseconds = 0, bytesMin = 1) => {
-  const topics = [{ name: topic, partitions: [{ partition: 0, offset, ...wanted }] }];
-  const answer = await client.ask(fetchRecords, 12, { ...common, waitMilliseconds, bytesMin, topics });
-  const { error, next, records } = answer!.topics[0]!.partitions[0]!;
+const read = async (client: KafkaSpeaker, topic: string, offset: number, maxWaitMs = 0, minBytes = 1) => {
+  const topics = [{ topic, partitions: [{ partition: 0, fetchOffset: offset, ...wanted }] }];
+  const answer = await client.ask(fetchRecords, 12, { ...common, maxWaitMs, minBytes, topics });
+  const { errorCode, highWatermark, records } = answer!.responses[0]!.partitions[0]!;
   const values = splitBatches(records).flatMap((batch) => readBatch(batch)!.map(({ value }) => `${value}`));
-  return { error, next, values };
+  return { error: errorCode, next: highWatermark, values };
 };
 
 const make = (client: KafkaSpeaker, name: string, given: object = {}) => {
@@ -211,8 +211,8 @@ describe('records', () => {
       writeBatch([record('a', now - 5_000), record('b', now - 3_000), record('c', now - 1_000)], 0),
     );
     const at = async (time: number) => {
-      const topics = [{ name: 'times', partitions: [{ partition: 0, epoch: -1, time }] }];
-      const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
+      const topics = [{ name: 'times', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: time }] }];
+      const answer = await client.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
       return answer!.topics[0]!.partitions[0]!.offset;
     };
     expect([await at(-2), await at(-1), await at(-3)]).toEqual([0, 3, 2]);
@@ -222,9 +222,9 @@ describe('records', () => {
   test('are not removed from a topic that is only compacted', async () => {
     const client = world.connect();
     await make(client, 'table', { settings: [{ name: 'cleanup.policy', value: 'compact' }] });
-    const topics = [{ name: 'table', partitions: [{ partition: 0, offset: -1 }] }];
-    const answer = await client.ask(deleteRecords, 2, { topics, timeout: 0 });
-    expect(answer!.topics[0]!.partitions).toMatchObject([{ error: ErrorCode.policyViolation }]);
+    const topics = [{ name: 'table', partitions: [{ partitionIndex: 0, offset: -1 }] }];
+    const answer = await client.ask(deleteRecords, 2, { topics, timeoutMs: 0 });
+    expect(answer!.topics[0]!.partitions).toMatchObject([{ errorCode: ErrorCode.policyViolation }]);
   });
 
   test('are removed before an offset, also inside of a batch', async () => {
@@ -232,10 +232,10 @@ describe('records', () => {
     await make(client, 'short');
     await send(client, 'short', writeBatch([record('a'), record('b'), record('c')], 0));
     const remove = async (offset: number) => {
-      const topics = [{ name: 'short', partitions: [{ partition: 0, offset }] }];
-      const answer = await client.ask(deleteRecords, 2, { topics, timeout: 0 });
-      const { error, first } = answer!.topics[0]!.partitions[0]!;
-      return [error, first];
+      const topics = [{ name: 'short', partitions: [{ partitionIndex: 0, offset }] }];
+      const answer = await client.ask(deleteRecords, 2, { topics, timeoutMs: 0 });
+      const { errorCode, lowWatermark } = answer!.topics[0]!.partitions[0]!;
+      return [errorCode, lowWatermark];
     };
     expect([await remove(1), await remove(0), await remove(4)]).toEqual([
       [0, 1],
@@ -271,12 +271,18 @@ describe('records', () => {
   test('of an idempotent producer are stored once', async () => {
     const client = world.connect();
     await make(client, 'once');
-    const ask = () => client.ask(initProducerId, 4, { transactionalId: null, timeout: 0, producer: -1n, epoch: -1 });
-    const { producer } = (await ask())!;
-    expect((await ask())!.producer).not.toBe(producer);
+    const ask = () =>
+      client.ask(initProducerId, 4, {
+        transactionalId: null,
+        transactionTimeoutMs: 0,
+        producerId: -1n,
+        producerEpoch: -1,
+      });
+    const { producerId } = (await ask())!;
+    expect((await ask())!.producerId).not.toBe(producerId);
     const batch = (sequence: number) => {
       const bytes = writeBatch([record('x'), record('y')], 0);
-      bytes.writeBigInt64BE(producer, 43);
+      bytes.writeBigInt64BE(producerId, 43);
       bytes.writeInt16BE(0, 51);
       bytes.writeInt32BE(sequence, 53);
       return withSum(bytes);

@@ -63,11 +63,16 @@ test('very long names count as many entries, since sets compare all pairs of the
 });
 
 test('the answer to Produce does not repeat a long name for each partition', async () => {
-  const partitions = Array.from({ length: 100 }, (_, partition) => ({ partition, records: null }));
-  const request = { transactionalId: null, acks: -1, timeout: 0, topics: [{ name: 'n'.repeat(30_000), partitions }] };
-  const answers = (await world.connect().ask(produce, 8, request))!.topics[0]!.partitions;
-  expect(answers.map(({ error }) => error)).toEqual(partitions.map(() => ErrorCode.unknownTopicOrPartition));
-  expect(Math.max(...answers.map(({ message }) => message!.length))).toBeLessThanOrEqual(500);
+  const partitions = Array.from({ length: 100 }, (_, partition) => ({ index: partition, records: null }));
+  const request = {
+    transactionalId: null,
+    acks: -1,
+    timeoutMs: 0,
+    topicData: [{ name: 'n'.repeat(30_000), partitionData: partitions }],
+  };
+  const answers = (await world.connect().ask(produce, 8, request))!.responses[0]!.partitionResponses;
+  expect(answers.map(({ errorCode }) => errorCode)).toEqual(partitions.map(() => ErrorCode.unknownTopicOrPartition));
+  expect(Math.max(...answers.map(({ errorMessage }) => errorMessage!.length))).toBeLessThanOrEqual(500);
 });
 
 test('tagged fields count as entries', () => {
@@ -130,14 +135,20 @@ test('a topic, group or partition that a question repeats is answered once', asy
   expect(
     (await client.ask(offsetFetch, 1, { groupId: 'g', topics, groups: [], requireStable: false }))!.topics,
   ).toMatchObject(once);
-  const latest = { name: 'pair', partitions: [{ partition: 0, epoch: -1, time: -1 }] };
+  const latest = { name: 'pair', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }] };
   expect(
-    (await client.ask(listOffsets, 1, { replica: -1, isolation: 0, topics: [latest, latest] }))!.topics,
+    (await client.ask(listOffsets, 1, { replicaId: -1, isolationLevel: 0, topics: [latest, latest] }))!.topics,
   ).toMatchObject(once);
 });
 
 test('a Fetch keeps the order of its partitions, also if a topic comes twice', async () => {
-  const place = { epoch: -1, offset: 0, lastEpoch: -1, first: -1, bytesMax: 1_000 };
+  const place = {
+    currentLeaderEpoch: -1,
+    fetchOffset: 0,
+    lastFetchedEpoch: -1,
+    logStartOffset: -1,
+    partitionMaxBytes: 1_000,
+  };
   const asked = [
     ['pair', 1],
     ['other', 0],
@@ -145,11 +156,13 @@ test('a Fetch keeps the order of its partitions, also if a topic comes twice', a
     ['pair', 1],
   ] as const;
   const answer = await world.connect().ask(fetchRecords, 4, {
-    ...{ replica: -1, waitMilliseconds: 0, bytesMin: 0, bytesMax: 1_000, isolation: 0, session: 0, sessionEpoch: -1 },
-    ...{ forgotten: [], rack: '' },
-    topics: asked.map(([name, partition]) => ({ name, partitions: [{ partition, ...place }] })),
+    ...{ replicaId: -1, maxWaitMs: 0, minBytes: 0, maxBytes: 1_000, isolationLevel: 0, sessionId: 0, sessionEpoch: -1 },
+    ...{ forgottenTopicsData: [], rackId: '' },
+    topics: asked.map(([name, partition]) => ({ topic: name, partitions: [{ partition, ...place }] })),
   });
-  expect(answer!.topics.map(({ name, partitions }) => [name, partitions[0]!.partition])).toEqual(asked.slice(0, 3));
+  expect(answer!.responses.map(({ topic: name, partitions }) => [name, partitions[0]!.partitionIndex])).toEqual(
+    asked.slice(0, 3),
+  );
 });
 
 test('a change that names a topic or a setting twice is refused', async () => {
@@ -171,13 +184,19 @@ test('a change that names a topic or a setting twice is refused', async () => {
 test('batches without acknowledgement are stored, also if their client leaves while they wait for a turn', async () => {
   const [producer, observer] = [world.connect(), world.connect()];
   await producer.ask(describeGroups, 0, { groups: [], includeAuthorizedOperations: false });
-  const partitions = new Array(400).fill({ partition: 0, records: rawBatch(rawRecord({}), 1) });
-  const request = { transactionalId: null, acks: 0, timeout: 0, topics: [{ name: 'other', partitions }] };
+  const partitions = new Array(400).fill({ index: 0, records: rawBatch(rawRecord({}), 1) });
+  const request = {
+    transactionalId: null,
+    acks: 0,
+    timeoutMs: 0,
+    topicData: [{ name: 'other', partitionData: partitions }],
+  };
   producer.send(Buffer.concat([1, 2, 3].map((number) => requestOf(produce, 3, request, number))));
   producer.end();
-  const topics = [{ name: 'other', partitions: [{ partition: 0, epoch: -1, time: -1 }] }];
+  const topics = [{ name: 'other', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }] }];
   const end = async () =>
-    (await observer.ask(listOffsets, 1, { replica: -1, isolation: 0, topics }))!.topics[0]!.partitions[0]!.offset;
+    (await observer.ask(listOffsets, 1, { replicaId: -1, isolationLevel: 0, topics }))!.topics[0]!.partitions[0]!
+      .offset;
   await expect.poll(end, { timeout: 30_000 }).toBe(1_200);
 });
 

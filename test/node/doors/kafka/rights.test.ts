@@ -72,21 +72,36 @@ afterAll(() => world.close());
 
 async function send(client: KafkaSpeaker, name: string, count: number): Promise<number> {
   const records = writeBatch(new Array(count).fill({ time: 0, key: null, value: null, headers: [] }), 0);
-  const topics = [{ name, partitions: [{ partition: 0, records }] }];
-  const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
-  return answer!.topics[0]!.partitions[0]!.error;
+  const topicData = [{ name, partitionData: [{ index: 0, records }] }];
+  const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 0, topicData });
+  return answer!.responses[0]!.partitionResponses[0]!.errorCode;
 }
 async function fetchFrom(client: KafkaSpeaker, name: string, partition = 0, waitMilliseconds = 0, id?: string) {
-  const place = { partition, offset: 0, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 100 };
-  const common = { replica: -1, bytesMax: 100, isolation: 0, session: 0, sessionEpoch: -1, forgotten: [], rack: '' };
-  const topics = [{ name, id, partitions: [place] }];
+  const place = {
+    partition,
+    fetchOffset: 0,
+    currentLeaderEpoch: -1,
+    lastFetchedEpoch: -1,
+    logStartOffset: -1,
+    partitionMaxBytes: 100,
+  };
+  const common = {
+    replicaId: -1,
+    maxBytes: 100,
+    isolationLevel: 0,
+    sessionId: 0,
+    sessionEpoch: -1,
+    forgottenTopicsData: [],
+    rackId: '',
+  };
+  const topics = [{ topic: name, topicId: id, partitions: [place] }];
   const answer = await client.ask(fetchRecords, id === undefined ? 12 : 13, {
     ...common,
-    waitMilliseconds,
-    bytesMin: 1,
+    maxWaitMs: waitMilliseconds,
+    minBytes: 1,
     topics,
   });
-  return answer!.topics[0]!.partitions[0]!;
+  return answer!.responses[0]!.partitions[0]!;
 }
 
 const asks = {
@@ -99,8 +114,8 @@ const idOf = async (name: string) =>
 
 const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSpeaker) => Promise<number>]>> = {
   Produce: ['write', (client) => send(client, 't', 1)],
-  Fetch: ['read', async (client) => (await fetchFrom(client, 't')).error],
-  'Fetch by id': ['read', async (client) => (await fetchFrom(client, '', 0, 0, await idOf('t'))).error],
+  Fetch: ['read', async (client) => (await fetchFrom(client, 't')).errorCode],
+  'Fetch by id': ['read', async (client) => (await fetchFrom(client, '', 0, 0, await idOf('t'))).errorCode],
   'Metadata by id': [
     'configure,write,read',
     async (client) => {
@@ -129,9 +144,9 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   ListOffsets: [
     'configure,write,read',
     async (client) => {
-      const topics = [{ name: 't', partitions: [{ partition: 0, epoch: -1, time: -1 }] }];
-      const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
-      return answer!.topics[0]!.partitions[0]!.error;
+      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }] }];
+      const answer = await client.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
+      return answer!.topics[0]!.partitions[0]!.errorCode;
     },
   ],
   DescribeConfigs: [
@@ -159,8 +174,8 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   DeleteRecords: [
     'configure',
     async (client) => {
-      const topics = [{ name: 't', partitions: [{ partition: 0, offset: 0 }] }];
-      return (await client.ask(deleteRecords, 2, { topics, timeout: 0 }))!.topics[0]!.partitions[0]!.error;
+      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: 0 }] }];
+      return (await client.ask(deleteRecords, 2, { topics, timeoutMs: 0 }))!.topics[0]!.partitions[0]!.errorCode;
     },
   ],
   DeleteTopics: [
@@ -271,7 +286,7 @@ test('the id of a topic is unknown in another virtual host', async () => {
   await change({ kind: 'setPermission', user: 'all', vhost: 'other', configure: '.*', write: '.*', read: '.*' });
   const client = await logIn('other:all');
   expect(await make(client, 't')).toBe(0);
-  expect((await fetchFrom(client, '', 0, 0, await idOf('t'))).error).toBe(ErrorCode.unknownTopicId);
+  expect((await fetchFrom(client, '', 0, 0, await idOf('t'))).errorCode).toBe(ErrorCode.unknownTopicId);
 });
 
 test("the authorized operations of a topic are the user's rights", async () => {
@@ -303,11 +318,11 @@ test('a foreign stream that is bound as a partition can be neither read nor chan
   await other.ask<void>((reply) =>
     other.channel.bind({ ...binding, arguments: { 'x-stream-partition-order': 1 } }, reply),
   );
-  const topics = [{ name: 'app', partitions: [{ partition: 1, offset: -1 }] }];
+  const topics = [{ name: 'app', partitions: [{ partitionIndex: 1, offset: -1 }] }];
   const resources = [{ kind: 2, name: 'app', settings: [{ name: 'retention.ms', operation: 0, value: '1' }] }];
   expect([
-    (await fetchFrom(client, 'app', 1)).error,
-    (await client.ask(deleteRecords, 2, { topics, timeout: 0 }))!.topics[0]!.partitions[0]!.error,
+    (await fetchFrom(client, 'app', 1)).errorCode,
+    (await client.ask(deleteRecords, 2, { topics, timeoutMs: 0 }))!.topics[0]!.partitions[0]!.errorCode,
     (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error,
   ]).toEqual(new Array(3).fill(ErrorCode.topicAuthorizationFailed));
 });
@@ -320,8 +335,8 @@ test('a Fetch that waits gets no record once the right is withdrawn', async () =
   await vi.waitFor(() => expect(waits).toHaveBeenCalled(), 10_000);
   await change({ kind: 'setPermission', user: 'news', vhost: '/', configure: '', write: '', read: '' });
   expect(await send(writer, 'news', 1)).toBe(0);
-  const { error, records } = await fetched;
-  expect([error, Buffer.concat([records ?? []].flat()).length]).toEqual([ErrorCode.topicAuthorizationFailed, 0]);
+  const { errorCode, records } = await fetched;
+  expect([errorCode, Buffer.concat([records ?? []].flat()).length]).toEqual([ErrorCode.topicAuthorizationFailed, 0]);
 });
 
 test('lists leave out what the user may not see, without a line in the audit log; a deleted group has one', async () => {
@@ -369,9 +384,9 @@ test('a limit of messages also holds for a producer that connects anew for each 
   expect(await send(await logIn('rated'), 'rated', 20_000)).toBe(0);
   const hasty = await logIn('rated');
   const records = writeBatch([{ time: 0, key: null, value: null, headers: [] }], 0);
-  const topics = [{ name: 'rated', partitions: [{ partition: 0, records }] }];
-  hasty.send(requestOf(produce, 9, { transactionalId: null, acks: 0, timeout: 0, topics }, 1));
+  const topicData = [{ name: 'rated', partitionData: [{ index: 0, records }] }];
+  hasty.send(requestOf(produce, 9, { transactionalId: null, acks: 0, timeoutMs: 0, topicData }, 1));
   hasty.end();
   const reader = await logIn('all');
-  await expect.poll(async () => (await fetchFrom(reader, 'rated')).next, { timeout: 5_000 }).toBe(20_501);
+  await expect.poll(async () => (await fetchFrom(reader, 'rated')).highWatermark, { timeout: 5_000 }).toBe(20_501);
 });

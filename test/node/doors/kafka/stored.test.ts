@@ -30,9 +30,9 @@ async function withTopic(name: string): Promise<KafkaSpeaker> {
   return client;
 }
 async function send(client: KafkaSpeaker, name: string, ...batches: Buffer[]) {
-  const topics = [{ name, partitions: batches.map((records) => ({ partition: 0, records })) }];
-  const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 1_000, topics });
-  return answer!.topics[0]!.partitions.map(({ error, offset }) => [error, offset]);
+  const topicData = [{ name, partitionData: batches.map((records) => ({ index: 0, records })) }];
+  const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 1_000, topicData });
+  return answer!.responses[0]!.partitionResponses.map(({ errorCode, baseOffset }) => [errorCode, baseOffset]);
 }
 const describe = async (client: KafkaSpeaker, name: string, keys: string[]) => {
   const request = { resources: [{ kind: 2, name, keys }], asksSynonyms: false, asksDocumentation: false };
@@ -161,11 +161,11 @@ test('no reader gets deleted records, wherever it begins', async () => {
   };
   for (const offset of [1, 5]) {
     await client.ask(deleteRecords, 2, {
-      topics: [{ name: 'trimmed', partitions: [{ partition: 0, offset }] }],
-      timeout: 0,
+      topics: [{ name: 'trimmed', partitions: [{ partitionIndex: 0, offset }] }],
+      timeoutMs: 0,
     });
-    const topics = [{ name: 'trimmed', partitions: [{ partition: 0, epoch: -1, time: 0 }] }];
-    const byTime = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
+    const topics = [{ name: 'trimmed', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: 0 }] }];
+    const byTime = await client.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
     expect([
       ...(await Promise.all(([0, 'first', { time: 1 }] as const).map(firstFrom))),
       byTime!.topics[0]!.partitions[0]!.offset,
@@ -176,14 +176,14 @@ test('no reader gets deleted records, wherever it begins', async () => {
 
 test('batches without acknowledgement are stored, also if their client leaves at once', async () => {
   const client = await withTopic('hasty');
-  const topics = [{ name: 'hasty', partitions: [{ partition: 0, records: rawBatch(rawRecord({}), 1) }] }];
-  const request = requestOf(produce, 9, { transactionalId: null, acks: 0, timeout: 1_000, topics }, 1);
+  const topicData = [{ name: 'hasty', partitionData: [{ index: 0, records: rawBatch(rawRecord({}), 1) }] }];
+  const request = requestOf(produce, 9, { transactionalId: null, acks: 0, timeoutMs: 1_000, topicData }, 1);
   client.send(Buffer.concat(new Array(500).fill(request)));
   client.end();
   const asked = {
-    replica: -1,
-    isolation: 0,
-    topics: [{ name: 'hasty', partitions: [{ partition: 0, epoch: -1, time: -1 }] }],
+    replicaId: -1,
+    isolationLevel: 0,
+    topics: [{ name: 'hasty', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }] }],
   };
   const other = world.connect();
   const end = async () => (await other.ask(listOffsets, 7, asked))!.topics[0]!.partitions[0]!.offset;

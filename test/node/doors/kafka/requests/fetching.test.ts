@@ -48,8 +48,8 @@ describe('an answer', () => {
   let world: KafkaWorld;
   const batch = writeBatch([{ time: 5, key: null, value: Buffer.alloc(930), headers: [] }], 0);
   const send = (partition: number) => {
-    const topics = [{ name: 't', partitions: [{ partition, records: batch }] }];
-    return world.connect().ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics });
+    const topicData = [{ name: 't', partitionData: [{ index: partition, records: batch }] }];
+    return world.connect().ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 0, topicData });
   };
   beforeAll(async () => {
     world = await KafkaWorld.start(1, 1);
@@ -62,16 +62,18 @@ describe('an answer', () => {
 
   /** `each`: the limit of each partition. */
   async function ask(bytesMax: number, each: number, given: object = {}, offsets = [0, 0, 0, 0]) {
-    const place = { epoch: -1, lastEpoch: -1, first: -1, bytesMax: each };
-    const topics = [{ name: 't', partitions: offsets.map((offset, partition) => ({ partition, offset, ...place })) }];
-    const terms = { replica: -1, waitMilliseconds: 60_000, bytesMin: 1, bytesMax, isolation: 0, rack: '' };
-    const request = { ...terms, session: 0, sessionEpoch: -1, forgotten: [], topics, ...given };
-    const { error, topics: answers } = (await world.connect().ask(fetchRecords, 12, request))!;
+    const place = { currentLeaderEpoch: -1, lastFetchedEpoch: -1, logStartOffset: -1, partitionMaxBytes: each };
+    const topics = [
+      { topic: 't', partitions: offsets.map((offset, partition) => ({ partition, fetchOffset: offset, ...place })) },
+    ];
+    const terms = { replicaId: -1, maxWaitMs: 60_000, minBytes: 1, maxBytes: bytesMax, isolationLevel: 0, rackId: '' };
+    const request = { ...terms, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], topics, ...given };
+    const { errorCode, responses: answers } = (await world.connect().ask(fetchRecords, 12, request))!;
     const partitions = answers[0]?.partitions ?? [];
     return {
-      error,
+      error: errorCode,
       bytes: partitions.map(({ records }) => records[0]!.length),
-      ends: partitions.map(({ next }) => next),
+      ends: partitions.map(({ highWatermark }) => highWatermark),
     };
   }
 
@@ -92,7 +94,7 @@ describe('an answer', () => {
 
   it('does not wait for bytes that would not fit', async () => {
     const began = Date.now();
-    expect((await ask(1500, 5000, { bytesMin: 1500 })).bytes).toEqual([0, 1000, 0, 0]);
+    expect((await ask(1500, 5000, { minBytes: 1500 })).bytes).toEqual([0, 1000, 0, 0]);
     expect(Date.now() - began).toBeLessThan(30_000);
   });
 
@@ -103,7 +105,7 @@ describe('an answer', () => {
       .spyOn(cluster, 'readStream')
       .mockImplementation((group, uid, from, _, ...rest) => read(group, uid, from, 1, ...rest));
     const waits = vi.spyOn(cluster, 'awaitStream');
-    const { bytes } = await ask(9000, 1500, { bytesMin: 1500, waitMilliseconds: 100 }, [0, 0, 2, 2]);
+    const { bytes } = await ask(9000, 1500, { minBytes: 1500, maxWaitMs: 100 }, [0, 0, 2, 2]);
     const waited = waits.mock.calls.length;
     for (const spy of [short, waits]) spy.mockRestore();
     expect([bytes, waited]).toEqual([[0, 1000, 0, 0], 0]);
@@ -120,12 +122,12 @@ describe('an answer', () => {
     [5, 0, ErrorCode.none],
     [5, 1, ErrorCode.fetchSessionNotFound],
   ])('to session %i in epoch %i has error %i', async (session, sessionEpoch, error) => {
-    expect((await ask(9000, 9000, { session, sessionEpoch })).error).toBe(error);
+    expect((await ask(9000, 9000, { sessionId: session, sessionEpoch })).error).toBe(error);
   });
 
   it('keeps to its limit with records that come while it waits', async () => {
     const waits = vi.spyOn(world.cluster.node(1).cluster, 'awaitStream');
-    const answer = ask(2500, 5000, { bytesMin: 2500 }, [0, 2, 2, 2]);
+    const answer = ask(2500, 5000, { minBytes: 2500 }, [0, 2, 2, 2]);
     await vi.waitFor(() => expect(waits).toHaveBeenCalled(), 10_000);
     for (const partition of [3, 2, 1]) await send(partition);
     expect((await answer).bytes).toEqual([0, 0, 1000, 1000]);

@@ -18,16 +18,23 @@ test('a fetch gets an error at which clients stop, and a search by time leads to
   const topic = { name: 'events', partitions: 1, replicas: -1, assignments: [], settings: [] };
   await client.ask(createTopics, 7, { topics: [topic], timeout: 1_000, isTrial: false });
   const records = writeBatch([{ time: 1_000, key: null, value: Buffer.from('a'), headers: [] }], 0);
-  const sent = { name: 'events', partitions: [{ partition: 0, records }] };
-  await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 1_000, topics: [sent] });
+  const sent = { name: 'events', partitionData: [{ index: 0, records }] };
+  await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 1_000, topicData: [sent] });
   const fetched = async (offset: number) => {
-    const partition = { partition: 0, offset, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 1_000 };
-    const limits = { waitMilliseconds: 0, bytesMin: 1, bytesMax: 1_000, isolation: 0 };
-    const session = { session: 0, sessionEpoch: -1, forgotten: [], rack: '', replica: -1 };
-    const topics = [{ name: 'events', partitions: [partition] }];
+    const partition = {
+      partition: 0,
+      fetchOffset: offset,
+      currentLeaderEpoch: -1,
+      lastFetchedEpoch: -1,
+      logStartOffset: -1,
+      partitionMaxBytes: 1_000,
+    };
+    const limits = { maxWaitMs: 0, minBytes: 1, maxBytes: 1_000, isolationLevel: 0 };
+    const session = { sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '', replicaId: -1 };
+    const topics = [{ topic: 'events', partitions: [partition] }];
     const answer = await client.ask(fetchRecords, 12, { ...limits, ...session, topics });
-    const { error, records: found } = answer!.topics[0]!.partitions[0]!;
-    return [error, Buffer.concat(found).length > 0];
+    const { errorCode, records: found } = answer!.responses[0]!.partitions[0]!;
+    return [errorCode, Buffer.concat(found).length > 0];
   };
   expect(await fetched(0)).toEqual([ErrorCode.none, true]);
   const { cluster } = world.cluster.node(1);
@@ -37,7 +44,7 @@ test('a fetch gets an error at which clients stop, and a search by time leads to
     searchStream: (async () => ({ lostFrom: 0, next: 1 })) satisfies typeof cluster.searchStream,
   });
   expect(await fetched(0)).toEqual([ErrorCode.corruptMessage, false]);
-  const topics = [{ name: 'events', partitions: [{ partition: 0, epoch: -1, time: 500 }] }];
-  const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
-  expect(answer!.topics[0]!.partitions[0]).toMatchObject({ error: ErrorCode.none, offset: 0 });
+  const topics = [{ name: 'events', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: 500 }] }];
+  const answer = await client.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
+  expect(answer!.topics[0]!.partitions[0]).toMatchObject({ errorCode: ErrorCode.none, offset: 0 });
 });

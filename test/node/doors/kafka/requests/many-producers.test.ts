@@ -28,10 +28,10 @@ test('a new producer without a place gets an error that clients retry, and the o
   await client.ask(metadata, 1, { topics: [{ name: 'fleet' }] } as never);
   const outcomes: number[][] = [];
   for (const producer of [1, 2, 3, 1, 2]) {
-    const topics = [{ name: 'fleet', partitions: [{ partition: 0, records: batchOf(producer) }] }];
-    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 1_000, topics });
-    const { error, offset } = answer!.topics[0]!.partitions[0]!;
-    outcomes.push([error, offset]);
+    const topicData = [{ name: 'fleet', partitionData: [{ index: 0, records: batchOf(producer) }] }];
+    const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 1_000, topicData });
+    const { errorCode, baseOffset } = answer!.responses[0]!.partitionResponses[0]!;
+    outcomes.push([errorCode, baseOffset]);
   }
   expect(outcomes).toEqual([
     [0, 0],

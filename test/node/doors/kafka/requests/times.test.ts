@@ -22,16 +22,16 @@ async function filled(name: string, ...batches: Buffer[]): Promise<KafkaSpeaker>
   const client = world.connect();
   const asks = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false };
   await client.ask(metadata, 9, { topics: [{ name }], allowAutoTopicCreation: true, ...asks });
-  const topics = [{ name, partitions: batches.map((records) => ({ partition: 0, records })) }];
-  await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 1_000, topics });
+  const topicData = [{ name, partitionData: batches.map((records) => ({ index: 0, records })) }];
+  await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 1_000, topicData });
   return client;
 }
 
 async function find(client: KafkaSpeaker, name: string, time: number) {
-  const topics = [{ name, partitions: [{ partition: 0, epoch: -1, time }] }];
-  const answer = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
+  const topics = [{ name, partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: time }] }];
+  const answer = await client.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
   const found = answer?.topics[0]?.partitions[0];
-  return [found?.error, found?.offset, found?.time];
+  return [found?.errorCode, found?.offset, found?.timestamp];
 }
 
 test('a search goes by the times of the records, not by their heads or the time of storing', async () => {

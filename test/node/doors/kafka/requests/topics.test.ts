@@ -54,22 +54,31 @@ describe.each([
   }
   async function send(name: string, time: number, laters = [0], value = '') {
     const body = Buffer.concat(laters.map((later, place) => rawRecord({ later, place, value })));
-    const topics = [{ name, partitions: [{ partition: 0, records: rawBatch(body, laters.length, { time }) }] }];
-    return (await client.ask(produce, 9, { transactionalId: null, acks: -1, timeout: 0, topics }))!.topics[0]!
-      .partitions[0]!;
+    const topicData = [{ name, partitionData: [{ index: 0, records: rawBatch(body, laters.length, { time }) }] }];
+    return (await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 0, topicData }))!.responses[0]!
+      .partitionResponses[0]!;
   }
   async function fetchFrom(name: string, id?: string) {
-    const partitions = [{ partition: 0, offset: 0, epoch: -1, lastEpoch: -1, first: -1, bytesMax: 1_000 }];
-    const limits = { replica: -1, waitMilliseconds: 0, bytesMin: 0, bytesMax: 1_000, isolation: 0 };
+    const partitions = [
+      {
+        partition: 0,
+        fetchOffset: 0,
+        currentLeaderEpoch: -1,
+        lastFetchedEpoch: -1,
+        logStartOffset: -1,
+        partitionMaxBytes: 1_000,
+      },
+    ];
+    const limits = { replicaId: -1, maxWaitMs: 0, minBytes: 0, maxBytes: 1_000, isolationLevel: 0 };
     const request = {
       ...limits,
-      session: 0,
+      sessionId: 0,
       sessionEpoch: -1,
-      forgotten: [],
-      rack: '',
-      topics: [{ name, id, partitions }],
+      forgottenTopicsData: [],
+      rackId: '',
+      topics: [{ topic: name, topicId: id, partitions }],
     };
-    return (await client.ask(fetchRecords, id === undefined ? 12 : 13, request))!.topics[0]!.partitions[0]!;
+    return (await client.ask(fetchRecords, id === undefined ? 12 : 13, request))!.responses[0]!.partitions[0]!;
   }
   async function settingOf(kind: number, name: string, key: string) {
     const request = { resources: [{ kind, name, keys: [key] }], asksSynonyms: false, asksDocumentation: false };
@@ -87,7 +96,7 @@ describe.each([
     const { id } = await create('again');
     await send('again', 5);
     expect(await lookUp(null, id)).toMatchObject({ errorCode: 0, name: 'again', topicId: id });
-    expect(await fetchFrom('', id)).toMatchObject({ error: 0, next: 1 });
+    expect(await fetchFrom('', id)).toMatchObject({ errorCode: 0, highWatermark: 1 });
     const remove = async () =>
       (await client.ask(deleteTopics, 6, { topics: [{ name: null, id }], names: [], timeout: 0 }))!.topics[0]!;
     expect(await remove()).toMatchObject({ error: 0, name: 'again', id });
@@ -116,30 +125,32 @@ describe.each([
   test('with LogAppendTime the producer, consumers of all protocols and the search see the time of appending', async () => {
     await create('stamped', { 'message.timestamp.type': 'LogAppendTime', 'message.timestamp.before.max.ms': '0' });
     const began = Date.now();
-    const { appendTime } = await send('stamped', 1_000, [0, 7]);
-    expect(Math.abs(appendTime - began)).toBeLessThan(60_000);
+    const { logAppendTimeMs } = await send('stamped', 1_000, [0, 7]);
+    expect(Math.abs(logAppendTimeMs - began)).toBeLessThan(60_000);
     const batch = Buffer.concat((await fetchFrom('stamped')).records);
     expect([batchProblem(batch, testLimits, false), batch[22], Number(batch.readBigInt64BE(35))]).toEqual([
       null,
       8,
-      appendTime,
+      logAppendTimeMs,
     ]);
-    const topics = [{ name: 'stamped', partitions: [{ partition: 0, epoch: -1, time: 2_000 }] }];
-    const found = await client.ask(listOffsets, 7, { replica: -1, isolation: 0, topics });
-    expect(found!.topics[0]!.partitions[0]).toMatchObject({ offset: 0, time: appendTime });
+    const topics = [{ name: 'stamped', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: 2_000 }] }];
+    const found = await client.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
+    expect(found!.topics[0]!.partitions[0]).toMatchObject({ offset: 0, timestamp: logAppendTimeMs });
     const { connection } = new BrokerClient(world.brokers[0]!, world.cluster);
     const request = { queue: 'stamped-0', from: 0, count: 9, bytesMax: 9_999, waitMilliseconds: 0 };
     const read = await new Promise<Outcome<ReadRecords>>((resolve) => connection.readRecords(request, resolve));
     expect(read.ok && read.value.records.map(({ message }) => recordOf(message, 0).time)).toEqual([
-      appendTime,
-      appendTime,
+      logAppendTimeMs,
+      logAppendTimeMs,
     ]);
-    expect(await send('first', 1_000)).toMatchObject({ error: 0, appendTime: -1 });
+    expect(await send('first', 1_000)).toMatchObject({ errorCode: 0, logAppendTimeMs: -1 });
   });
 
   test('a batch beyond max.message.bytes is refused', async () => {
     await create('small', { 'max.message.bytes': `${rawBatch(rawRecord({ value: 'v' }), 1).length}` });
-    expect([(await send('small', 1, [0], 'v')).error, (await send('small', 1, [0], 'vv')).error]).toEqual([0, 10]);
+    expect([(await send('small', 1, [0], 'v')).errorCode, (await send('small', 1, [0], 'vv')).errorCode]).toEqual([
+      0, 10,
+    ]);
   });
 
   test('a batch with a time beyond the bounds of its topic is refused, and the answer names the record', async () => {
@@ -148,8 +159,11 @@ describe.each([
       'message.timestamp.after.max.ms': `${3 * hour}`,
     });
     for (const later of [-2 * hour, 4 * hour])
-      expect(await send('timely', Date.now(), [0, later])).toMatchObject({ error: 32, recordErrors: [{ record: 1 }] });
-    expect(await send('timely', Date.now(), [-hour / 2, 2 * hour])).toMatchObject({ error: 0, offset: 0 });
-    expect(await send('timely', -1)).toMatchObject({ error: 0 });
+      expect(await send('timely', Date.now(), [0, later])).toMatchObject({
+        errorCode: 32,
+        recordErrors: [{ batchIndex: 1 }],
+      });
+    expect(await send('timely', Date.now(), [-hour / 2, 2 * hour])).toMatchObject({ errorCode: 0, baseOffset: 0 });
+    expect(await send('timely', -1)).toMatchObject({ errorCode: 0 });
   });
 });
