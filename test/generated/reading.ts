@@ -118,9 +118,9 @@ async function readByKafka(bench: Bench): Promise<void> {
   const { topics } = (await speaker.ask(metadata, 9, all))!;
   let witnessBytes = 0;
   for (const { name, partitions } of topics) {
-    const resources = [{ kind: 2, name: name!, keys: null }];
+    const resources = [{ resourceType: 2, resourceName: name!, configurationKeys: null }];
     expect(
-      await speaker.ask(describeConfigs, 1, { resources, asksSynonyms: true, asksDocumentation: true }),
+      await speaker.ask(describeConfigs, 1, { resources, includeSynonyms: true, includeDocumentation: true }),
     ).toBeTruthy();
     for (const { partitionIndex } of partitions) {
       const bytes = await readPartition(speaker, name!, partitionIndex);

@@ -44,8 +44,11 @@ function check(what: string, error: number): void {
 /** Makes a topic that keeps its records for ever, and stores the batches. */
 async function fill(client: KafkaSpeaker, name: string, batches: readonly Buffer[], given: object = {}): Promise<void> {
   const settings = Object.entries({ 'retention.ms': '-1', ...given }).map(([key, value]) => ({ name: key, value }));
-  const topic = { name, partitions: 1, replicas: -1, assignments: [], settings };
-  check(name, (await client.ask(createTopics, 7, { topics: [topic], timeout: 0, isTrial: false }))!.topics[0]!.error);
+  const topic = { name, numPartitions: 1, replicationFactor: -1, assignments: [], configs: settings };
+  check(
+    name,
+    (await client.ask(createTopics, 7, { topics: [topic], timeoutMs: 0, validateOnly: false }))!.topics[0]!.errorCode,
+  );
   for (const records of batches) {
     const topicData = [{ name, partitionData: [{ index: 0, records }] }];
     const answer = await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 0, topicData });

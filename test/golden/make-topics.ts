@@ -25,18 +25,19 @@ async function makeTopics({ node, kafkaPort }: GoldenNode): Promise<void> {
   const ask = (method: string, path: string, body?: object) => askNode(node, method, path, body);
   const make = async (name: string, partitions: number, given: object = {}) => {
     const settings = Object.entries(given).map(([key, value]) => ({ name: key, value }));
-    const topics = [{ name, partitions, replicas: -1, assignments: [], settings }];
-    const { error } = (await client.ask(createTopics, 7, { topics, timeout: 0, isTrial: false }))!.topics[0]!;
-    if (error !== 0) throw new Error(`topic ${name} came to error ${error}`);
+    const topics = [{ name, numPartitions: partitions, replicationFactor: -1, assignments: [], configs: settings }];
+    const { errorCode } = (await client.ask(createTopics, 7, { topics, timeoutMs: 0, validateOnly: false }))!
+      .topics[0]!;
+    if (errorCode !== 0) throw new Error(`topic ${name} came to error ${errorCode}`);
   };
   const show = (name: string, value: object) => ask('PUT', `parameters/kafka/%2F/${name}`, { value });
 
   await make('usual', 2);
   await make('changed', 2, { 'retention.ms': '86400000' });
   await ask('PUT', 'queues/%2F/plain', { durable: true, arguments: { 'x-queue-type': 'stream', 'x-max-age': '1D' } });
-  const settings = [{ name: 'retention.ms', operation: 0, value: '-1' }];
-  const resources = ['changed', 'plain'].map((name) => ({ kind: 2, name, settings }));
-  await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false });
+  const settings = [{ name: 'retention.ms', configOperation: 0, value: '-1' }];
+  const resources = ['changed', 'plain'].map((name) => ({ resourceType: 2, resourceName: name, configs: settings }));
+  await client.ask(incrementalAlterConfigs, 1, { resources, validateOnly: false });
   await ask('PUT', 'stream/super-streams/%2F/regions', { 'binding-keys': 'eu,us', arguments: { 'x-max-age': '30D' } });
 
   await make('shown-longer', 1);

@@ -119,8 +119,10 @@ async function sceneOf({ title, operation }: Case, kafkaPort: number, name: stri
   const isRuled = title.includes('ruled');
   if (isRuled) {
     const settings = Object.entries(rules).map(([key, value]) => ({ name: key, value }));
-    const topics = [{ name, partitions: 1, replicas: -1, assignments: [], settings }];
-    await speak(kafkaPort, (speaker) => speaker.ask(createTopics, 7, { topics, timeout: 30_000, isTrial: false }));
+    const topics = [{ name, numPartitions: 1, replicationFactor: -1, assignments: [], configs: settings }];
+    await speak(kafkaPort, (speaker) =>
+      speaker.ask(createTopics, 7, { topics, timeoutMs: 30_000, validateOnly: false }),
+    );
   }
   const batch = isRuled ? rawBatch(rawRecord({ key: 'k' }), 1, { time: Date.now() }) : rawBatch(threeRecords(), 3);
   return setScene({ kafkaPort }, name, 1, !operation.includes('Delete'), batch, 60_000);

@@ -336,7 +336,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       if (groupId !== undefined) this.coordinator.reload(this.vhost, groupId);
     }
     const error = thrown instanceof BrokerError ? thrown : internalError();
-    const value = refuse(request, { error: codeOf(error), message: error.detail });
+    const value = refuse(request, { errorCode: codeOf(error), errorMessage: error.detail });
     if (value === null) this.#end(`a request that has failed: ${error.detail}`);
     else this.#answered(pending, this.#encode(head, api, value));
   }

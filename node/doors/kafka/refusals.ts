@@ -13,33 +13,16 @@ import type * as replicas from './schemas/replicas.ts';
 import type * as topics from './schemas/topics.ts';
 
 export interface Refusal {
-  readonly error: ErrorCode;
-  readonly message: string;
+  readonly errorCode: ErrorCode;
+  readonly errorMessage: string;
 }
 
 export type RefuserOf<A> =
   A extends Api<infer Request, infer Answer> ? (request: Request, refusal: Refusal) => Answer | null : never;
 
-const pause = noPause;
 const throttleTimeMs = noPause;
 const nothing = Buffer.alloc(0);
 const nowhere = { nodeId: -1, host: '', port: -1 };
-
-const told = ({ error, message }: Refusal) => ({ errorCode: error, errorMessage: message });
-
-interface EarlierTopic {
-  readonly name: string;
-  readonly id?: string | undefined;
-  readonly partitions: readonly (number | { readonly partition: number })[];
-}
-
-/** Gives each partition of the request these fields. */
-export const forEarlierPartitions = <Fields extends object>(asked: readonly EarlierTopic[] | null, fields: Fields) =>
-  (asked ?? []).map(({ name, id, partitions }) => ({
-    name,
-    id,
-    partitions: partitions.map((one) => ({ partition: typeof one === 'number' ? one : one.partition, ...fields })),
-  }));
 
 interface AskedTopic {
   readonly name: string;
@@ -69,14 +52,14 @@ export const forIndexes = <Fields extends object>(
 
 export const produce: RefuserOf<typeof records.produce> = ({ acks, topicData }, refusal) => {
   if (acks === 0) return null;
-  const fields = { ...told(refusal), baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1, recordErrors: [] };
+  const fields = { ...refusal, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1, recordErrors: [] };
   const responses = topicData.map(({ name, partitionData }) => ({
     name,
     partitionResponses: partitionData.map(({ index }) => ({ index, ...fields })),
   }));
   return { throttleTimeMs, responses };
 };
-export const fetchRecords: RefuserOf<typeof records.fetchRecords> = (request, { error: errorCode }) => {
+export const fetchRecords: RefuserOf<typeof records.fetchRecords> = (request, { errorCode }) => {
   const offsets = { highWatermark: -1, lastStableOffset: -1, logStartOffset: -1 };
   const fields = { errorCode, ...offsets, abortedTransactions: null, preferredReadReplica: -1, records: [] };
   const responses = request.topics.map(({ topic, topicId, partitions }) => ({
@@ -86,15 +69,15 @@ export const fetchRecords: RefuserOf<typeof records.fetchRecords> = (request, { 
   }));
   return { throttleTimeMs, errorCode, sessionId: 0, responses };
 };
-export const listOffsets: RefuserOf<typeof records.listOffsets> = (request, { error: errorCode }) => ({
+export const listOffsets: RefuserOf<typeof records.listOffsets> = (request, { errorCode }) => ({
   throttleTimeMs,
   topics: forPartitions(request.topics, { errorCode, timestamp: -1, offset: -1, leaderEpoch: -1 }),
 });
-export const deleteRecords: RefuserOf<typeof records.deleteRecords> = (request, { error: errorCode }) => ({
+export const deleteRecords: RefuserOf<typeof records.deleteRecords> = (request, { errorCode }) => ({
   throttleTimeMs,
   topics: forPartitions(request.topics, { errorCode, lowWatermark: -1 }),
 });
-export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, { error: errorCode }) => ({
+export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, { errorCode }) => ({
   throttleTimeMs,
   errorCode,
   producerId: -1n,
@@ -106,59 +89,56 @@ export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, { er
 /** The error has no place in the answer to a request for all topics, and a client that hears of no node forgets those that it knows. */
 export const metadata: RefuserOf<typeof connecting.metadata> = () => null;
 export const describeCluster: RefuserOf<typeof connecting.describeCluster> = (_, refusal) => ({
-  ...{ throttleTimeMs, ...told(refusal), endpointType: ofBrokers },
+  ...{ throttleTimeMs, ...refusal, endpointType: ofBrokers },
   ...{ clusterId: '', controllerId: -1, brokers: [], clusterAuthorizedOperations: operationsUnknown },
 });
 export const findCoordinator: RefuserOf<typeof connecting.findCoordinator> = ({ coordinatorKeys }, refusal) => ({
-  ...{ throttleTimeMs, ...told(refusal), ...nowhere },
-  coordinators: coordinatorKeys.map((key) => ({ key, ...told(refusal), ...nowhere })),
+  ...{ throttleTimeMs, ...refusal, ...nowhere },
+  coordinators: coordinatorKeys.map((key) => ({ key, ...refusal, ...nowhere })),
 });
 
 // ---- consumer groups
 
-export const joinGroup: RefuserOf<typeof groups.joinGroup> = ({ memberId }, { error: errorCode }) => ({
+export const joinGroup: RefuserOf<typeof groups.joinGroup> = ({ memberId }, { errorCode }) => ({
   ...{ throttleTimeMs, errorCode, generationId: -1, protocolType: null },
   ...{ protocolName: '', leader: '', skipAssignment: false, memberId, members: [] },
 });
-export const syncGroup: RefuserOf<typeof groups.syncGroup> = (_, { error: errorCode }) => ({
+export const syncGroup: RefuserOf<typeof groups.syncGroup> = (_, { errorCode }) => ({
   ...{ throttleTimeMs, errorCode },
   ...{ protocolType: null, protocolName: null, assignment: nothing },
 });
-export const heartbeat: RefuserOf<typeof groups.heartbeat> = (_, { error: errorCode }) => ({
-  throttleTimeMs,
-  errorCode,
-});
-export const leaveGroup: RefuserOf<typeof groups.leaveGroup> = (_, { error: errorCode }) => ({
+export const heartbeat: RefuserOf<typeof groups.heartbeat> = (_, { errorCode }) => ({ throttleTimeMs, errorCode });
+export const leaveGroup: RefuserOf<typeof groups.leaveGroup> = (_, { errorCode }) => ({
   throttleTimeMs,
   errorCode,
   members: [],
 });
-export const offsetCommit: RefuserOf<typeof groups.offsetCommit> = (request, { error: errorCode }) => ({
+export const offsetCommit: RefuserOf<typeof groups.offsetCommit> = (request, { errorCode }) => ({
   throttleTimeMs,
   topics: forPartitions(request.topics, { errorCode }),
 });
-export const offsetFetch: RefuserOf<typeof groups.offsetFetch> = (request, { error: errorCode }) => ({
+export const offsetFetch: RefuserOf<typeof groups.offsetFetch> = (request, { errorCode }) => ({
   throttleTimeMs,
   errorCode,
   topics: forIndexes(request.topics ?? [], { errorCode, committedOffset: -1, committedLeaderEpoch: -1, metadata: '' }),
   groups: request.groups.map(({ groupId }) => ({ groupId, errorCode, topics: [] })),
 });
-export const offsetDelete: RefuserOf<typeof groups.offsetDelete> = (_, { error: errorCode }) => ({
+export const offsetDelete: RefuserOf<typeof groups.offsetDelete> = (_, { errorCode }) => ({
   throttleTimeMs,
   errorCode,
   topics: [],
 });
-export const describeGroups: RefuserOf<typeof groups.describeGroups> = (request, { error: errorCode }) => {
+export const describeGroups: RefuserOf<typeof groups.describeGroups> = (request, { errorCode }) => {
   const empty = { groupState: '', protocolType: '', protocolData: '', members: [] };
   const fields = { errorCode, ...empty, authorizedOperations: operationsUnknown };
   return { throttleTimeMs, groups: request.groups.map((groupId) => ({ groupId, ...fields })) };
 };
-export const listGroups: RefuserOf<typeof groups.listGroups> = (_, { error: errorCode }) => ({
+export const listGroups: RefuserOf<typeof groups.listGroups> = (_, { errorCode }) => ({
   throttleTimeMs,
   errorCode,
   groups: [],
 });
-export const deleteGroups: RefuserOf<typeof groups.deleteGroups> = (request, { error: errorCode }) => ({
+export const deleteGroups: RefuserOf<typeof groups.deleteGroups> = (request, { errorCode }) => ({
   throttleTimeMs,
   results: request.groupsNames.map((groupId) => ({ groupId, errorCode })),
 });
@@ -166,41 +146,52 @@ export const deleteGroups: RefuserOf<typeof groups.deleteGroups> = (request, { e
 // ---- topics
 
 export const createTopics: RefuserOf<typeof topics.createTopics> = (request, refusal) => {
-  const fields = { ...refusal, partitions: -1, replicas: -1, settings: null };
-  return { pause, topics: request.topics.map(({ name }) => ({ name, ...fields })) };
+  const fields = { ...refusal, numPartitions: -1, replicationFactor: -1, configs: null };
+  return { throttleTimeMs, topics: request.topics.map(({ name }) => ({ name, ...fields })) };
 };
 export const deleteTopics: RefuserOf<typeof topics.deleteTopics> = (request, refusal) => {
-  const asked = [...request.topics, ...request.names.map((name) => ({ name }))];
-  return { pause, topics: asked.map((topic) => ({ ...topic, ...refusal })) };
+  const asked = [...request.topics, ...request.topicNames.map((name) => ({ name }))];
+  return { throttleTimeMs, responses: asked.map((topic) => ({ ...topic, ...refusal })) };
 };
 export const createPartitions: RefuserOf<typeof topics.createPartitions> = (request, refusal) => ({
-  pause,
-  topics: request.topics.map(({ name }) => ({ name, ...refusal })),
+  throttleTimeMs,
+  results: request.topics.map(({ name }) => ({ name, ...refusal })),
 });
-/** For the three requests about settings. */
-export const configs = (
-  { resources }: { readonly resources: readonly { readonly kind: number; readonly name: string }[] },
+const forResources = (
+  resources: readonly { readonly resourceType: number; readonly resourceName: string }[],
   refusal: Refusal,
-) => ({ pause, resources: resources.map(({ kind, name }) => ({ kind, name, ...refusal, settings: [] })) });
-export const describeLogDirs: RefuserOf<typeof topics.describeLogDirs> = (_, { error }) => ({
-  pause,
-  error,
-  folders: [{ error, folder: 'streams', topics: [], total: -1, usable: -1 }],
+) => resources.map(({ resourceType, resourceName }) => ({ resourceType, resourceName, ...refusal, configs: [] }));
+export const describeConfigs: RefuserOf<typeof topics.describeConfigs> = ({ resources }, refusal) => ({
+  throttleTimeMs,
+  results: forResources(resources, refusal),
+});
+/** For both requests that change settings. */
+export const alterConfigs: RefuserOf<typeof topics.alterConfigs> = ({ resources }, refusal) => ({
+  throttleTimeMs,
+  responses: forResources(resources, refusal),
+});
+export const describeLogDirs: RefuserOf<typeof topics.describeLogDirs> = (_, { errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
+  results: [{ errorCode, logDir: 'streams', topics: [], totalBytes: -1, usableBytes: -1 }],
 });
 
 // ---- replicas
 
 export const electLeaders: RefuserOf<typeof replicas.electLeaders> = (request, refusal) => ({
-  pause,
-  error: refusal.error,
-  topics: forEarlierPartitions(request.topics, refusal),
+  throttleTimeMs,
+  errorCode: refusal.errorCode,
+  replicaElectionResults: (request.topicPartitions ?? []).map(({ topic, partitions }) => ({
+    topic,
+    partitionResult: partitions.map((partitionId) => ({ partitionId, ...refusal })),
+  })),
 });
 export const alterReassignments: RefuserOf<typeof replicas.alterPartitionReassignments> = (request, refusal) => ({
-  ...{ pause, ...refusal },
-  ...{ mayChangeCount: request.mayChangeCount, topics: [] },
+  ...{ throttleTimeMs, ...refusal },
+  ...{ allowReplicationFactorChange: request.allowReplicationFactorChange, responses: [] },
 });
 export const listReassignments: RefuserOf<typeof replicas.listPartitionReassignments> = (_, refusal) => ({
-  pause,
+  throttleTimeMs,
   ...refusal,
   topics: [],
 });
@@ -208,15 +199,15 @@ export const listReassignments: RefuserOf<typeof replicas.listPartitionReassignm
 // ---- ACLs
 
 export const createAcls: RefuserOf<typeof acls.createAcls> = (request, refusal) => ({
-  pause,
-  results: request.acls.map(() => refusal),
+  throttleTimeMs,
+  results: request.creations.map(() => refusal),
 });
 export const deleteAcls: RefuserOf<typeof acls.deleteAcls> = (request, refusal) => ({
-  pause,
-  results: request.filters.map(() => ({ ...refusal, deleted: [] })),
+  throttleTimeMs,
+  filterResults: request.filters.map(() => ({ ...refusal, matchingAcls: [] })),
 });
 export const describeAcls: RefuserOf<typeof topics.describeAcls> = (_, refusal) => ({
-  pause,
+  throttleTimeMs,
   ...refusal,
   resources: [],
 });

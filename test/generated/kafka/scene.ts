@@ -29,8 +29,8 @@ export const setScene = (
   rebalance = 0,
 ): Promise<Scene> =>
   insist(bench.kafkaPort, async (speaker) => {
-    const topics = [{ name, partitions, replicas: -1, assignments: [], settings: [] }];
-    await speaker.ask(createTopics, 2, { topics, timeout, isTrial: false });
+    const topics = [{ name, numPartitions: partitions, replicationFactor: -1, assignments: [], configs: [] }];
+    await speaker.ask(createTopics, 2, { topics, timeoutMs: timeout, validateOnly: false });
     const records = [{ name, partitionData: [{ index: 0, records: batch }] }];
     const stored = await speaker.ask(produce, 3, {
       transactionalId: null,
@@ -102,8 +102,8 @@ export const deleteAll = (bench: Bench, prefix: string): Promise<void> =>
     const names = (await speaker.ask(metadata, 1, all))!.topics
       .map(({ name }) => name!)
       .filter((name) => name.startsWith(prefix));
-    const { topics } = (await speaker.ask(deleteTopics, 1, { names, topics: [], timeout: 0 }))!;
-    expect(topics.filter(({ error }) => error !== 0)).toEqual([]);
+    const { responses } = (await speaker.ask(deleteTopics, 1, { topicNames: names, topics: [], timeoutMs: 0 }))!;
+    expect(responses.filter(({ errorCode }) => errorCode !== 0)).toEqual([]);
   });
 
 /** Retries, because an election may be in progress. */

@@ -7,8 +7,8 @@ import type { createAcls, deleteAcls } from '../schemas/acls.ts';
 import type { describeAcls } from '../schemas/topics.ts';
 
 const noAcls: refuse.Refusal = {
-  error: ErrorCode.securityDisabled,
-  message:
+  errorCode: ErrorCode.securityDisabled,
+  errorMessage:
     'Users and their permissions are those of all protocols here: "warren users --help" shows how to change them',
 };
 

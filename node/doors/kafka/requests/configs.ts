@@ -16,49 +16,62 @@ const Resource = { topic: 2, broker: 4 } as const;
 const Operation = { set: 0, remove: 1, append: 2, subtract: 3 } as const;
 
 export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = async (client, { resources }) => ({
-  pause: noPause,
-  resources: await client.turns.map(resources, ({ kind, name, keys }) => {
-    const head = { kind, name, message: null, settings: [] };
-    if (kind === Resource.broker) {
+  throttleTimeMs: noPause,
+  results: await client.turns.map(resources, ({ resourceType, resourceName, configurationKeys }) => {
+    const head = { resourceType, resourceName, errorMessage: null, configs: [] };
+    if (resourceType === Resource.broker) {
       // The empty name asks for what clients have set for all nodes.
-      if (name === '') return { ...head, error: ErrorCode.none };
+      if (resourceName === '') return { ...head, errorCode: ErrorCode.none };
       const { node } = client.topics;
-      if (name === `${node}`)
-        return { ...head, error: ErrorCode.none, settings: describeSettings(nodeSettings(client), keys, true) };
-      const message = `a node knows only its own settings, and this is node ${node}`;
-      return { ...head, error: ErrorCode.invalidRequest, message };
+      if (resourceName === `${node}`)
+        return {
+          ...head,
+          errorCode: ErrorCode.none,
+          configs: describeSettings(nodeSettings(client), configurationKeys, true),
+        };
+      const errorMessage = `a node knows only its own settings, and this is node ${node}`;
+      return { ...head, errorCode: ErrorCode.invalidRequest, errorMessage };
     }
-    if (kind !== Resource.topic)
-      return { ...head, error: ErrorCode.invalidRequest, message: `there are no settings of kind ${kind}` };
-    const topic = client.topics.find(name, 'see');
-    if (topic instanceof BrokerError) return { ...head, error: codeOf(topic), message: topic.detail };
-    const settings = describeSettings(client.topics.settings(topic), keys);
-    return { ...head, error: ErrorCode.none, settings };
+    if (resourceType !== Resource.topic)
+      return {
+        ...head,
+        errorCode: ErrorCode.invalidRequest,
+        errorMessage: `there are no settings of kind ${resourceType}`,
+      };
+    const topic = client.topics.find(resourceName, 'see');
+    if (topic instanceof BrokerError) return { ...head, errorCode: codeOf(topic), errorMessage: topic.detail };
+    const configs = describeSettings(client.topics.settings(topic), configurationKeys);
+    return { ...head, errorCode: ErrorCode.none, configs };
   }),
 });
 
 interface Change {
   readonly name: string;
-  readonly operation: number;
+  readonly configOperation: number;
   readonly value: string | null;
 }
 
 interface ChangedResource {
-  readonly kind: number;
-  readonly name: string;
-  readonly settings: readonly Change[];
+  readonly resourceType: number;
+  readonly resourceName: string;
+  readonly configs: readonly Change[];
 }
 
 /** Changes the settings of one topic, or of none. Returns the error and its text. */
 async function change(
   client: KafkaClient,
-  { kind, name, settings: changes }: ChangedResource,
+  { resourceType, resourceName: name, configs: changes }: ChangedResource,
   repeated: ReadonlySet<string>,
   replacesAll: boolean,
   isTrial: boolean,
 ) {
-  const refuse = (error: ErrorCode, message: string) => ({ kind, name, error, message });
-  if (kind !== Resource.topic)
+  const refuse = (errorCode: ErrorCode, errorMessage: string) => ({
+    resourceType,
+    resourceName: name,
+    errorCode,
+    errorMessage,
+  });
+  if (resourceType !== Resource.topic)
     return refuse(ErrorCode.invalidRequest, 'settings of nodes are in their files and variables: see the manual');
   if (repeated.has(name)) return refuse(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
   const [twice] = repeatsIn(changes, nameOf);
@@ -67,7 +80,7 @@ async function change(
   if (topic instanceof BrokerError) return refuse(codeOf(topic), topic.detail);
   const wanted = new Map<string, string | null>();
   const edits = new Map<string, ListEdit>();
-  for (const { name: key, operation, value } of changes) {
+  for (const { name: key, configOperation: operation, value } of changes) {
     const text = (value ?? '').trim();
     if (operation === Operation.set) wanted.set(key, text);
     else if (operation === Operation.remove) wanted.set(key, null);
@@ -77,7 +90,7 @@ async function change(
   }
   const settings = { changes: byName(wanted), edits: byName(edits) };
   const change = { kind: 'configure', name, ...settings, replacesAll, isTrial } as const;
-  return { kind, name, ...(await attempt(() => changeTopic(client, change))) };
+  return { resourceType, resourceName: name, ...(await attempt(() => changeTopic(client, change))) };
 }
 
 async function changeAll(
@@ -86,27 +99,25 @@ async function changeAll(
   replacesAll: boolean,
   isTrial: boolean,
 ) {
-  const repeated = repeatsIn(
-    resources.filter(({ kind }) => kind === Resource.topic),
-    nameOf,
-  );
+  const topics = resources.filter(({ resourceType }) => resourceType === Resource.topic);
+  const repeated = repeatsIn(topics, ({ resourceName }) => resourceName);
   const changed = client.turns.map(resources, (resource) => change(client, resource, repeated, replacesAll, isTrial));
-  return { pause: noPause, resources: await changed };
+  return { throttleTimeMs: noPause, responses: await changed };
 }
 
-export const answerAlterConfigs: HandlerOf<typeof alterConfigs> = (client, { resources, isTrial }) => {
-  const changes = resources.map(({ kind, name, settings }) => ({
-    kind,
-    name,
-    settings: settings.map((setting) => ({ ...setting, operation: Operation.set })),
+export const answerAlterConfigs: HandlerOf<typeof alterConfigs> = (client, { resources, validateOnly }) => {
+  const changes = resources.map(({ resourceType, resourceName, configs }) => ({
+    resourceType,
+    resourceName,
+    configs: configs.map((setting) => ({ ...setting, configOperation: Operation.set })),
   }));
-  return changeAll(client, changes, true, isTrial);
+  return changeAll(client, changes, true, validateOnly);
 };
 
 export const answerIncrementalAlterConfigs: HandlerOf<typeof incrementalAlterConfigs> = (
   client,
-  { resources, isTrial },
-) => changeAll(client, resources, false, isTrial);
+  { resources, validateOnly },
+) => changeAll(client, resources, false, validateOnly);
 
 /** Sizes of partitions, which tools show by node: this one has a replica of them, or passes on what another node says. */
 export const answerDescribeLogDirs: HandlerOf<typeof describeLogDirs> = async (client, { topics }) => {
@@ -118,14 +129,24 @@ export const answerDescribeLogDirs: HandlerOf<typeof describeLogDirs> = async (c
       .filter(({ replicas }) => replicas.includes(node))
       .map(
         (partition) =>
-          new Promise<{ partition: number; bytes: number; lag: number; isFuture: boolean }>((resolve) =>
-            client.topics.state(partition, (state) =>
-              resolve({ partition: partition.number, bytes: state?.bytes ?? 0, lag: 0, isFuture: false }),
-            ),
+          new Promise<{ partitionIndex: number; partitionSize: number; offsetLag: number; isFutureKey: boolean }>(
+            (resolve) =>
+              client.topics.state(partition, (state) =>
+                resolve({
+                  partitionIndex: partition.number,
+                  partitionSize: state?.bytes ?? 0,
+                  offsetLag: 0,
+                  isFutureKey: false,
+                }),
+              ),
           ),
       );
     return [Promise.all(sizes).then((partitions) => ({ name: topic.name, partitions }))];
   });
-  const folder = { error: ErrorCode.none, folder: 'streams', topics: await Promise.all(described) };
-  return { pause: noPause, error: ErrorCode.none, folders: [{ ...folder, total: -1, usable: -1 }] };
+  const folder = { errorCode: ErrorCode.none, logDir: 'streams', topics: await Promise.all(described) };
+  return {
+    throttleTimeMs: noPause,
+    errorCode: ErrorCode.none,
+    results: [{ ...folder, totalBytes: -1, usableBytes: -1 }],
+  };
 };

@@ -21,13 +21,13 @@ class TopicError extends Error {
 }
 
 /** Error and text for the client. Rethrows bugs. */
-function refusal(error: unknown): { readonly error: ErrorCode; readonly message: string } {
-  if (error instanceof TopicError) return { error: error.code, message: error.message };
+function refusal(error: unknown): { readonly errorCode: ErrorCode; readonly errorMessage: string } {
+  if (error instanceof TopicError) return { errorCode: error.code, errorMessage: error.message };
   if (!(error instanceof BrokerError)) throw error;
-  return { error: codeOf(error), message: error.detail };
+  return { errorCode: codeOf(error), errorMessage: error.detail };
 }
 
-const accepted = { error: ErrorCode.none, message: null } as const;
+const accepted = { errorCode: ErrorCode.none, errorMessage: null } as const;
 
 /** Error and text of a change. */
 export const attempt = (change: () => Promise<unknown>) => change().then(() => accepted, refusal);
@@ -65,27 +65,27 @@ const tooManyPartitions = ({ options }: KafkaClient) =>
   );
 const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
 
-export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, isTrial }) => {
+export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, validateOnly }) => {
   const { options } = client;
   const nodes = client.topics.countNodes();
   const repeated = repeatsIn(topics, nameOf);
   const mayAdd = limitPartitions(client);
   const create = async (wanted: (typeof topics)[number]) => {
-    const { name, replicas, assignments, settings } = wanted;
+    const { name, replicationFactor: replicas, assignments, configs } = wanted;
     // The cluster places partitions itself, so assignments only say how many there are.
-    const partitions = assignments.length || (wanted.partitions === -1 ? options.partitions : wanted.partitions);
+    const partitions = assignments.length || (wanted.numPartitions === -1 ? options.partitions : wanted.numPartitions);
     const problem = topicNameProblem(name);
     if (problem !== null) throw new TopicError(ErrorCode.invalidTopic, problem);
     if (repeated.has(name)) throw namedTwice(name);
-    const given = settings.flatMap(({ name: key, value }) => (value === null ? [] : [[key, value.trim()] as const]));
+    const given = configs.flatMap(({ name: key, value }) => (value === null ? [] : [[key, value.trim()] as const]));
     const change = newTopic(client, name, partitions, byName(given));
     const existing = client.topics.find(name, 'configure');
     if (!(existing instanceof BrokerError))
       throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' exists`);
     if (existing.code !== 'not-found') throw existing;
-    if (assignments.length > 0 && (wanted.partitions !== -1 || replicas !== -1))
+    if (assignments.length > 0 && (wanted.numPartitions !== -1 || replicas !== -1))
       throw new TopicError(ErrorCode.invalidRequest, 'with assignments, partitions and replicas must be -1');
-    const numbers = assignments.map(({ partition }) => partition).sort((a, b) => a - b);
+    const numbers = assignments.map(({ partitionIndex }) => partitionIndex).sort((a, b) => a - b);
     if (numbers.some((number, at) => number !== at))
       throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the assigned partitions must count up from 0');
     if (replicas === 0 || replicas < -1 || replicas > nodes)
@@ -94,7 +94,7 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
         `${replicas} replicas need as many nodes; there are ${nodes}`,
       );
     if (!mayAdd(partitions)) throw tooManyPartitions(client);
-    await changeTopic(client, { ...change, isTrial });
+    await changeTopic(client, { ...change, isTrial: validateOnly });
     return change;
   };
   const made = client.turns.map(topics, async (wanted) => {
@@ -103,10 +103,10 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
       const change = await create(wanted);
       return { name, ...(await client.turns.run(() => describeMade(client, change))) };
     } catch (error) {
-      return { name, ...refusal(error), partitions: -1, replicas: -1, settings: null };
+      return { name, ...refusal(error), numPartitions: -1, replicationFactor: -1, configs: null };
     }
   });
-  return { pause: noPause, topics: await made };
+  return { throttleTimeMs: noPause, topics: await made };
 };
 
 /** After a trial there is no topic. */
@@ -115,48 +115,55 @@ function describeMade({ topics }: KafkaClient, wanted: NewTopic & { readonly par
   const isThere = !(topic instanceof BrokerError);
   return {
     ...accepted,
-    id: isThere ? encodeTopicId(topics.clusterId, topic.id) : undefined,
-    partitions: wanted.partitions,
-    replicas: isThere ? topic.partitions[0]!.replicas.length : topics.replicas,
-    settings: describeSettings(isThere ? topics.settings(topic) : topics.newSettings(wanted)),
+    topicId: isThere ? encodeTopicId(topics.clusterId, topic.id) : undefined,
+    numPartitions: wanted.partitions,
+    replicationFactor: isThere ? topic.partitions[0]!.replicas.length : topics.replicas,
+    configs: describeSettings(isThere ? topics.settings(topic) : topics.newSettings(wanted)),
   };
 }
 
-export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, names }) => {
-  const wanted: typeof topics = [...topics, ...names.map((name) => ({ name }))];
-  const answers = client.turns.map(wanted, ({ name, id }) => {
-    if (name === null && id !== undefined) return deleteById(client, id);
-    if (name !== null && id === undefined) return deleteByName(client, name);
-    return { name, id, error: ErrorCode.invalidRequest, message: 'give either the name or the id of a topic' };
+export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client, { topics, topicNames }) => {
+  const wanted: typeof topics = [...topics, ...topicNames.map((name) => ({ name }))];
+  const answers = client.turns.map(wanted, ({ name, topicId }) => {
+    if (name === null && topicId !== undefined) return deleteById(client, topicId);
+    if (name !== null && topicId === undefined) return deleteByName(client, name);
+    return {
+      name,
+      topicId,
+      errorCode: ErrorCode.invalidRequest,
+      errorMessage: 'give either the name or the id of a topic',
+    };
   });
-  return { pause: noPause, topics: await answers };
+  return { throttleTimeMs: noPause, responses: await answers };
 };
 
 interface Deleted {
   readonly name: string | null;
-  readonly id: string | undefined;
-  readonly error: ErrorCode;
-  readonly message: string | null;
+  readonly topicId: string | undefined;
+  readonly errorCode: ErrorCode;
+  readonly errorMessage: string | null;
 }
 
 async function deleteByName(client: KafkaClient, name: string): Promise<Deleted> {
   const topic = client.topics.find(name, 'see');
-  const id = topic instanceof BrokerError ? undefined : encodeTopicId(client.topics.clusterId, topic.id);
-  return { name, id, ...(await attempt(() => changeTopic(client, { kind: 'delete', name }))) };
+  const topicId = topic instanceof BrokerError ? undefined : encodeTopicId(client.topics.clusterId, topic.id);
+  return { name, topicId, ...(await attempt(() => changeTopic(client, { kind: 'delete', name }))) };
 }
 
-async function deleteById(client: KafkaClient, id: string): Promise<Deleted> {
-  const unknown = { name: null, id, error: ErrorCode.unknownTopicId, message: 'no topic has this id' };
-  const named = resolveTopicId(client.topics, id);
+async function deleteById(client: KafkaClient, topicId: string): Promise<Deleted> {
+  const unknown = { name: null, topicId, errorCode: ErrorCode.unknownTopicId, errorMessage: 'no topic has this id' };
+  const named = resolveTopicId(client.topics, topicId);
   if (named === null) return unknown;
   const isSeen = !(client.topics.find(named.name, 'see') instanceof BrokerError);
   const outcome = await attempt(() => changeTopic(client, { kind: 'delete', ...named }));
-  if (outcome.error === ErrorCode.unknownTopicOrPartition) return unknown;
+  if (outcome.errorCode === ErrorCode.unknownTopicOrPartition) return unknown;
   // The text of a refusal has the name too.
-  return isSeen ? { name: named.name, id, ...outcome } : { name: null, id, error: outcome.error, message: null };
+  return isSeen
+    ? { name: named.name, topicId, ...outcome }
+    : { name: null, topicId, errorCode: outcome.errorCode, errorMessage: null };
 }
 
-export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async (client, { topics, isTrial }) => {
+export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async (client, { topics, validateOnly }) => {
   const repeated = repeatsIn(topics, nameOf);
   const mayAdd = limitPartitions(client);
   const enlarge = async ({ name, count, assignments }: (typeof topics)[number]) => {
@@ -170,11 +177,11 @@ export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async 
         `${added} new partitions need as many assignments, and not ${assigned}`,
       );
     if (!mayAdd(added)) throw tooManyPartitions(client);
-    await changeTopic(client, { kind: 'grow', name, count, isTrial });
+    await changeTopic(client, { kind: 'grow', name, count, isTrial: validateOnly });
   };
   const answers = client.turns.map(topics, async (wanted) => ({
     name: wanted.name,
     ...(await attempt(() => enlarge(wanted))),
   }));
-  return { pause: noPause, topics: await answers };
+  return { throttleTimeMs: noPause, results: await answers };
 };

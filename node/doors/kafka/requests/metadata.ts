@@ -27,9 +27,9 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
       // The client asks again, and that request creates the topic.
       if (!mayAdd(Math.min(options.partitions, options.requestPartitionsMax))) return ErrorCode.leaderNotAvailable;
       const change = newTopic(client, name, options.partitions, {});
-      const { error } = await attempt(() => changeTopic(client, change));
+      const { errorCode } = await attempt(() => changeTopic(client, change));
       // Asking again would not help.
-      if (error === ErrorCode.invalidTopic) return error;
+      if (errorCode === ErrorCode.invalidTopic) return errorCode;
       topic = topics.find(name, 'see');
     }
     return topic instanceof BrokerError ? codeOf(topic) : topic;

@@ -19,61 +19,64 @@ interface Stored {
 type Refused = Refusal & { readonly record?: number | null };
 
 const problems: Readonly<Record<BatchProblem, Refusal>> = {
-  corrupt: { error: ErrorCode.corruptMessage, message: 'the batch does not match its checksum' },
+  corrupt: { errorCode: ErrorCode.corruptMessage, errorMessage: 'the batch does not match its checksum' },
   'old-format': {
-    error: ErrorCode.unsupportedForMessageFormat,
-    message: 'the records have the format of Kafka before 0.11: use a newer client',
+    errorCode: ErrorCode.unsupportedForMessageFormat,
+    errorMessage: 'the records have the format of Kafka before 0.11: use a newer client',
   },
-  invalid: { error: ErrorCode.invalidRecord, message: 'the batch contradicts itself' },
-  transactional: { error: ErrorCode.transactionalIdAuthorizationFailed, message: noTransactions },
+  invalid: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the batch contradicts itself' },
+  transactional: { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: noTransactions },
   packing: {
-    error: ErrorCode.invalidRecord,
-    message: 'the records cannot be unpacked with the codec that their batch names',
+    errorCode: ErrorCode.invalidRecord,
+    errorMessage: 'the records cannot be unpacked with the codec that their batch names',
   },
   'too-large': {
-    error: ErrorCode.messageTooLarge,
-    message: 'the batch is too large to unpack: send smaller batches, or raise kafka.unpacked.bytes.max',
+    errorCode: ErrorCode.messageTooLarge,
+    errorMessage: 'the batch is too large to unpack: send smaller batches, or raise kafka.unpacked.bytes.max',
   },
   'too-many': {
-    error: ErrorCode.messageTooLarge,
-    message: 'the batch has too many records or headers: send smaller batches, or raise kafka.batch.records.max',
+    errorCode: ErrorCode.messageTooLarge,
+    errorMessage: 'the batch has too many records or headers: send smaller batches, or raise kafka.batch.records.max',
   },
   headers: {
-    error: ErrorCode.invalidRecord,
-    message: 'a record has too many headers: send fewer, or raise kafka.record.headers.max',
+    errorCode: ErrorCode.invalidRecord,
+    errorMessage: 'a record has too many headers: send fewer, or raise kafka.record.headers.max',
   },
-  records: { error: ErrorCode.invalidRecord, message: 'the records are damaged, or not as many as their batch says' },
-  places: { error: ErrorCode.invalidRecord, message: 'the offsets of the records must count up from 0' },
+  records: {
+    errorCode: ErrorCode.invalidRecord,
+    errorMessage: 'the records are damaged, or not as many as their batch says',
+  },
+  places: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the offsets of the records must count up from 0' },
   time: {
-    error: ErrorCode.invalidTimestamp,
-    message: 'the time of a record is beyond 2^53: it must be in milliseconds since 1970',
+    errorCode: ErrorCode.invalidTimestamp,
+    errorMessage: 'the time of a record is beyond 2^53: it must be in milliseconds since 1970',
   },
   untimely: {
-    error: ErrorCode.invalidTimestamp,
-    message:
+    errorCode: ErrorCode.invalidTimestamp,
+    errorMessage:
       "the time of a record is too far from the node's: see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms",
   },
-  keyless: { error: ErrorCode.invalidRecord, message: 'the topic is compacted, so each record needs a key' },
+  keyless: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the topic is compacted, so each record needs a key' },
 };
 
 const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> = {
   'out-of-order': {
-    error: ErrorCode.outOfOrderSequence,
-    message: 'earlier records of this producer are missing',
+    errorCode: ErrorCode.outOfOrderSequence,
+    errorMessage: 'earlier records of this producer are missing',
   },
-  'old-epoch': { error: ErrorCode.invalidProducerEpoch, message: 'the producer has begun again since' },
+  'old-epoch': { errorCode: ErrorCode.invalidProducerEpoch, errorMessage: 'the producer has begun again since' },
   'too-many-producers': {
-    error: ErrorCode.notEnoughReplicas,
-    message: 'too many idempotent producers have written in the last 15 minutes: use each producer for longer',
+    errorCode: ErrorCode.notEnoughReplicas,
+    errorMessage: 'too many idempotent producers have written in the last 15 minutes: use each producer for longer',
   },
-  'no-room': { error: ErrorCode.notEnoughReplicas, message: 'a disk of the cluster is nearly full' },
+  'no-room': { errorCode: ErrorCode.notEnoughReplicas, errorMessage: 'a disk of the cluster is nearly full' },
   'no-majority': {
-    error: ErrorCode.notEnoughReplicas,
-    message: 'the partition has no majority of its replicas at the moment',
+    errorCode: ErrorCode.notEnoughReplicas,
+    errorMessage: 'the partition has no majority of its replicas at the moment',
   },
-  unknown: { error: ErrorCode.requestTimedOut, message: 'no majority has confirmed the batch in time' },
-  refused: { error: ErrorCode.invalidRecord, message: 'the batch was refused' },
-  gone: { error: ErrorCode.unknownTopicOrPartition, message: 'the partition was deleted' },
+  unknown: { errorCode: ErrorCode.requestTimedOut, errorMessage: 'no majority has confirmed the batch in time' },
+  refused: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the batch was refused' },
+  gone: { errorCode: ErrorCode.unknownTopicOrPartition, errorMessage: 'the partition was deleted' },
 };
 
 /** An error about a topic quotes the name that the client gave, and the answer repeats it for each partition. */
@@ -83,11 +86,11 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
   const { transactionalId, acks, topicData } = request;
   const refusal: Refusal | null =
     version < produceSince
-      ? { error: ErrorCode.unsupportedVersion, message: 'this version of the request is too old' }
+      ? { errorCode: ErrorCode.unsupportedVersion, errorMessage: 'this version of the request is too old' }
       : transactionalId !== null
         ? problems.transactional
         : acks < -1 || acks > 1
-          ? { error: ErrorCode.invalidRequiredAcks, message: `acks must be all, 0 or 1, and not ${acks}` }
+          ? { errorCode: ErrorCode.invalidRequiredAcks, errorMessage: `acks must be all, 0 or 1, and not ${acks}` }
           : null;
   const answers = await mapTopics(client, topicData, 'write', async ({ name, partitionData }, topic) => {
     const stored = client.turns.map(partitionData, async ({ index, records }) => {
@@ -96,13 +99,13 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
       const record = isStored ? null : (outcome.record ?? null);
       return {
         index,
-        errorCode: isStored ? ErrorCode.none : outcome.error,
+        errorCode: isStored ? ErrorCode.none : outcome.errorCode,
         baseOffset: isStored ? outcome.offset : -1,
         logAppendTimeMs: isStored ? outcome.appendTime : -1,
         logStartOffset: -1,
         recordErrors:
-          isStored || record === null ? [] : [{ batchIndex: record, batchIndexErrorMessage: outcome.message }],
-        errorMessage: isStored ? null : outcome.message,
+          isStored || record === null ? [] : [{ batchIndex: record, batchIndexErrorMessage: outcome.errorMessage }],
+        errorMessage: isStored ? null : outcome.errorMessage,
       };
     });
     return { name, partitionResponses: await stored };
@@ -125,16 +128,20 @@ function store(
   number: number,
   records: Buffer | null,
 ): Promise<Refusal | Stored> | Refused {
-  if (topic instanceof BrokerError) return { error: codeOf(topic), message: topic.detail.slice(0, messageLengthMax) };
+  if (topic instanceof BrokerError)
+    return { errorCode: codeOf(topic), errorMessage: topic.detail.slice(0, messageLengthMax) };
   const partition = topic.partitions[number];
   if (partition === undefined)
-    return { error: ErrorCode.unknownTopicOrPartition, message: `topic '${topic.name}' has no partition ${number}` };
-  if (records === null) return { error: ErrorCode.invalidRecord, message: 'there are no records' };
+    return {
+      errorCode: ErrorCode.unknownTopicOrPartition,
+      errorMessage: `topic '${topic.name}' has no partition ${number}`,
+    };
+  if (records === null) return { errorCode: ErrorCode.invalidRecord, errorMessage: 'there are no records' };
   const { bytesMax, needsKeys, hasAppendTime, beforeMax, afterMax } = client.topics.batchRules(topic);
   if (records.length > bytesMax)
     return {
-      error: ErrorCode.messageTooLarge,
-      message: `a batch of topic '${topic.name}' may have ${bytesMax} bytes at most (max.message.bytes)`,
+      errorCode: ErrorCode.messageTooLarge,
+      errorMessage: `a batch of topic '${topic.name}' may have ${bytesMax} bytes at most (max.message.bytes)`,
     };
   const checksTimes = !hasAppendTime && Number.isFinite(Math.min(beforeMax, afterMax));
   const now = hasAppendTime || checksTimes ? Math.floor(client.wall()) : -1;

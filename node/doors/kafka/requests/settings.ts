@@ -29,10 +29,10 @@ export const describeSettings = (
     .map(({ name, kind, value, own }) => ({
       name,
       value,
-      source: isOfNode ? Source.node : own === null ? Source.usual : Source.topic,
+      configSource: isOfNode ? Source.node : own === null ? Source.usual : Source.topic,
       synonyms: own === null ? [] : [{ name, value: own, source: Source.topic }],
-      kind: kinds[kind],
-      isReadOnly: isOfNode,
-      isSecret: false,
+      configType: kinds[kind],
+      readOnly: isOfNode,
+      isSensitive: false,
       documentation: null,
     }));

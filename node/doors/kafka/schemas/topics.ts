@@ -16,6 +16,7 @@ import {
   until,
   uuid,
 } from '../wire/types.ts';
+import { aclFilter } from './acls.ts';
 import { api } from './api.ts';
 
 export const createTopics = api(
@@ -26,29 +27,29 @@ export const createTopics = api(
     topics: array(
       struct({
         name: text,
-        partitions: int32,
-        replicas: int16,
-        assignments: array(struct({ partition: int32, nodes: array(int32) })),
-        settings: array(struct({ name: text, value: nullableText })),
+        numPartitions: int32,
+        replicationFactor: int16,
+        assignments: array(struct({ partitionIndex: int32, brokerIds: array(int32) })),
+        configs: array(struct({ name: text, value: nullableText })),
       }),
     ),
-    timeout: int32,
-    isTrial: boolean,
+    timeoutMs: int32,
+    validateOnly: boolean,
   }),
   struct({
-    pause: int32,
+    throttleTimeMs: int32,
     topics: array(
       struct({
         name: text,
-        id: since(7, uuid, undefined),
-        error: int16,
-        message: nullableText,
-        partitions: since(5, int32, -1),
-        replicas: since(5, int16, -1),
-        settings: since(
+        topicId: since(7, uuid, undefined),
+        errorCode: int16,
+        errorMessage: nullableText,
+        numPartitions: since(5, int32, -1),
+        replicationFactor: since(5, int16, -1),
+        configs: since(
           5,
           nullableArray(
-            struct({ name: text, value: nullableText, isReadOnly: boolean, source: int8, isSecret: boolean }),
+            struct({ name: text, value: nullableText, readOnly: boolean, configSource: int8, isSensitive: boolean }),
           ),
           null,
         ),
@@ -64,20 +65,20 @@ export const deleteTopics = api(
   struct({
     topics: since(
       6,
-      distinct(array(struct({ name: nullableText, id: uuid })), ({ name, id }) => `${id} ${name}`),
+      distinct(array(struct({ name: nullableText, topicId: uuid })), ({ name, topicId }) => `${topicId} ${name}`),
       [],
     ),
-    names: until(5, distinct(array(text)), []),
-    timeout: int32,
+    topicNames: until(5, distinct(array(text)), []),
+    timeoutMs: int32,
   }),
   struct({
-    pause: int32,
-    topics: array(
+    throttleTimeMs: int32,
+    responses: array(
       struct({
         name: nullableText,
-        id: since(6, uuid, undefined),
-        error: int16,
-        message: since(5, nullableText, null),
+        topicId: since(6, uuid, undefined),
+        errorCode: int16,
+        errorMessage: since(5, nullableText, null),
       }),
     ),
   }),
@@ -88,21 +89,26 @@ export const createPartitions = api(
   [0, 3],
   2,
   struct({
-    topics: array(struct({ name: text, count: int32, assignments: nullableArray(struct({ nodes: array(int32) })) })),
-    timeout: int32,
-    isTrial: boolean,
+    topics: array(
+      struct({ name: text, count: int32, assignments: nullableArray(struct({ brokerIds: array(int32) })) }),
+    ),
+    timeoutMs: int32,
+    validateOnly: boolean,
   }),
-  struct({ pause: int32, topics: array(struct({ name: text, error: int16, message: nullableText })) }),
+  struct({
+    throttleTimeMs: int32,
+    results: array(struct({ name: text, errorCode: int16, errorMessage: nullableText })),
+  }),
 );
 
 const setting = {
   name: text,
   value: nullableText,
-  isReadOnly: boolean,
-  source: since(1, int8, -1),
-  isSecret: boolean,
+  readOnly: boolean,
+  configSource: since(1, int8, -1),
+  isSensitive: boolean,
   synonyms: since(1, array(struct({ name: text, value: nullableText, source: int8 })), []),
-  kind: since(3, int8, 0),
+  configType: since(3, int8, 0),
   documentation: since(3, nullableText, null),
 };
 
@@ -112,23 +118,29 @@ export const describeConfigs = api(
   4,
   struct({
     resources: distinct(
-      array(struct({ kind: int8, name: text, keys: nullableArray(text) })),
-      ({ kind, name }) => `${kind} ${name}`,
+      array(struct({ resourceType: int8, resourceName: text, configurationKeys: nullableArray(text) })),
+      ({ resourceType, resourceName }) => `${resourceType} ${resourceName}`,
     ),
-    asksSynonyms: boolean,
-    asksDocumentation: since(3, boolean, false),
+    includeSynonyms: boolean,
+    includeDocumentation: since(3, boolean, false),
   }),
   struct({
-    pause: int32,
-    resources: array(
-      struct({ error: int16, message: nullableText, kind: int8, name: text, settings: array(struct(setting)) }),
+    throttleTimeMs: int32,
+    results: array(
+      struct({
+        errorCode: int16,
+        errorMessage: nullableText,
+        resourceType: int8,
+        resourceName: text,
+        configs: array(struct(setting)),
+      }),
     ),
   }),
 );
 
 const changedResources = struct({
-  pause: int32,
-  resources: array(struct({ error: int16, message: nullableText, kind: int8, name: text })),
+  throttleTimeMs: int32,
+  responses: array(struct({ errorCode: int16, errorMessage: nullableText, resourceType: int8, resourceName: text })),
 });
 
 export const alterConfigs = api(
@@ -136,8 +148,10 @@ export const alterConfigs = api(
   [0, 2],
   2,
   struct({
-    resources: array(struct({ kind: int8, name: text, settings: array(struct({ name: text, value: nullableText })) })),
-    isTrial: boolean,
+    resources: array(
+      struct({ resourceType: int8, resourceName: text, configs: array(struct({ name: text, value: nullableText })) }),
+    ),
+    validateOnly: boolean,
   }),
   changedResources,
 );
@@ -149,12 +163,12 @@ export const incrementalAlterConfigs = api(
   struct({
     resources: array(
       struct({
-        kind: int8,
-        name: text,
-        settings: array(struct({ name: text, operation: int8, value: nullableText })),
+        resourceType: int8,
+        resourceName: text,
+        configs: array(struct({ name: text, configOperation: int8, value: nullableText })),
       }),
     ),
-    isTrial: boolean,
+    validateOnly: boolean,
   }),
   changedResources,
 );
@@ -163,22 +177,24 @@ export const describeLogDirs = api(
   35,
   [1, 4],
   2,
-  struct({ topics: distinct(nullableArray(struct({ name: text, partitions: array(int32) })), ({ name }) => name) }),
+  struct({ topics: distinct(nullableArray(struct({ topic: text, partitions: array(int32) })), ({ topic }) => topic) }),
   struct({
-    pause: int32,
-    error: since(3, int16, 0),
-    folders: array(
+    throttleTimeMs: int32,
+    errorCode: since(3, int16, 0),
+    results: array(
       struct({
-        error: int16,
-        folder: text,
+        errorCode: int16,
+        logDir: text,
         topics: array(
           struct({
             name: text,
-            partitions: array(struct({ partition: int32, bytes: int64, lag: int64, isFuture: boolean })),
+            partitions: array(
+              struct({ partitionIndex: int32, partitionSize: int64, offsetLag: int64, isFutureKey: boolean }),
+            ),
           }),
         ),
-        total: since(4, int64, -1),
-        usable: since(4, int64, -1),
+        totalBytes: since(4, int64, -1),
+        usableBytes: since(4, int64, -1),
       }),
     ),
   }),
@@ -188,25 +204,17 @@ export const describeAcls = api(
   29,
   [1, 3],
   2,
+  aclFilter,
   struct({
-    kind: int8,
-    name: nullableText,
-    pattern: int8,
-    principal: nullableText,
-    host: nullableText,
-    operation: int8,
-    permission: int8,
-  }),
-  struct({
-    pause: int32,
-    error: int16,
-    message: nullableText,
+    throttleTimeMs: int32,
+    errorCode: int16,
+    errorMessage: nullableText,
     resources: array(
       struct({
-        kind: int8,
-        name: text,
-        pattern: int8,
-        rules: array(struct({ principal: text, host: text, operation: int8, permission: int8 })),
+        resourceType: int8,
+        resourceName: text,
+        patternType: int8,
+        acls: array(struct({ principal: text, host: text, operation: int8, permissionType: int8 })),
       }),
     ),
   }),

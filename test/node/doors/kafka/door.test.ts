@@ -71,8 +71,8 @@ const read = async (client: KafkaSpeaker, topic: string, offset: number, maxWait
 };
 
 const make = (client: KafkaSpeaker, name: string, given: object = {}) => {
-  const topic = { name, partitions: 1, replicas: -1, assignments: [], settings: [], ...given };
-  return client.ask(createTopics, 7, { topics: [topic], timeout: 1_000, isTrial: false });
+  const topic = { name, numPartitions: 1, replicationFactor: -1, assignments: [], configs: [], ...given };
+  return client.ask(createTopics, 7, { topics: [topic], timeoutMs: 1_000, validateOnly: false });
 };
 
 describe('every operation', () => {
@@ -221,7 +221,7 @@ describe('records', () => {
 
   test('are not removed from a topic that is only compacted', async () => {
     const client = world.connect();
-    await make(client, 'table', { settings: [{ name: 'cleanup.policy', value: 'compact' }] });
+    await make(client, 'table', { configs: [{ name: 'cleanup.policy', value: 'compact' }] });
     const topics = [{ name: 'table', partitions: [{ partitionIndex: 0, offset: -1 }] }];
     const answer = await client.ask(deleteRecords, 2, { topics, timeoutMs: 0 });
     expect(answer!.topics[0]!.partitions).toMatchObject([{ errorCode: ErrorCode.policyViolation }]);
@@ -255,7 +255,7 @@ describe('records', () => {
     onTestFinished(() => other.close());
     const { cluster } = other;
     const clients = [1, 2, 3].map((node) => other.connect(node));
-    await vi.waitUntil(async () => (await make(clients[0]!, 'moved'))!.topics[0]!.error === ErrorCode.none, 10_000);
+    await vi.waitUntil(async () => (await make(clients[0]!, 'moved'))!.topics[0]!.errorCode === ErrorCode.none, 10_000);
     for (const client of clients) await send(client, 'moved', writeBatch([record('before')], 0));
     const former = cluster.leaderOf(cluster.node(1).cluster.metadata.queue('/', 'moved-0')!.shard)!.node;
     const rest = [1, 2, 3].filter((node) => node !== former);
@@ -322,7 +322,7 @@ describe('a topic', () => {
       partitions: [{ partitionIndex: 0, leaderEpoch: 0 }],
     });
     expect((await ask('no name', true)).topics[0]).toMatchObject({ errorCode: ErrorCode.invalidTopic });
-    await make(client, 'wide', { partitions: 6 });
+    await make(client, 'wide', { numPartitions: 6 });
     const { topics, brokers } = await ask('wide', false);
     expect(topics[0]!.partitions.map(({ partitionIndex }) => partitionIndex)).toEqual([0, 1, 2, 3, 4, 5]);
     for (const { leaderId } of topics[0]!.partitions) expect(brokers.map(({ nodeId }) => nodeId)).toContain(leaderId);
@@ -341,7 +341,7 @@ describe('a topic', () => {
         changeMetadata.call(cluster, command, reply);
       });
     });
-    await make(world.connect(), 'whole', { partitions: 4 }).finally(() => slow.mockRestore());
+    await make(world.connect(), 'whole', { numPartitions: 4 }).finally(() => slow.mockRestore());
     look();
     expect([...counts]).toEqual([undefined, 4]);
   });
@@ -352,35 +352,35 @@ describe('a topic', () => {
     const other = await KafkaWorld.start(3, 2);
     onTestFinished(() => other.close());
     const client = other.connect();
-    await vi.waitUntil(async () => (await make(client, 'first'))!.topics[0]!.error === ErrorCode.none, 10_000);
+    await vi.waitUntil(async () => (await make(client, 'first'))!.topics[0]!.errorCode === ErrorCode.none, 10_000);
     other.cluster.kill(3);
     await vi.waitUntil(() => !other.cluster.node(1).cluster.isUp(3), 10_000);
-    const answer = await make(client, 'second', { replicas: 3 });
-    expect(answer!.topics[0]).toMatchObject({ error: ErrorCode.none, message: null });
+    const answer = await make(client, 'second', { replicationFactor: 3 });
+    expect(answer!.topics[0]).toMatchObject({ errorCode: ErrorCode.none, errorMessage: null });
   });
 
   test.each([
     [{}, ErrorCode.topicAlreadyExists, "topic 'known' exists"],
     [{ name: 'a b' }, ErrorCode.invalidTopic, "'a b' is no topic's name"],
-    [{ name: 'x', partitions: 0 }, ErrorCode.invalidPartitions, 'partitions must be from 1 to 1000'],
-    [{ name: 'x', replicas: 9 }, ErrorCode.invalidReplicationFactor, '9 replicas need as many nodes; there are 3'],
-    [{ name: 'x', assignments: [{ partition: 0, nodes: [1] }] }, ErrorCode.invalidRequest, 'must be -1'],
-    [{ name: 'x', settings: [{ name: 'y', value: '1' }] }, ErrorCode.invalidConfig, "there is no topic setting 'y'"],
+    [{ name: 'x', numPartitions: 0 }, ErrorCode.invalidPartitions, 'partitions must be from 1 to 1000'],
     [
-      { name: 'x', settings: [{ name: 'retention.ms', value: 'y' }] },
-      ErrorCode.invalidConfig,
-      'must be a whole number',
+      { name: 'x', replicationFactor: 9 },
+      ErrorCode.invalidReplicationFactor,
+      '9 replicas need as many nodes; there are 3',
     ],
+    [{ name: 'x', assignments: [{ partitionIndex: 0, brokerIds: [1] }] }, ErrorCode.invalidRequest, 'must be -1'],
+    [{ name: 'x', configs: [{ name: 'y', value: '1' }] }, ErrorCode.invalidConfig, "there is no topic setting 'y'"],
+    [{ name: 'x', configs: [{ name: 'retention.ms', value: 'y' }] }, ErrorCode.invalidConfig, 'must be a whole number'],
   ])('is refused with %j', async (given, error, message) => {
     const client = world.connect();
     await make(client, 'known');
     const answer = await make(client, 'known', given);
-    expect(answer!.topics[0]).toMatchObject({ error, message: expect.stringContaining(message) });
+    expect(answer!.topics[0]).toMatchObject({ errorCode: error, errorMessage: expect.stringContaining(message) });
   });
 
   test('that is compacted takes records with a key only', async () => {
     const client = world.connect();
-    await make(client, 'compact', { settings: [{ name: 'cleanup.policy', value: 'compact' }] });
+    await make(client, 'compact', { configs: [{ name: 'cleanup.policy', value: 'compact' }] });
     const keyed = { ...record('x'), key: Buffer.from('k') };
     expect(await send(client, 'compact', writeBatch([keyed, keyed], 0))).toEqual([0, 0]);
     expect(await send(client, 'compact', writeBatch([keyed, record('x')], 0))).toEqual([ErrorCode.invalidRecord, -1]);
@@ -388,21 +388,29 @@ describe('a topic', () => {
 
   test('shows as its own settings only those that it was given', async () => {
     const client = world.connect();
-    await make(client, 'plain', { settings: [{ name: 'retention.ms', value: '3600000' }] });
-    const resources = [{ kind: 2, name: 'plain', keys: null }];
-    const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
-    const { settings } = answer!.resources[0]!;
-    expect(settings.filter(({ source }) => source === 1).map(({ name }) => name)).toEqual(['retention.ms']);
-    expect(settings.find(({ name }) => name === 'min.insync.replicas')).toMatchObject({ value: '2', source: 5 });
+    await make(client, 'plain', { configs: [{ name: 'retention.ms', value: '3600000' }] });
+    const resources = [{ resourceType: 2, resourceName: 'plain', configurationKeys: null }];
+    const answer = await client.ask(describeConfigs, 4, {
+      resources,
+      includeSynonyms: false,
+      includeDocumentation: false,
+    });
+    const { configs } = answer!.results[0]!;
+    expect(configs.filter(({ configSource }) => configSource === 1).map(({ name }) => name)).toEqual(['retention.ms']);
+    expect(configs.find(({ name }) => name === 'min.insync.replicas')).toMatchObject({ value: '2', configSource: 5 });
   });
 
   test('has settings, more partitions later, and goes with its streams', async () => {
     const client = world.connect();
-    await make(client, 'kept', { partitions: 2, settings: [{ name: 'retention.ms', value: '3600000' }] });
+    await make(client, 'kept', { numPartitions: 2, configs: [{ name: 'retention.ms', value: '3600000' }] });
     const shown = async () => {
-      const resources = [{ kind: 2, name: 'kept', keys: ['retention.ms', 'segment.ms'] }];
-      const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
-      return answer!.resources[0]!.settings.map(({ name, value, source }) => `${name}=${value} ${source}`);
+      const resources = [{ resourceType: 2, resourceName: 'kept', configurationKeys: ['retention.ms', 'segment.ms'] }];
+      const answer = await client.ask(describeConfigs, 4, {
+        resources,
+        includeSynonyms: false,
+        includeDocumentation: false,
+      });
+      return answer!.results[0]!.configs.map(({ name, value, configSource }) => `${name}=${value} ${configSource}`);
     };
     expect(await shown()).toEqual(['retention.ms=3600000 1', 'segment.ms=604800000 5']);
     const change = async (name: string, value: string) => {
@@ -410,15 +418,16 @@ describe('a topic', () => {
         { name, value },
         { name: 'retention.ms', value: '3600000' },
       ];
-      const resources = [{ kind: 2, name: 'kept', settings }];
-      return (await client.ask(alterConfigs, 2, { resources, isTrial: false }))!.resources[0]!.error;
+      const resources = [{ resourceType: 2, resourceName: 'kept', configs: settings }];
+      return (await client.ask(alterConfigs, 2, { resources, validateOnly: false }))!.responses[0]!.errorCode;
     };
     expect(await change('segment.ms', '5')).toBe(0);
     expect(await shown()).toEqual(['retention.ms=3600000 1', 'segment.ms=5 1']);
     expect(await change('retention.bytes', '5')).toBe(0);
     const enlarge = async (count: number) => {
       const topics = [{ name: 'kept', count, assignments: null }];
-      return (await client.ask(createPartitions, 3, { topics, timeout: 0, isTrial: false }))!.topics[0]!.error;
+      return (await client.ask(createPartitions, 3, { topics, timeoutMs: 0, validateOnly: false }))!.results[0]!
+        .errorCode;
     };
     expect([await enlarge(2), await enlarge(3)]).toEqual([ErrorCode.invalidPartitions, 0]);
     const { metadata: view } = world.cluster.node(2).cluster;
@@ -426,7 +435,7 @@ describe('a topic', () => {
     const limits = { 'x-queue-type': 'stream', 'x-max-age': '3600s', 'x-max-length-bytes': 5 };
     expect([0, 1, 2].map(followed)).toEqual(Array(3).fill(limits));
     const remove = async () =>
-      (await client.ask(deleteTopics, 5, { topics: [], names: ['kept'], timeout: 0 }))!.topics[0]!.error;
+      (await client.ask(deleteTopics, 5, { topics: [], topicNames: ['kept'], timeoutMs: 0 }))!.responses[0]!.errorCode;
     expect([await remove(), await remove()]).toEqual([0, ErrorCode.unknownTopicOrPartition]);
     expect([view.queue('/', 'kept-0'), view.exchange('/', 'kept')]).toEqual([undefined, undefined]);
   });
@@ -434,14 +443,18 @@ describe('a topic', () => {
 
 describe('the limits of a topic', () => {
   const alter = async (client: KafkaSpeaker, name: string, key: string, value: string | null) => {
-    const settings = [{ name: key, operation: value === null ? 1 : 0, value }];
-    const resources = [{ kind: 2, name, settings }];
-    return (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error;
+    const settings = [{ name: key, configOperation: value === null ? 1 : 0, value }];
+    const resources = [{ resourceType: 2, resourceName: name, configs: settings }];
+    return (await client.ask(incrementalAlterConfigs, 1, { resources, validateOnly: false }))!.responses[0]!.errorCode;
   };
   const shown = async (client: KafkaSpeaker, name: string) => {
-    const resources = [{ kind: 2, name, keys: ['retention.ms'] }];
-    const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
-    return answer!.resources[0]!.settings[0]!.value;
+    const resources = [{ resourceType: 2, resourceName: name, configurationKeys: ['retention.ms'] }];
+    const answer = await client.ask(describeConfigs, 4, {
+      resources,
+      includeSynonyms: false,
+      includeDocumentation: false,
+    });
+    return answer!.results[0]!.configs[0]!.value;
   };
   const ageOf = (stream: string) => {
     const { metadata: view } = world.cluster.node(1).cluster;
@@ -450,7 +463,7 @@ describe('the limits of a topic', () => {
 
   test('change later, and return to those of Kafka', async () => {
     const client = world.connect();
-    await make(client, 'changing', { settings: [{ name: 'retention.ms', value: '3600000' }] });
+    await make(client, 'changing', { configs: [{ name: 'retention.ms', value: '3600000' }] });
     expect([await shown(client, 'changing'), ageOf('changing-0')]).toEqual(['3600000', '3600s']);
     expect(await alter(client, 'changing', 'retention.ms', '60000')).toBe(0);
     expect([await shown(client, 'changing'), ageOf('changing-0')]).toEqual(['60000', '60s']);

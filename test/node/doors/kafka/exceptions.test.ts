@@ -57,11 +57,11 @@ test('each operation answers an exception with error −1 in each version, and t
 });
 
 test('an answer that cannot be written is replaced by the error', async () => {
-  const resource = { kind: 2, name: 'orders', message: null };
-  vi.spyOn(operations.AlterConfigs, 'handle').mockReturnValue({ pause: 2 ** 40, resources: [] });
-  const request = { resources: [{ ...resource, settings: [] }], isTrial: false };
+  const resource = { resourceType: 2, resourceName: 'orders' };
+  vi.spyOn(operations.AlterConfigs, 'handle').mockReturnValue({ throttleTimeMs: 2 ** 40, responses: [] });
+  const request = { resources: [{ ...resource, configs: [] }], validateOnly: false };
   const answer = await world.connect().ask(alterConfigs, 0, request);
-  expect(answer!.resources).toMatchObject([{ name: 'orders', error: ErrorCode.unknownServerError }]);
+  expect(answer!.responses).toMatchObject([{ resourceName: 'orders', errorCode: ErrorCode.unknownServerError }]);
   expect(caught()).toHaveLength(1);
 });
 
@@ -78,8 +78,10 @@ test('a change of settings without a majority is a timeout, and no internal erro
   await client.ask(metadata, 9, withTopic('orders'));
   vi.spyOn(world.cluster.node(1).cluster, 'changeMetadata').mockImplementation((_, reply) => reply(null));
   const settings = [{ name: 'retention.ms', value: '1000' }];
-  const request = { resources: [{ kind: 2, name: 'orders', settings }], isTrial: false };
-  expect((await client.ask(alterConfigs, 0, request))!.resources).toMatchObject([{ error: ErrorCode.requestTimedOut }]);
+  const request = { resources: [{ resourceType: 2, resourceName: 'orders', configs: settings }], validateOnly: false };
+  expect((await client.ask(alterConfigs, 0, request))!.responses).toMatchObject([
+    { errorCode: ErrorCode.requestTimedOut },
+  ]);
 });
 
 test('a first request that is cut short ends its connection, also if the login of the guest comes later', async () => {

@@ -18,48 +18,60 @@ let client: KafkaSpeaker;
 beforeAll(async () => {
   world = await KafkaWorld.start(1, 1);
   client = world.connect();
-  const topics = [{ name: 't', partitions: 2, replicas: -1, assignments: [], settings: [] }];
-  const create = () => client.ask(createTopics, 7, { topics, timeout: 0, isTrial: false });
-  await vi.waitUntil(async () => (await create())!.topics[0]!.error === ErrorCode.none, 20_000);
+  const topics = [{ name: 't', numPartitions: 2, replicationFactor: -1, assignments: [], configs: [] }];
+  const create = () => client.ask(createTopics, 7, { topics, timeoutMs: 0, validateOnly: false });
+  await vi.waitUntil(async () => (await create())!.topics[0]!.errorCode === ErrorCode.none, 20_000);
 }, 60_000);
 afterAll(() => world.close());
 
-const earlierErrorsOf = (answer: { readonly topics: readonly { partitions: readonly { error: number }[] }[] } | null) =>
-  answer!.topics.map(({ partitions }) => partitions.map(({ error }) => error));
 const errorsOf = (topics: readonly { readonly partitions: readonly { readonly errorCode: number }[] }[]) =>
   topics.map(({ partitions }) => partitions.map(({ errorCode }) => errorCode));
 
 test.each([1, 2, 3])('each ACL is refused with 54 in version %i, and the text names the command', async (version) => {
-  const acl = { kind: 2, name: 't', pattern: 3, principal: 'User:ann', host: '*', operation: 3, permission: 3 };
-  const refusal = { error: 54, message: expect.stringContaining('warren users') };
-  expect(await client.ask(describeAcls, version, acl)).toMatchObject(refusal);
-  expect((await client.ask(createAcls, version, { acls: [acl, acl] }))!.results).toEqual([refusal, refusal]);
-  const filters = [{ ...acl, name: null }];
-  expect((await client.ask(deleteAcls, version, { filters }))!.results).toEqual([{ ...refusal, deleted: [] }]);
+  const rule = { operation: 3, permissionType: 3 };
+  const acl = { resourceType: 2, resourceName: 't', resourcePatternType: 3, principal: 'User:ann', host: '*', ...rule };
+  const filter = {
+    ...{ resourceTypeFilter: 2, resourceNameFilter: 't', patternTypeFilter: 3 },
+    ...{ principalFilter: 'User:ann', hostFilter: '*', ...rule },
+  };
+  const refusal = { errorCode: 54, errorMessage: expect.stringContaining('warren users') };
+  expect(await client.ask(describeAcls, version, filter)).toMatchObject(refusal);
+  expect((await client.ask(createAcls, version, { creations: [acl, acl] }))!.results).toEqual([refusal, refusal]);
+  const filters = [{ ...filter, resourceNameFilter: null }];
+  expect((await client.ask(deleteAcls, version, { filters }))!.filterResults).toEqual([
+    { ...refusal, matchingAcls: [] },
+  ]);
 });
 
 test('no reassignment is listed, begun or cancelled', async () => {
-  const listed = await client.ask(listPartitionReassignments, 0, { timeout: 0, topics: null });
-  expect(listed).toMatchObject({ error: 0, topics: [] });
-  const partitions = [[2], null, [2]].map((replicas, partition) => ({ partition, replicas }));
+  const listed = await client.ask(listPartitionReassignments, 0, { timeoutMs: 0, topics: null });
+  expect(listed).toMatchObject({ errorCode: 0, topics: [] });
+  const partitions = [[2], null, [2]].map((replicas, partition) => ({ partitionIndex: partition, replicas }));
   const topics = ['t', 'unknown'].map((name) => ({ name, partitions }));
-  const altered = await client.ask(alterPartitionReassignments, 1, { timeout: 0, mayChangeCount: false, topics });
-  expect(altered).toMatchObject({ error: 0, mayChangeCount: false });
-  expect(earlierErrorsOf(altered)).toEqual([
+  const altered = await client.ask(alterPartitionReassignments, 1, {
+    timeoutMs: 0,
+    allowReplicationFactorChange: false,
+    topics,
+  });
+  expect(altered).toMatchObject({ errorCode: 0, allowReplicationFactorChange: false });
+  expect(errorsOf(altered!.responses)).toEqual([
     [39, 85, 3],
     [3, 3, 3],
   ]);
 });
 
 test('no partition needs an election', async () => {
-  const topics = ['t', 'unknown'].map((name) => ({ name, partitions: [1, -1] }));
-  expect(earlierErrorsOf(await client.ask(electLeaders, 2, { kind: 0, topics, timeout: 0 }))).toEqual([
+  const topics = ['t', 'unknown'].map((name) => ({ topic: name, partitions: [1, -1] }));
+  const elected = await client.ask(electLeaders, 2, { electionType: 0, topicPartitions: topics, timeoutMs: 0 });
+  expect(
+    errorsOf(elected!.replicaElectionResults.map(({ partitionResult }) => ({ partitions: partitionResult }))),
+  ).toEqual([
     [84, 3],
     [3, 3],
   ]);
-  expect(await client.ask(electLeaders, 1, { kind: 1, topics: null, timeout: 0 })).toMatchObject({
-    error: 0,
-    topics: [],
+  expect(await client.ask(electLeaders, 1, { electionType: 1, topicPartitions: null, timeoutMs: 0 })).toMatchObject({
+    errorCode: 0,
+    replicaElectionResults: [],
   });
 });
 

@@ -30,12 +30,12 @@ afterAll(() => world.close());
 async function create(partitionsOf: Record<string, number>) {
   const topics = Object.entries(partitionsOf).map(([name, partitions]) => ({
     name,
-    partitions,
-    replicas: -1,
+    numPartitions: partitions,
+    replicationFactor: -1,
     assignments: [],
-    settings: [],
+    configs: [],
   }));
-  return (await world.connect().ask(createTopics, 7, { topics, timeout: 0, isTrial: false }))!.topics;
+  return (await world.connect().ask(createTopics, 7, { topics, timeoutMs: 0, validateOnly: false }))!.topics;
 }
 const askFor = (names: string[], mayCreate = false) =>
   world.connect().ask(metadata, 9, {
@@ -45,8 +45,7 @@ const askFor = (names: string[], mayCreate = false) =>
     includeTopicAuthorizedOperations: false,
   });
 const namesUpTo = (count: number, prefix = 'n') => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
-const errorsOf = (entries: readonly ({ readonly errorCode: number } | { readonly error: number })[]) =>
-  entries.map((one) => ('errorCode' in one ? one.errorCode : one.error));
+const errorsOf = (entries: readonly { readonly errorCode: number }[]) => entries.map(({ errorCode }) => errorCode);
 
 test('a request with too many entries ends its connection, and the log names the setting', async () => {
   expect((await askFor(namesUpTo(1_000)))!.topics).toHaveLength(1_000);
@@ -106,13 +105,15 @@ test('a member with too many protocols is disconnected', async () => {
 test('one request creates a limited number of partitions, and existing topics do not count', async () => {
   const topics = await create({ pair: 2, a: 4, b: 2, c: 1 });
   expect(errorsOf(topics)).toEqual([ErrorCode.topicAlreadyExists, 0, ErrorCode.policyViolation, 0]);
-  expect(topics[2]!.message).toContain('raise kafka.request.partitions.max');
+  expect(topics[2]!.errorMessage).toContain('raise kafka.request.partitions.max');
   const larger = [
     { name: 'a', count: 9, assignments: null },
     { name: 'c', count: 2, assignments: null },
   ];
-  const enlarged = await world.connect().ask(createPartitions, 3, { topics: larger, timeout: 0, isTrial: false });
-  expect(errorsOf(enlarged!.topics)).toEqual([0, ErrorCode.policyViolation]);
+  const enlarged = await world
+    .connect()
+    .ask(createPartitions, 3, { topics: larger, timeoutMs: 0, validateOnly: false });
+  expect(errorsOf(enlarged!.results)).toEqual([0, ErrorCode.policyViolation]);
 });
 
 test('Metadata creates the topics beyond that limit when the client asks again', async () => {
@@ -124,9 +125,9 @@ test('Metadata creates the topics beyond that limit when the client asks again',
 test('a topic, group or partition that a question repeats is answered once', async () => {
   const client = world.connect();
   expect((await askFor(['pair', 'other', 'pair']))!.topics.map(({ name }) => name)).toEqual(['pair', 'other']);
-  const resource = { kind: 2, name: 'pair', keys: null };
-  const settings = { resources: [resource, resource], asksSynonyms: false, asksDocumentation: false };
-  expect((await client.ask(describeConfigs, 1, settings))!.resources).toHaveLength(1);
+  const resource = { resourceType: 2, resourceName: 'pair', configurationKeys: null };
+  const settings = { resources: [resource, resource], includeSynonyms: false, includeDocumentation: false };
+  expect((await client.ask(describeConfigs, 1, settings))!.results).toHaveLength(1);
   expect(
     (await client.ask(describeGroups, 0, { groups: ['g', 'g'], includeAuthorizedOperations: false }))!.groups,
   ).toHaveLength(1);
@@ -166,19 +167,23 @@ test('a Fetch keeps the order of its partitions, also if a topic comes twice', a
 });
 
 test('a change that names a topic or a setting twice is refused', async () => {
-  const setting = { name: 'segment.ms', operation: 0, value: '1' };
-  const change = (name: string, settings = [setting]) => ({ kind: 2, name, settings });
+  const setting = { name: 'segment.ms', configOperation: 0, value: '1' };
+  const change = (name: string, settings = [setting]) => ({ resourceType: 2, resourceName: name, configs: settings });
   const client = world.connect();
   const resources = [change('pair'), change('pair'), change('other', [setting, setting])];
-  const changed = await client.ask(incrementalAlterConfigs, 0, { resources, isTrial: false });
-  expect(changed!.resources.map(({ message }) => message)).toEqual([
+  const changed = await client.ask(incrementalAlterConfigs, 0, { resources, validateOnly: false });
+  expect(changed!.responses.map(({ errorMessage }) => errorMessage)).toEqual([
     "topic 'pair' is named twice",
     "topic 'pair' is named twice",
     "setting 'segment.ms' is named twice",
   ]);
   const larger = { name: 'pair', count: 3, assignments: null };
-  const enlarged = await client.ask(createPartitions, 3, { topics: [larger, larger], timeout: 0, isTrial: false });
-  expect(errorsOf(enlarged!.topics)).toEqual([ErrorCode.invalidRequest, ErrorCode.invalidRequest]);
+  const enlarged = await client.ask(createPartitions, 3, {
+    topics: [larger, larger],
+    timeoutMs: 0,
+    validateOnly: false,
+  });
+  expect(errorsOf(enlarged!.results)).toEqual([ErrorCode.invalidRequest, ErrorCode.invalidRequest]);
 });
 
 test('batches without acknowledgement are stored, also if their client leaves while they wait for a turn', async () => {
@@ -201,8 +206,8 @@ test('batches without acknowledgement are stored, also if their client leaves wh
 });
 
 test('a long answer is written in steps, to the same bytes', () => {
-  const topic = { name: 'é', error: 0, message: null, partitions: 1, replicas: 1, settings: [] };
-  const value = { pause: 0, topics: new Array<typeof topic>(100).fill(topic) };
+  const topic = { name: 'é', errorCode: 0, errorMessage: null, numPartitions: 1, replicationFactor: 1, configs: [] };
+  const value = { throttleTimeMs: 0, topics: new Array<typeof topic>(100).fill(topic) };
   const [whole, stepped] = [new MessageWriter(7, true), new MessageWriter(7, true)];
   createTopics.answer.write(whole, value);
   expect([...writeInSteps(createTopics.answer, stepped, value)]).toHaveLength(100);

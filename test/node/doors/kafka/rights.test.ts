@@ -51,8 +51,9 @@ async function logIn(user: string): Promise<KafkaSpeaker> {
 }
 
 const make = async (client: KafkaSpeaker, name: string) => {
-  const topic = { name, partitions: 1, replicas: -1, assignments: [], settings: [] };
-  return (await client.ask(createTopics, 7, { topics: [topic], timeout: 0, isTrial: false }))!.topics[0]!.error;
+  const topic = { name, numPartitions: 1, replicationFactor: -1, assignments: [], configs: [] };
+  return (await client.ask(createTopics, 7, { topics: [topic], timeoutMs: 0, validateOnly: false }))!.topics[0]!
+    .errorCode;
 };
 
 beforeAll(async () => {
@@ -152,23 +153,31 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   DescribeConfigs: [
     'configure,write,read',
     async (client) => {
-      const resources = [{ kind: 2, name: 't', keys: null }];
-      const answer = await client.ask(describeConfigs, 4, { resources, asksSynonyms: false, asksDocumentation: false });
-      return answer!.resources[0]!.error;
+      const resources = [{ resourceType: 2, resourceName: 't', configurationKeys: null }];
+      const answer = await client.ask(describeConfigs, 4, {
+        resources,
+        includeSynonyms: false,
+        includeDocumentation: false,
+      });
+      return answer!.results[0]!.errorCode;
     },
   ],
   IncrementalAlterConfigs: [
     'configure',
     async (client) => {
-      const resources = [{ kind: 2, name: 't', settings: [{ name: 'segment.ms', operation: 0, value: '1' }] }];
-      return (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error;
+      const resources = [
+        { resourceType: 2, resourceName: 't', configs: [{ name: 'segment.ms', configOperation: 0, value: '1' }] },
+      ];
+      return (await client.ask(incrementalAlterConfigs, 1, { resources, validateOnly: false }))!.responses[0]!
+        .errorCode;
     },
   ],
   CreatePartitions: [
     'configure',
     async (client) => {
       const topics = [{ name: 't', count: 2, assignments: null }];
-      return (await client.ask(createPartitions, 3, { topics, timeout: 0, isTrial: true }))!.topics[0]!.error;
+      return (await client.ask(createPartitions, 3, { topics, timeoutMs: 0, validateOnly: true }))!.results[0]!
+        .errorCode;
     },
   ],
   DeleteRecords: [
@@ -181,7 +190,7 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   DeleteTopics: [
     '',
     async (client) =>
-      (await client.ask(deleteTopics, 5, { topics: [], names: ['other'], timeout: 0 }))!.topics[0]!.error,
+      (await client.ask(deleteTopics, 5, { topics: [], topicNames: ['other'], timeoutMs: 0 }))!.responses[0]!.errorCode,
   ],
   CreateTopics: ['', (client) => make(client, 'other')],
   OffsetCommit: [
@@ -216,18 +225,26 @@ const asked: Readonly<Record<string, readonly [allowed: string, (client: KafkaSp
   ElectLeaders: [
     'configure,write,read',
     async (client) => {
-      const topics = [{ name: 't', partitions: [0] }];
-      const { error } = (await client.ask(electLeaders, 2, { kind: 0, topics, timeout: 0 }))!.topics[0]!.partitions[0]!;
-      return error === ErrorCode.electionNotNeeded ? 0 : error;
+      const topics = [{ topic: 't', partitions: [0] }];
+      const { errorCode } = (await client.ask(electLeaders, 2, {
+        electionType: 0,
+        topicPartitions: topics,
+        timeoutMs: 0,
+      }))!.replicaElectionResults[0]!.partitionResult[0]!;
+      return errorCode === ErrorCode.electionNotNeeded ? 0 : errorCode;
     },
   ],
   AlterPartitionReassignments: [
     'configure,write,read',
     async (client) => {
-      const topics = [{ name: 't', partitions: [{ partition: 0, replicas: null }] }];
-      const answer = await client.ask(alterPartitionReassignments, 1, { timeout: 0, mayChangeCount: true, topics });
-      const { error } = answer!.topics[0]!.partitions[0]!;
-      return error === ErrorCode.noReassignmentInProgress ? 0 : error;
+      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: null }] }];
+      const answer = await client.ask(alterPartitionReassignments, 1, {
+        timeoutMs: 0,
+        allowReplicationFactorChange: true,
+        topics,
+      });
+      const { errorCode } = answer!.responses[0]!.partitions[0]!;
+      return errorCode === ErrorCode.noReassignmentInProgress ? 0 : errorCode;
     },
   ],
   Heartbeat: [
@@ -275,10 +292,10 @@ test.each(Object.entries(asked))('%s', async (_, [allowed, ask]) => {
 });
 
 test('a user who may not delete a topic cannot do so by its id, and learns its name only with a right on it', async () => {
-  const request = { topics: [{ name: null, id: await idOf('t') }], names: [], timeout: 0 };
-  const remove = async (user: string) => (await (await logIn(user)).ask(deleteTopics, 6, request))!.topics[0];
-  expect(await remove('read')).toMatchObject({ error: 29, name: 't' });
-  expect(await remove('nothing')).toMatchObject({ error: 29, name: null, message: null });
+  const request = { topics: [{ name: null, topicId: await idOf('t') }], topicNames: [], timeoutMs: 0 };
+  const remove = async (user: string) => (await (await logIn(user)).ask(deleteTopics, 6, request))!.responses[0];
+  expect(await remove('read')).toMatchObject({ errorCode: 29, name: 't' });
+  expect(await remove('nothing')).toMatchObject({ errorCode: 29, name: null, errorMessage: null });
 });
 
 test('the id of a topic is unknown in another virtual host', async () => {
@@ -319,11 +336,13 @@ test('a foreign stream that is bound as a partition can be neither read nor chan
     other.channel.bind({ ...binding, arguments: { 'x-stream-partition-order': 1 } }, reply),
   );
   const topics = [{ name: 'app', partitions: [{ partitionIndex: 1, offset: -1 }] }];
-  const resources = [{ kind: 2, name: 'app', settings: [{ name: 'retention.ms', operation: 0, value: '1' }] }];
+  const resources = [
+    { resourceType: 2, resourceName: 'app', configs: [{ name: 'retention.ms', configOperation: 0, value: '1' }] },
+  ];
   expect([
     (await fetchFrom(client, 'app', 1)).errorCode,
     (await client.ask(deleteRecords, 2, { topics, timeoutMs: 0 }))!.topics[0]!.partitions[0]!.errorCode,
-    (await client.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error,
+    (await client.ask(incrementalAlterConfigs, 1, { resources, validateOnly: false }))!.responses[0]!.errorCode,
   ]).toEqual(new Array(3).fill(ErrorCode.topicAuthorizationFailed));
 });
 

@@ -35,12 +35,19 @@ async function send(client: KafkaSpeaker, name: string, ...batches: Buffer[]) {
   return answer!.responses[0]!.partitionResponses.map(({ errorCode, baseOffset }) => [errorCode, baseOffset]);
 }
 const describe = async (client: KafkaSpeaker, name: string, keys: string[]) => {
-  const request = { resources: [{ kind: 2, name, keys }], asksSynonyms: false, asksDocumentation: false };
-  return (await client.ask(describeConfigs, 1, request))!.resources[0]!;
+  const request = {
+    resources: [{ resourceType: 2, resourceName: name, configurationKeys: keys }],
+    includeSynonyms: false,
+    includeDocumentation: false,
+  };
+  return (await client.ask(describeConfigs, 1, request))!.results[0]!;
 };
 const alter = async (client: KafkaSpeaker, name: string, key: string, operation: number, value: string) => {
-  const request = { resources: [{ kind: 2, name, settings: [{ name: key, operation, value }] }], isTrial: false };
-  return (await client.ask(incrementalAlterConfigs, 0, request))!.resources[0]!.error;
+  const request = {
+    resources: [{ resourceType: 2, resourceName: name, configs: [{ name: key, configOperation: operation, value }] }],
+    validateOnly: false,
+  };
+  return (await client.ask(incrementalAlterConfigs, 0, request))!.responses[0]!.errorCode;
 };
 
 test('wrong batches are refused with the errors of Kafka, and take no offsets', async () => {
@@ -89,7 +96,10 @@ test('readers of other doors get all records of a large batch, in pieces', async
 
 test('an error that quotes the longest name is cut to fit its answer', async () => {
   const name = 'a'.repeat(32_760);
-  expect(await describe(world.connect(), name, [])).toMatchObject({ name, error: ErrorCode.unknownTopicOrPartition });
+  expect(await describe(world.connect(), name, [])).toMatchObject({
+    resourceName: name,
+    errorCode: ErrorCode.unknownTopicOrPartition,
+  });
 });
 
 test('a name that no answer could hold ends its connection', async () => {

@@ -313,8 +313,8 @@ describe('groups on three nodes', () => {
 
   it('keep their members, generation and offsets when their coordinator dies', async () => {
     const first = world.connect();
-    const topic = { name: 't', partitions: 1, replicas: -1, assignments: [], settings: [] };
-    await first.ask(createTopics, 7, { topics: [topic], timeout: 0, isTrial: false });
+    const topic = { name: 't', numPartitions: 1, replicationFactor: -1, assignments: [], configs: [] };
+    await first.ask(createTopics, 7, { topics: [topic], timeoutMs: 0, validateOnly: false });
     const { nodeId, errorCode } = await coordinatorOf(first, 'g');
     expect(errorCode).toBe(0);
     const client = world.connect(nodeId);

@@ -24,26 +24,30 @@ afterAll(() => world.close());
 async function create(name: string, policy: string): Promise<void> {
   const settings = [{ name: 'cleanup.policy', value: policy }];
   const request = {
-    topics: [{ name, partitions: 1, replicas: -1, assignments: [], settings }],
-    timeout: 0,
-    isTrial: false,
+    topics: [{ name, numPartitions: 1, replicationFactor: -1, assignments: [], configs: settings }],
+    timeoutMs: 0,
+    validateOnly: false,
   };
   await vi.waitUntil(
-    async () => (await clients[0]!.ask(createTopics, 7, request))!.topics[0]!.error === ErrorCode.none,
+    async () => (await clients[0]!.ask(createTopics, 7, request))!.topics[0]!.errorCode === ErrorCode.none,
     20_000,
   );
   for (const client of clients)
-    await expect.poll(async () => (await describe(client, 2, name)).error).toBe(ErrorCode.none);
+    await expect.poll(async () => (await describe(client, 2, name)).errorCode).toBe(ErrorCode.none);
 }
 async function describe(client: KafkaSpeaker, kind: number, name: string, keys: string[] | null = null) {
-  const request = { resources: [{ kind, name, keys }], asksSynonyms: false, asksDocumentation: false };
-  return (await client.ask(describeConfigs, 4, request))!.resources[0]!;
+  const request = {
+    resources: [{ resourceType: kind, resourceName: name, configurationKeys: keys }],
+    includeSynonyms: false,
+    includeDocumentation: false,
+  };
+  return (await client.ask(describeConfigs, 4, request))!.results[0]!;
 }
-const shown = async (topic: string, name: string) =>
-  (await describe(clients[0]!, 2, topic, [name])).settings[0]!.value!;
+const shown = async (topic: string, name: string) => (await describe(clients[0]!, 2, topic, [name])).configs[0]!.value!;
 async function edit(client: number, topic: string, name: string, operation: number, value: string) {
-  const resources = [{ kind: 2, name: topic, settings: [{ name, operation, value }] }];
-  return (await clients[client]!.ask(incrementalAlterConfigs, 1, { resources, isTrial: false }))!.resources[0]!.error;
+  const resources = [{ resourceType: 2, resourceName: topic, configs: [{ name, configOperation: operation, value }] }];
+  return (await clients[client]!.ask(incrementalAlterConfigs, 1, { resources, validateOnly: false }))!.responses[0]!
+    .errorCode;
 }
 
 test('items that are appended to one list at the same time all count', async () => {
@@ -81,7 +85,7 @@ test('the audit log has what was appended or subtracted', async () => {
 
 test.each(['2', '99', 'abc'])("node 1 refuses to describe the settings of node '%s'", async (name) => {
   expect(await describe(clients[0]!, 4, name)).toMatchObject({
-    error: ErrorCode.invalidRequest,
-    message: expect.stringContaining('this is node 1'),
+    errorCode: ErrorCode.invalidRequest,
+    errorMessage: expect.stringContaining('this is node 1'),
   });
 });

@@ -53,9 +53,9 @@ describe('an answer', () => {
   };
   beforeAll(async () => {
     world = await KafkaWorld.start(1, 1);
-    const topics = [{ name: 't', partitions: 4, replicas: -1, assignments: [], settings: [] }];
-    const create = () => world.connect().ask(createTopics, 7, { topics, timeout: 0, isTrial: false });
-    await vi.waitUntil(async () => (await create())!.topics[0]!.error === ErrorCode.none, 20_000);
+    const topics = [{ name: 't', numPartitions: 4, replicationFactor: -1, assignments: [], configs: [] }];
+    const create = () => world.connect().ask(createTopics, 7, { topics, timeoutMs: 0, validateOnly: false });
+    await vi.waitUntil(async () => (await create())!.topics[0]!.errorCode === ErrorCode.none, 20_000);
     for (const partition of [1, 1, 2, 2, 3, 3]) await send(partition);
   }, 60_000);
   afterAll(() => world.close());

@@ -25,9 +25,9 @@ async function start(...given: Parameters<typeof KafkaWorld.start>): Promise<Kaf
   const started = await KafkaWorld.start(...given);
   const client = started.connect();
   for (const name of ['t', 'u']) {
-    const topics = [{ name, partitions: 4, replicas: -1, assignments: [], settings: [] }];
-    const create = () => client.ask(createTopics, 7, { topics, timeout: 0, isTrial: false });
-    await vi.waitUntil(async () => (await create())!.topics[0]!.error === none, 20_000);
+    const topics = [{ name, numPartitions: 4, replicationFactor: -1, assignments: [], configs: [] }];
+    const create = () => client.ask(createTopics, 7, { topics, timeoutMs: 0, validateOnly: false });
+    await vi.waitUntil(async () => (await create())!.topics[0]!.errorCode === none, 20_000);
   }
   await vi.waitUntil(() => started.brokers.every(({ topics }) => topics.find('/', 'u') !== undefined), 20_000);
   return started;

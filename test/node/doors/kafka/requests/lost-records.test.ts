@@ -15,8 +15,8 @@ afterAll(() => world.close());
 
 test('a fetch gets an error at which clients stop, and a search by time leads to it', async () => {
   const client = world.connect();
-  const topic = { name: 'events', partitions: 1, replicas: -1, assignments: [], settings: [] };
-  await client.ask(createTopics, 7, { topics: [topic], timeout: 1_000, isTrial: false });
+  const topic = { name: 'events', numPartitions: 1, replicationFactor: -1, assignments: [], configs: [] };
+  await client.ask(createTopics, 7, { topics: [topic], timeoutMs: 1_000, validateOnly: false });
   const records = writeBatch([{ time: 1_000, key: null, value: Buffer.from('a'), headers: [] }], 0);
   const sent = { name: 'events', partitionData: [{ index: 0, records }] };
   await client.ask(produce, 9, { transactionalId: null, acks: -1, timeoutMs: 1_000, topicData: [sent] });

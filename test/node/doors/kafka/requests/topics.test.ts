@@ -35,14 +35,14 @@ describe.each([
     const versions = { shard: shardVersions.slice(0, count), metadata: metadataVersions.slice(0, count) };
     world = await KafkaWorld.start(1, 1, { retentionMilliseconds: hour }, undefined, undefined, versions);
     client = world.connect();
-    await vi.waitUntil(async () => (await create('first')).error === ErrorCode.none, 20_000);
+    await vi.waitUntil(async () => (await create('first')).errorCode === ErrorCode.none, 20_000);
   }, 60_000);
   afterAll(() => world.close());
 
   async function create(name: string, given: Readonly<Record<string, string>> = {}) {
     const settings = Object.entries(given).map(([key, value]) => ({ name: key, value }));
-    const topics = [{ name, partitions: 1, replicas: -1, assignments: [], settings }];
-    return (await client.ask(createTopics, 7, { topics, timeout: 0, isTrial: false }))!.topics[0]!;
+    const topics = [{ name, numPartitions: 1, replicationFactor: -1, assignments: [], configs: settings }];
+    return (await client.ask(createTopics, 7, { topics, timeoutMs: 0, validateOnly: false }))!.topics[0]!;
   }
   async function lookUp(name: string | null, id?: string) {
     const asks = {
@@ -81,8 +81,12 @@ describe.each([
     return (await client.ask(fetchRecords, id === undefined ? 12 : 13, request))!.responses[0]!.partitions[0]!;
   }
   async function settingOf(kind: number, name: string, key: string) {
-    const request = { resources: [{ kind, name, keys: [key] }], asksSynonyms: false, asksDocumentation: false };
-    return (await client.ask(describeConfigs, 4, request))!.resources[0]!.settings[0];
+    const request = {
+      resources: [{ resourceType: kind, resourceName: name, configurationKeys: [key] }],
+      includeSynonyms: false,
+      includeDocumentation: false,
+    };
+    return (await client.ask(describeConfigs, 4, request))!.results[0]!.configs[0];
   }
 
   test('a node announces the versions with ids only if topics have ids, and answers Metadata 12 in any case', async () => {
@@ -93,23 +97,22 @@ describe.each([
   });
 
   test.runIf(hasIds)('an id finds its topic, and no later one of that name', async () => {
-    const { id } = await create('again');
+    const { topicId } = await create('again');
     await send('again', 5);
-    expect(await lookUp(null, id)).toMatchObject({ errorCode: 0, name: 'again', topicId: id });
-    expect(await fetchFrom('', id)).toMatchObject({ errorCode: 0, highWatermark: 1 });
+    expect(await lookUp(null, topicId)).toMatchObject({ errorCode: 0, name: 'again', topicId });
+    expect(await fetchFrom('', topicId)).toMatchObject({ errorCode: 0, highWatermark: 1 });
     const remove = async () =>
-      (await client.ask(deleteTopics, 6, { topics: [{ name: null, id }], names: [], timeout: 0 }))!.topics[0]!;
-    expect(await remove()).toMatchObject({ error: 0, name: 'again', id });
-    const later = (await create('again')).id!;
+      (await client.ask(deleteTopics, 6, { topics: [{ name: null, topicId }], topicNames: [], timeoutMs: 0 }))!
+        .responses[0]!;
+    expect(await remove()).toMatchObject({ errorCode: 0, name: 'again', topicId });
+    const later = (await create('again')).topicId!;
     const errors = [
-      await lookUp(null, id),
-      await fetchFrom('', id),
+      await lookUp(null, topicId),
+      await fetchFrom('', topicId),
       await remove(),
       await lookUp(null, `2${later.slice(1)}`),
     ];
-    expect(errors.map((one) => ('errorCode' in one ? one.errorCode : one.error))).toEqual(
-      new Array(4).fill(ErrorCode.unknownTopicId),
-    );
+    expect(errors.map(({ errorCode }) => errorCode)).toEqual(new Array(4).fill(ErrorCode.unknownTopicId));
     expect(await lookUp('again')).toMatchObject({ errorCode: 0, topicId: later });
   });
 
@@ -117,9 +120,12 @@ describe.each([
     await lookUp('unasked');
     await create('own', { 'retention.ms': '5000' });
     for (const name of ['first', 'unasked'])
-      expect(await settingOf(2, name, 'retention.ms')).toMatchObject({ value: `${hour}`, source: hasIds ? 5 : 1 });
+      expect(await settingOf(2, name, 'retention.ms')).toMatchObject({
+        value: `${hour}`,
+        configSource: hasIds ? 5 : 1,
+      });
     expect(await settingOf(2, 'own', 'retention.ms')).toMatchObject({ value: '5000' });
-    expect(await settingOf(4, '1', 'log.retention.ms')).toMatchObject({ value: `${hour}`, isReadOnly: true });
+    expect(await settingOf(4, '1', 'log.retention.ms')).toMatchObject({ value: `${hour}`, readOnly: true });
   });
 
   test('with LogAppendTime the producer, consumers of all protocols and the search see the time of appending', async () => {
