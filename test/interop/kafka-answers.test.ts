@@ -20,40 +20,44 @@ import { isMissing, source, useHarness } from './programs.ts';
 /** The first cell of a row in the manual, and the differences that it stands for: `CASE PATH: WARREN, KAFKA`. */
 const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
   ['Produce before version 3', /^Produce [012] .*: an answer, disconnected$/],
-  ['the first offset in the answer to Produce', /^Produce .*\.first: -1, 0$/],
-  ['a record whose time is more than an hour ahead', /^Produce .*\(a day ahead\) .*\.error: 0, 32$/],
+  ['the first offset in the answer to Produce', /^Produce .*\.logStartOffset: -1, 0$/],
+  ['a record whose time is more than an hour ahead', /^Produce .*\(a day ahead\) .*\.errorCode: 0, 32$/],
   ['several wrong records in a batch', /^Produce .*\.recordErrors: 1 entries, 2 entries$/],
-  ['fetch sessions', /^Fetch .*\(new session\) \.session: 0, /],
-  ['a request with a later leader epoch', /^Fetch .*\(later epoch\) .*\.error: 0, 75$/],
-  ["a member's commit to a group that does not exist", /^OffsetCommit .*\(unknown group\) .*\.error: 25, 22$/],
+  ['fetch sessions', /^Fetch .*\(new session\) \.sessionId: 0, /],
+  ['a request with a later leader epoch', /^Fetch .*\(later epoch\) .*\.errorCode: 0, 75$/],
+  ["a member's commit to a group that does not exist", /^OffsetCommit .*\(unknown group\) .*\.errorCode: 25, 22$/],
   [
     'a commit with an empty group id; with an offset of 2^53 or more',
-    /^OffsetCommit .*\(empty group id\) .*\.error: 24, 22$/,
+    /^OffsetCommit .*\(empty group id\) .*\.errorCode: 24, 22$/,
   ],
-  ['the only member of a group joins with another protocol type', /^JoinGroup .*\(other type\) \.error: 0, 23$/],
+  ['the only member of a group joins with another protocol type', /^JoinGroup .*\(other type\) \.errorCode: 0, 23$/],
   ['a consumer that was assigned nothing', /^SyncGroup .*\.assignment: 0{20}, $/],
-  ['authorized operations', /^(DescribeGroups .*\.operations: 328, 3400|DescribeCluster .*\.operations: 5376, 8096)$/],
-  ['the id after a trial of CreateTopics', /^CreateTopics .*\(trial\) \.topics\.id: undefined, OTHER_ID$/],
-  ['a setting without a value in CreateTopics', /^CreateTopics .*\(setting without a value\) .*\.error: 0, 40$/],
+  [
+    'authorized operations',
+    /^(DescribeGroups .*\.authorizedOperations: 328, 3400|DescribeCluster .*\.clusterAuthorizedOperations: 5376, 8096)$/,
+  ],
+  ['the id after a trial of CreateTopics', /^CreateTopics .*\(trial\) \.topics\.topicId: undefined, OTHER_ID$/],
+  ['a setting without a value in CreateTopics', /^CreateTopics .*\(setting without a value\) .*\.errorCode: 0, 40$/],
   [
     'the settings that a topic shows',
-    /^CreateTopics .*\.settings\.((flush\.(messages|ms)|max\.message\.bytes|message\.timestamp\.after\.max\.ms|segment\.(index\.)?bytes)\.value|(min\.insync\.replicas|segment\.index\.bytes)\.source): /,
+    /^CreateTopics .*\.configs\.((flush\.(messages|ms)|max\.message\.bytes|message\.timestamp\.after\.max\.ms|segment\.(index\.)?bytes)\.value|(min\.insync\.replicas|segment\.index\.bytes)\.configSource): /,
   ],
   [
     'settings that Kafka 4 has removed',
-    /\.settings\.message\.(downconversion\.enable|format\.version|timestamp\.difference\.max\.ms): an answer, undefined$/,
+    /\.configs\.message\.(downconversion\.enable|format\.version|timestamp\.difference\.max\.ms): an answer, undefined$/,
   ],
   [
     '`errors.deadletterqueue.group.enable`, `max.decompressed.message.bytes`, `remote.copy.lag.*`',
-    /\.settings\.(errors\.deadletterqueue\.group\.enable|max\.decompressed\.message\.bytes|remote\.copy\.lag\.(bytes|ms)): undefined, an answer$/,
+    /\.configs\.(errors\.deadletterqueue\.group\.enable|max\.decompressed\.message\.bytes|remote\.copy\.lag\.(bytes|ms)): undefined, an answer$/,
   ],
-  ['sizes in DescribeLogDirs', /^DescribeLogDirs .*\.(bytes: \d+|total: -1|usable: -1), \d+$/],
+  ['sizes in DescribeLogDirs', /^DescribeLogDirs .*\.(partitionSize: \d+|totalBytes: -1|usableBytes: -1), \d+$/],
 ];
 
 /** Fields with times, addresses or texts for people. */
-const uncompared = /\.(message|host|port|clusterId|folder|documentation)$/;
+const uncompared = /\.(errorMessage|batchIndexErrorMessage|host|clientHost|port|clusterId|logDir|documentation)$/;
 /** Fields that count beside an error. */
-const besideError = /^(error|name|id|partition|group|recordErrors)$/;
+const besideError =
+  /^(errorCode|name|topic|resourceName|topicId|partitionIndex|partitionId|index|groupId|recordErrors)$/;
 /** Fixed, because the table of differences is about these requests. */
 const seed = 48;
 
@@ -132,7 +136,7 @@ async function ask({ operation, api, version, given: fields }: Case, known: Scen
   const own = Object.entries(fields).map(([path, value]) => [path, value === 'TOPIC_ID' ? known.id : value]);
   const given = {
     'CreateTopics.topics.name': `new-${known.topics[0]}`,
-    'FindCoordinator.keys': [known.group],
+    'FindCoordinator.coordinatorKeys': [known.group],
     ...Object.fromEntries(own),
   };
   const request = generate(api.request, operation, { dice: new Dice(seed), known, version, oddness: 0, given });
@@ -147,10 +151,10 @@ async function ask({ operation, api, version, given: fields }: Case, known: Scen
     if (Object(value).type === 'Buffer') return Buffer.from(Object(value).data).toString('hex');
     // The list has the groups of all cases.
     if (operation === 'ListGroups' && key === 'groups')
-      return (value as { group: string }[]).filter(({ group }) => group === known.group);
-    if (key === 'settings' && Array.isArray(value)) return Object.fromEntries(value.map((one) => [one.name, one]));
+      return (value as { groupId: string }[]).filter(({ groupId }) => groupId === known.group);
+    if (key === 'configs' && Array.isArray(value)) return Object.fromEntries(value.map((one) => [one.name, one]));
     if (typeof value !== 'string' || value === '') return value;
-    return names.get(value) ?? (key === 'id' || key === 'member' ? 'OTHER_ID' : value);
+    return names.get(value) ?? (key === 'topicId' || key === 'memberId' ? 'OTHER_ID' : value);
   };
   return answer === null ? 'disconnected' : JSON.parse(JSON.stringify(answer, replace));
 }
@@ -172,7 +176,7 @@ function* compare(ours: unknown, theirs: unknown, path: string): Generator<strin
           : `${value}`.slice(0, 40);
     return yield `${path}: ${show(ours)}, ${show(theirs)}`;
   }
-  const keys = left.error === right.error ? Object.keys({ ...left, ...right }) : ['error'];
-  for (const key of keys.filter((key) => !left.error || besideError.test(key)))
+  const keys = left.errorCode === right.errorCode ? Object.keys({ ...left, ...right }) : ['errorCode'];
+  for (const key of keys.filter((key) => !left.errorCode || besideError.test(key)))
     yield* compare(left[key], right[key], Array.isArray(left) ? path : `${path}.${key}`);
 }

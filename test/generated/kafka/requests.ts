@@ -52,34 +52,36 @@ const headerNames = ['content-type', 'expiration', 'priority', 'timestamp', 'x-d
 /** By the end of a field's path; the first match counts. Other fields are 0, false, empty or null. */
 const ordinary: readonly (readonly [path: RegExp, value: (terms: Terms) => unknown])[] = [
   [/^CreateTopics.topics.name$/, ({ dice }) => `new-${dice.below(4)}`],
-  [/^CreateTopics.topics.(partitions|replicas)$/, () => -1],
-  [/^Create.*\.assignments$|\.kinds$/, () => []],
-  [/^JoinGroup.member$/, ({ dice, known, oddness }) => (dice.chance(oddness) ? '' : known.member)],
+  [/^CreateTopics.topics.(numPartitions|replicationFactor)$/, () => -1],
+  [/^Create.*\.assignments$|\.typesFilter$/, () => []],
+  [/^JoinGroup.memberId$/, ({ dice, known, oddness }) => (dice.chance(oddness) ? '' : known.member)],
   [
-    /\.settings.name$|\.keys$/,
+    /\.configs.name$|\.(configuration|coordinator)Keys$/,
     ({ dice, oddness }) => (dice.chance(5 * oddness) ? dice.pick(settingNames) : 'retention.ms'),
   ],
   [
-    /\.settings.value$/,
+    /\.configs.value$/,
     ({ dice, oddness }) =>
       dice.chance(3 * oddness) ? dice.pick(['compact', 'true', `${dice.boundary(64)}`]) : '86400000',
   ],
-  [/\.resources.kind$/, () => 2],
-  [/\.(protocols.name|protocol)$/, () => 'range'],
+  [/\.resources.resourceType$/, () => 2],
+  [/\.(protocols.name|protocolName)$/, () => 'range'],
   [/\.protocolType$/, () => 'consumer'],
-  [/\.names?$/, ({ dice, known }) => dice.pick(known.topics)],
-  [/^Fetch.*\.id$/, ({ known }) => known.id],
-  [/\.(groups?|key)$/, ({ known }) => known.group],
-  [/\.member$/, ({ known }) => known.member],
-  [/\.generation$/, ({ known }) => known.generation],
-  [/^JoinGroup.session$/, () => 60_000],
-  [/\.(acks|time)$/, () => -1],
-  [/\.bytesMax$/, () => 1_000_000],
+  [/\.(name|topic|topicNames|resourceName|resourceNameFilter)$/, ({ dice, known }) => dice.pick(known.topics)],
+  [/^Fetch.*\.topicId$/, ({ known }) => known.id],
+  [/\.(groupId|groups|groupsNames|key)$/, ({ known }) => known.group],
+  [/\.memberId$/, ({ known }) => known.member],
+  [/\.generationId(OrMemberEpoch)?$/, ({ known }) => known.generation],
+  [/^JoinGroup.sessionTimeoutMs$/, () => 60_000],
+  [/\.(acks|timestamp)$/, () => -1],
+  [/\.(maxBytes|partitionMaxBytes)$/, () => 1_000_000],
   [/\.count$/, () => 3],
-  [/\.mayCreate$/, () => true],
+  [/\.allowAutoTopicCreation$/, () => true],
   [/\.records$/, createBatch],
   [/\.mechanism$/, ({ dice }) => dice.pick(['PLAIN', 'SCRAM-SHA-256'])],
 ];
+
+const namingField = /^(\.(name|topic|resourceName(Filter)?|groupId|memberId|partition(Index)?|index))?$/;
 
 /** `path`: the operation's name, then those of the fields. `place`: that of the entry of the scaled list that the value is in. */
 export function generate(type: wire.Type<unknown>, path: string, terms: Terms, place = -1, mayBeNull = true): unknown {
@@ -110,7 +112,7 @@ export function generate(type: wire.Type<unknown>, path: string, terms: Terms, p
   }
   if (isOdd) return boundaryValue(type, dice, mayBeNull);
   // The first field of an entry names it.
-  if (place >= 0 && /^(\.(name|group|member|partition))?$/.test(path.slice(scale!.path.length))) {
+  if (place >= 0 && namingField.test(path.slice(scale!.path.length))) {
     if (type !== wire.nullableText) return place;
     return `${scaledPrefix}${place}`.padEnd(scale!.names === 'long' ? wire.textBytesMax : 0, 'n');
   }

@@ -20,62 +20,87 @@ type Operation = keyof typeof operations;
 const unknownId = 'ab'.repeat(16);
 const nowhere = {
   'unknown topic': { 'topics.name': 'unknown' },
-  'unknown partition': { 'topics.partitions.partition': 7 },
+  'unknown partition': { 'topics.partitions.partitionIndex': 7 },
 };
-const strangers = { 'unknown group': { group: 'unknown' }, 'unknown member': { member: 'unknown' } };
-const outdated = { ...strangers, 'old generation': { generation: 0 }, 'empty group id': { group: '' } };
+const strangers = { 'unknown group': { groupId: 'unknown' }, 'unknown member': { memberId: 'unknown' } };
+const outdated = { ...strangers, 'old generation': { generationId: 0 }, 'empty group id': { groupId: '' } };
 const setting = (list: string, name: string, value: string) => ({
-  [`${list}.settings.name`]: name,
-  [`${list}.settings.value`]: value,
+  [`${list}.configs.name`]: name,
+  [`${list}.configs.value`]: value,
 });
 const wrongSettings = (list: string) => ({
   'unknown setting': setting(list, 'unknown', '1'),
   'wrong value': setting(list, 'retention.ms', 'long'),
 });
 const changes = {
-  'unknown topic': { 'resources.name': 'unknown' },
-  trial: { isTrial: true },
+  'unknown topic': { 'resources.resourceName': 'unknown' },
+  trial: { validateOnly: true },
   ...wrongSettings('resources'),
 };
 const placed = (...partitions: number[]) => ({
-  'topics.assignments': partitions.map((partition) => ({ partition, nodes: [1] })),
+  'topics.assignments': partitions.map((partitionIndex) => ({ partitionIndex, brokerIds: [1] })),
 });
-const batch = (records: Buffer | null) => ({ 'topics.partitions.records': records });
+const batch = (records: Buffer | null) => ({ 'topicData.partitionData.records': records });
 const one = rawBatch(rawRecord({ value: 'v' }), 1);
 const times = Object.fromEntries(
-  [-2, -3, -4, -9, 0, 1_001].map((time) => [`time ${time}`, { 'topics.partitions.time': time }]),
+  [-2, -3, -4, -9, 0, 1_001].map((time) => [`time ${time}`, { 'topics.partitions.timestamp': time }]),
 );
 
 /** Fields in which ordinary requests differ from those of the generator. */
 const usual: Partial<Record<Operation, Fields>> = {
-  Produce: { timeout: 30_000 },
-  Fetch: { replica: -1, sessionEpoch: -1, 'topics.partitions.lastEpoch': -1, forgotten: [] },
-  ListOffsets: { replica: -1 },
-  Metadata: { mayCreate: false },
-  JoinGroup: { rebalance: 60_000 },
-  OffsetCommit: { retention: -1 },
-  ListGroups: { phases: [] },
-  CreateTopics: { timeout: 30_000 },
-  DeleteTopics: { timeout: 30_000 },
-  DeleteRecords: { timeout: 30_000 },
-  CreatePartitions: { timeout: 30_000, 'topics.assignments': null },
-  ElectLeaders: { timeout: 30_000 },
-  AlterPartitionReassignments: { timeout: 30_000, mayChangeCount: true, 'topics.partitions.replicas': null },
-  ListPartitionReassignments: { timeout: 30_000 },
-  DescribeCluster: { endpoints: 1 },
-  DescribeAcls: { kind: 2, pattern: 3, operation: 3, permission: 3 },
+  Produce: { timeoutMs: 30_000 },
+  Fetch: { replicaId: -1, sessionEpoch: -1, 'topics.partitions.lastFetchedEpoch': -1, forgottenTopicsData: [] },
+  ListOffsets: { replicaId: -1 },
+  Metadata: { allowAutoTopicCreation: false },
+  JoinGroup: { rebalanceTimeoutMs: 60_000 },
+  OffsetCommit: { retentionTimeMs: -1 },
+  ListGroups: { statesFilter: [] },
+  CreateTopics: { timeoutMs: 30_000 },
+  DeleteTopics: { timeoutMs: 30_000 },
+  DeleteRecords: { timeoutMs: 30_000 },
+  CreatePartitions: { timeoutMs: 30_000, 'topics.assignments': null },
+  ElectLeaders: { timeoutMs: 30_000 },
+  AlterPartitionReassignments: {
+    timeoutMs: 30_000,
+    allowReplicationFactorChange: true,
+    'topics.partitions.replicas': null,
+  },
+  ListPartitionReassignments: { timeoutMs: 30_000 },
+  DescribeCluster: { endpointType: 1 },
+  DescribeAcls: { resourceTypeFilter: 2, patternTypeFilter: 3, operation: 3, permissionType: 3 },
   CreateAcls: {
-    acls: [{ kind: 2, name: 't', pattern: 3, principal: 'User:a', host: '*', operation: 3, permission: 3 }],
+    creations: [
+      {
+        resourceType: 2,
+        resourceName: 't',
+        resourcePatternType: 3,
+        principal: 'User:a',
+        host: '*',
+        operation: 3,
+        permissionType: 3,
+      },
+    ],
   },
   DeleteAcls: {
-    filters: [{ kind: 2, name: 't', pattern: 3, principal: null, host: null, operation: 3, permission: 3 }],
+    filters: [
+      {
+        resourceTypeFilter: 2,
+        resourceNameFilter: 't',
+        patternTypeFilter: 3,
+        principalFilter: null,
+        hostFilter: null,
+        operation: 3,
+        permissionType: 3,
+      },
+    ],
   },
 };
 
 /** `TOPIC_ID` stands for the id of the case's topic. The topic of a title with "ruled" has the settings `rules`. */
 const variants: Partial<Record<Operation, Readonly<Record<string, Fields>>>> = {
   Produce: {
-    ...nowhere,
+    'unknown topic': { 'topicData.name': 'unknown' },
+    'unknown partition': { 'topicData.partitionData.index': 7 },
     'wrong acks': { acks: 2 },
     'wrong checksum': batch(Buffer.concat([one.subarray(0, -1), Buffer.of(1)])),
     'two batches': batch(Buffer.concat([one, one])),
@@ -91,64 +116,69 @@ const variants: Partial<Record<Operation, Readonly<Record<string, Fields>>>> = {
     ),
   },
   Fetch: {
-    'unknown id': { 'topics.id': unknownId },
-    'unknown partition': nowhere['unknown partition'],
-    'within a batch': { 'topics.partitions.offset': 1 },
-    'at the end': { 'topics.partitions.offset': 3 },
-    'beyond the end': { 'topics.partitions.offset': 4 },
-    'negative offset': { 'topics.partitions.offset': -1 },
-    'one byte': { bytesMax: 1, 'topics.partitions.bytesMax': 1 },
-    committed: { isolation: 1 },
+    'unknown id': { 'topics.topicId': unknownId },
+    'unknown partition': { 'topics.partitions.partition': 7 },
+    'within a batch': { 'topics.partitions.fetchOffset': 1 },
+    'at the end': { 'topics.partitions.fetchOffset': 3 },
+    'beyond the end': { 'topics.partitions.fetchOffset': 4 },
+    'negative offset': { 'topics.partitions.fetchOffset': -1 },
+    'one byte': { maxBytes: 1, 'topics.partitions.partitionMaxBytes': 1 },
+    committed: { isolationLevel: 1 },
     'new session': { sessionEpoch: 0 },
-    'unknown session': { session: 5, sessionEpoch: 3 },
-    'later epoch': { 'topics.partitions.epoch': 5 },
+    'unknown session': { sessionId: 5, sessionEpoch: 3 },
+    'later epoch': { 'topics.partitions.currentLeaderEpoch': 5 },
   },
   ListOffsets: { ...nowhere, ...times },
   Metadata: {
     'unknown topic': nowhere['unknown topic'],
     'wrong name': { 'topics.name': 'a b' },
-    'by id': { 'topics.name': '', 'topics.id': 'TOPIC_ID' },
-    'unknown id': { 'topics.name': null, 'topics.id': unknownId },
+    'by id': { 'topics.name': '', 'topics.topicId': 'TOPIC_ID' },
+    'unknown id': { 'topics.name': null, 'topics.topicId': unknownId },
     'no topics': { topics: [] },
-    operations: { asksTopicOperations: true },
+    operations: { includeTopicAuthorizedOperations: true },
   },
-  OffsetCommit: { ...nowhere, ...outdated, 'long note': { 'topics.partitions.note': 'n'.repeat(4_097) } },
+  OffsetCommit: {
+    ...nowhere,
+    ...outdated,
+    'old generation': { generationIdOrMemberEpoch: 0 },
+    'long note': { 'topics.partitions.committedMetadata': 'n'.repeat(4_097) },
+  },
   OffsetFetch: {
-    'unknown group': { 'groups.group': 'unknown' },
+    'unknown group': { 'groups.groupId': 'unknown' },
     'unknown topic': { 'groups.topics.name': 'unknown' },
     'all topics': { 'groups.topics': null },
   },
   JoinGroup: {
     ...strangers,
-    'no member id': { member: '' },
-    'empty group id': { group: '' },
-    'short session': { session: 1 },
+    'no member id': { memberId: '' },
+    'empty group id': { groupId: '' },
+    'short session': { sessionTimeoutMs: 1 },
     'other type': { protocolType: 'other' },
     'no protocols': { protocols: [] },
   },
   Heartbeat: outdated,
-  SyncGroup: { ...outdated, 'other protocol': { protocol: 'other' } },
-  LeaveGroup: { 'unknown group': strangers['unknown group'], 'unknown member': { 'members.member': 'unknown' } },
-  DescribeGroups: { 'unknown group': { groups: ['unknown'] }, operations: { asksOperations: true } },
-  ListGroups: { 'other protocol': { kinds: ['share'] } },
-  DeleteGroups: { 'unknown group': { groups: ['unknown'] } },
+  SyncGroup: { ...outdated, 'other protocol': { protocolName: 'other' } },
+  LeaveGroup: { 'unknown group': strangers['unknown group'], 'unknown member': { 'members.memberId': 'unknown' } },
+  DescribeGroups: { 'unknown group': { groups: ['unknown'] }, operations: { includeAuthorizedOperations: true } },
+  ListGroups: { 'other protocol': { typesFilter: ['share'] } },
+  DeleteGroups: { 'unknown group': { groupsNames: ['unknown'] } },
   OffsetDelete: { ...nowhere, 'unknown group': strangers['unknown group'] },
   CreateTopics: {
     ...wrongSettings('topics'),
-    trial: { isTrial: true },
+    trial: { validateOnly: true },
     'wrong name': { 'topics.name': 'a b' },
-    'no partitions': { 'topics.partitions': 0 },
-    'too many replicas': { 'topics.replicas': 2 },
-    'setting without a value': { 'topics.settings.value': null },
+    'no partitions': { 'topics.numPartitions': 0 },
+    'too many replicas': { 'topics.replicationFactor': 2 },
+    'setting without a value': { 'topics.configs.value': null },
     assignments: placed(1, 0),
     'assignments with a gap': placed(0, 2),
-    'assignments and a number': { ...placed(0), 'topics.partitions': 1 },
+    'assignments and a number': { ...placed(0), 'topics.numPartitions': 1 },
   },
   DeleteTopics: {
     'unknown topic': nowhere['unknown topic'],
-    'by id': { 'topics.name': null, 'topics.id': 'TOPIC_ID' },
-    'unknown id': { 'topics.name': null, 'topics.id': unknownId },
-    'name and id': { 'topics.id': 'TOPIC_ID' },
+    'by id': { 'topics.name': null, 'topics.topicId': 'TOPIC_ID' },
+    'unknown id': { 'topics.name': null, 'topics.topicId': unknownId },
+    'name and id': { 'topics.topicId': 'TOPIC_ID' },
     'neither name nor id': { 'topics.name': null },
   },
   DeleteRecords: {
@@ -163,15 +193,26 @@ const variants: Partial<Record<Operation, Readonly<Record<string, Fields>>>> = {
     'too few assignments': placed(1),
   },
   DescribeConfigs: {
-    'unknown topic': { 'resources.name': 'unknown' },
-    'unknown setting': { 'resources.keys': ['unknown'] },
-    node: { 'resources.kind': 4, 'resources.name': '1', 'resources.keys': ['node.id'] },
-    'another node': { 'resources.kind': 4, 'resources.name': '99', 'resources.keys': ['node.id'] },
-    'all nodes': { 'resources.kind': 4, 'resources.name': '', 'resources.keys': ['node.id'] },
+    'unknown topic': { 'resources.resourceName': 'unknown' },
+    'unknown setting': { 'resources.configurationKeys': ['unknown'] },
+    node: { 'resources.resourceType': 4, 'resources.resourceName': '1', 'resources.configurationKeys': ['node.id'] },
+    'another node': {
+      'resources.resourceType': 4,
+      'resources.resourceName': '99',
+      'resources.configurationKeys': ['node.id'],
+    },
+    'all nodes': {
+      'resources.resourceType': 4,
+      'resources.resourceName': '',
+      'resources.configurationKeys': ['node.id'],
+    },
   },
   AlterConfigs: changes,
-  IncrementalAlterConfigs: { ...changes, 'append to a number': { 'resources.settings.operation': 2 } },
-  DescribeCluster: { operations: { asksOperations: true }, 'fenced nodes': { asksFenced: true } },
+  IncrementalAlterConfigs: { ...changes, 'append to a number': { 'resources.configs.configOperation': 2 } },
+  DescribeCluster: {
+    operations: { includeClusterAuthorizedOperations: true },
+    'fenced nodes': { includeFencedBrokers: true },
+  },
 };
 
 export const rules = {

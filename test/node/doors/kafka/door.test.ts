@@ -123,12 +123,24 @@ describe('every operation', () => {
 /** Every field that a request may have, without a value. */
 const blank = new Proxy({} as Record<string, unknown>, {
   get: (_, name) => {
-    const lists = ['topics', 'names', 'resources', 'keys', 'forgotten', 'settings', 'groups', 'phases', 'kinds'];
-    if ([...lists, 'protocols', 'members', 'assignments', 'acls', 'filters'].includes(String(name))) return [];
-    if (['transactionalId', 'name', 'principal', 'host', 'instance', 'protocol', 'reason'].includes(String(name)))
+    const lists = [
+      ...[
+        'topics',
+        'topicData',
+        'topicNames',
+        'topicPartitions',
+        'forgottenTopicsData',
+        'resources',
+        'coordinatorKeys',
+      ],
+      ...['groups', 'groupsNames', 'statesFilter', 'typesFilter', 'protocols', 'members', 'assignments'],
+    ];
+    if ([...lists, 'creations', 'filters'].includes(String(name))) return [];
+    const filters = ['resourceNameFilter', 'principalFilter', 'hostFilter'];
+    if ([...filters, 'transactionalId', 'groupInstanceId', 'protocolName', 'reason'].includes(String(name)))
       return null;
-    if (['key', 'rack', 'group', 'member', 'protocolType'].includes(String(name))) return '';
-    return name === 'acks' ? 1 : name === 'producer' ? -1n : 0;
+    if (['key', 'rackId', 'groupId', 'memberId', 'protocolType'].includes(String(name))) return '';
+    return name === 'acks' ? 1 : name === 'producerId' ? -1n : 0;
   },
 });
 
