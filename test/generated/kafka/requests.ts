@@ -116,7 +116,9 @@ export function generate(type: wire.Type<unknown>, path: string, terms: Terms, p
     if (type !== wire.nullableText) return place;
     return `${scaledPrefix}${place}`.padEnd(scale!.names === 'long' ? wire.textBytesMax : 0, 'n');
   }
-  return ordinaryValue(path, terms) ?? emptyValue(type, mayBeNull);
+  const value = ordinaryValue(path, terms);
+  // The entries of a list have its path, but not its value.
+  return value === undefined || Array.isArray(value) ? emptyValue(type, mayBeNull) : value;
 }
 
 const rules = new Map<string, (typeof ordinary)[number] | undefined>();

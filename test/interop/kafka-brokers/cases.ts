@@ -162,7 +162,11 @@ const variants: Partial<Record<Operation, Readonly<Record<string, Fields>>>> = {
   DescribeGroups: { 'unknown group': { groups: ['unknown'] }, operations: { includeAuthorizedOperations: true } },
   ListGroups: { 'other protocol': { typesFilter: ['share'] } },
   DeleteGroups: { 'unknown group': { groupsNames: ['unknown'] } },
-  OffsetDelete: { ...nowhere, 'unknown group': strangers['unknown group'] },
+  OffsetDelete: {
+    ...nowhere,
+    'unknown partition': { 'topics.partitions': [7] },
+    'unknown group': strangers['unknown group'],
+  },
   CreateTopics: {
     ...wrongSettings('topics'),
     trial: { validateOnly: true },
