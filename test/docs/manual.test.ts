@@ -15,7 +15,11 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const files = ['node', 'cluster', 'chaos', 'test'].flatMap((folder) =>
   readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((path) => `${folder}/${path}`),
 );
-const pages = ['README.md', ...files.filter((path) => path.endsWith('.md') && !path.includes('node_modules/'))];
+const pages = [
+  'README.md',
+  '.github/CONTRIBUTING.md',
+  ...files.filter((path) => path.endsWith('.md') && !path.includes('node_modules/')),
+];
 
 /** The anchor that GitHub gives a heading. */
 const anchorOf = (heading: string): string =>

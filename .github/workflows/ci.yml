@@ -1,0 +1,35 @@
+# Runs .ci/run for every change.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # .ci/toolchains installs Debian 12's packages.
+      image: node:20-bookworm
+      # The tests start containers, network namespaces and failing devices.
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The tests of upgrades build earlier releases from the history.
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache-dependency-path: test/interop/go/go.sum
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run

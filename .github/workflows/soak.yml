@@ -1,0 +1,36 @@
+# Searches for new bugs every night, with fresh seeds, and checks that the simulator finds every planted bug.
+name: Soak
+
+on:
+  schedule:
+    - cron: '17 1 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  soak:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    container:
+      image: node:20-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache-dependency-path: test/interop/go/go.sum
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: npm ci
+      - run: .ci/toolchains
+      - run: npm run soak -- --minutes 240
+      - name: Keep the output, traces and reports of what failed
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak-failures
+          path: /tmp/warren-soak-*
