@@ -150,10 +150,10 @@ export function withDerivedDefaults(settings: Settings, isGiven: (key: Key) => b
   const { 'amqp.message.bytes.max': message, 'amqp.assembly.bytes.max': assembly } = settings;
   const { 'disk.free.bytes.min': free, 'disk.reserve.bytes': reserve, 'oauth.resource.server.id': server } = settings;
   // A closed plain port of AMQP says that passwords may not travel as plain text.
-  const isPlainClosed = settings['amqp.port'] === 0 && !isGiven('kafka.port');
+  const unasked = doorPorts(settings).filter(({ key, isOptional, hasTls }) => isOptional && !hasTls && !isGiven(key));
   return {
     ...settings,
-    ...(isPlainClosed ? { 'kafka.port': 0 } : {}),
+    ...(settings['amqp.port'] === 0 ? Object.fromEntries(unasked.map(({ key }) => [key, 0])) : {}),
     ...(isGiven('amqp.assembly.bytes.max') ? {} : { 'amqp.assembly.bytes.max': Math.max(assembly, 2 * message) }),
     ...(isGiven('oauth.scope.prefix') || server === '' ? {} : { 'oauth.scope.prefix': `${server}.` }),
     ...(isGiven('disk.reserve.bytes') ? {} : { 'disk.reserve.bytes': Math.min(reserve, free) }),

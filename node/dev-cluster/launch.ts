@@ -17,7 +17,7 @@ import { createPrettifier } from '../base/logger.ts';
 import { announceCluster } from '../base/started-clusters.ts';
 import { decodeText, printable, withoutHidden } from '../base/text.ts';
 import { environmentName } from '../config/variables.ts';
-import { schemeOf } from '../doors/addresses.ts';
+import { clientsOf, schemeOf } from '../doors/addresses.ts';
 import type { DoorPort } from '../doors/door.ts';
 import { doorPorts } from '../doors/index.ts';
 import { checkDataFolder, makeFolder, replaceFile } from '../server/data-folder.ts';
@@ -218,9 +218,9 @@ class Launcher {
     } catch (error) {
       return `--data = "${dataFolder}": ${(error as Error).message}`;
     }
-    for (const { key, port, purpose = 'its clients' } of taken)
+    for (const one of taken)
       this.#print(
-        `port ${port} is taken, so ${purpose} cannot connect: ${environmentName(key)}=PORT chooses another for the first node`,
+        `port ${one.port} is taken, so ${clientsOf(one)} cannot connect: ${environmentName(one.key)}=PORT chooses another for the first node`,
       );
     this.#environment = plan.environment;
     this.#members = plan.nodes.map((node) => ({

@@ -14,6 +14,9 @@ export function addressOf({ address = '', hosts, port }: DoorPort, nodeHost: str
 /** What a port serves, with an `s` at the end for TLS. */
 export const schemeOf = ({ protocol, hasTls }: DoorPort): string => (hasTls ? `${protocol}s` : protocol);
 
+/** The clients of a port, for messages. */
+export const clientsOf = ({ purpose, protocol }: DoorPort): string => purpose ?? `clients of ${protocol}`;
+
 /** The addresses of all open ports, by their scheme. */
 export const doorAddresses = (ports: readonly DoorPort[], nodeHost: string): Record<string, string> =>
   Object.fromEntries(ports.filter(({ port }) => port !== 0).map((port) => [schemeOf(port), addressOf(port, nodeHost)]));

@@ -6,6 +6,7 @@
 import type { Server } from 'node:net';
 import { createNet, type ListenAddress, type OsNet, type StartListening, startListening } from '../../cluster/index.ts';
 import { isMissingAddress } from '../base/errors.ts';
+import { clientsOf } from '../doors/addresses.ts';
 import type {
   ConnectionDoor,
   Door,
@@ -123,10 +124,10 @@ export class OpenDoors {
     if (busy === null) return;
     this.#release(port.key);
     this.#taken.add(port.key);
-    const { key, port: number, purpose } = port;
+    const { key, port: number } = port;
     this.#log.warn(
       { ...busy, port: number },
-      `port ${number} is taken, so this node has no port for ${purpose}: ${key} names another one, or 0 for none`,
+      `port ${number} is taken, so this node has no port for ${clientsOf(port)}: ${key} names another one, or 0 for none`,
     );
   }
 

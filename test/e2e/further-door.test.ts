@@ -8,6 +8,8 @@ import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { httpPortOffset } from '../../node/dev-cluster/options.ts';
+import { doorPorts } from '../../node/doors/index.ts';
+import { defaultSettings } from '../../node/settings/index.ts';
 import { runLine } from '../support/command-line.ts';
 import { freeBasePort } from '../support/ports.ts';
 import { root } from '../support/root.ts';
@@ -57,6 +59,7 @@ it.each([
     await expect.poll(() => warren(words)).toMatch(new RegExp(rowOf(name, linePortOf(at)), 'm'));
 });
 
-it('warren doctor tries the ports of all four open doors', async () => {
-  expect(await warren('doctor')).toContain('all 12 ports of the nodes can be reached from here');
+it('warren doctor tries the ports of all doors', async () => {
+  const usual = doorPorts(defaultSettings()).filter((one) => one.port !== 0).length;
+  expect(await warren('doctor')).toContain(`all ${names.length * (usual + 1)} ports of the nodes can be reached`);
 });

@@ -2,7 +2,7 @@
 //
 //   login USER PASSWORD    declare QUEUE    publish QUEUE TEXT    consume QUEUE    ack NUMBER
 //
-// Each is answered by a line: `ok`, `confirmed`, `refused` or `error WHY`. Messages come as `message NUMBER TEXT`.
+// Each is answered by a line: `ok`, `confirmed`, `refused` or `error WHY`. A refused login ends the connection. Messages come as `message NUMBER TEXT`.
 //
 // `addLineDoor` puts it into the list of doors of this process, as a released protocol would stand there.
 
@@ -45,10 +45,11 @@ export const lineDoor: ConnectionDoor = {
   ports(settings) {
     const { 'lines.host': hosts, 'lines.port': port } = settingsOf(settings);
     const names = { key: 'lines.port' as Key, hostKey: 'lines.host' as Key };
-    return [{ ...names, hosts, port, protocol: 'lines', hasTls: false }];
+    return [{ ...names, hosts, port, protocol: 'lines', hasTls: false, isOptional: true }];
   },
   async open(_settings, node) {
-    return new Listener('lines', limits, node, new Counters(), (host) => new LineConnection(host));
+    const counters = new Counters();
+    return new Listener('lines', limits, node, counters, (host) => new LineConnection(host, counters));
   },
 };
 
@@ -105,6 +106,9 @@ export class LineConnection implements ProtocolConnection {
   readonly wasAnswered = false;
   readonly #broker: BrokerApi;
   readonly #host: SocketHost;
+  readonly #counters: Counters;
+  /** Gives up the login. Null: the client has sent none. */
+  #cancelLogin: (() => void) | null = null;
   #session: BrokerSession | null = null;
   #channel: BrokerChannel | null = null;
   #unfinished = '';
@@ -112,7 +116,8 @@ export class LineConnection implements ProtocolConnection {
   readonly #leases = new Map<number, { consumer: number; leaseOrdinal: number }>();
   #delivered = 0;
 
-  constructor(host: SocketHost) {
+  constructor(host: SocketHost, counters: Counters) {
+    this.#counters = counters;
     this.#broker = host.broker;
     this.#host = host;
     this.output = new Lines(() => host.wake());
@@ -157,8 +162,14 @@ export class LineConnection implements ProtocolConnection {
 
   #login(user: string, password: string): void {
     const { remoteAddress } = this.#host;
-    this.#broker.login(user, password, remoteAddress, (login) => {
-      if (!login.ok) return this.output.line('error login refused');
+    if (this.#cancelLogin !== null) return this.output.line('error one login for each connection');
+    this.user = user;
+    this.#cancelLogin = this.#broker.login(user, password, remoteAddress, (login) => {
+      if (!login.ok) {
+        // The reason is for the log, not for the client.
+        this.output.line('error login refused');
+        return this.lost(login.error);
+      }
       const info = { principal: login.value, vhost: '/', protocol: 'lines', remoteAddress, clientProperties: {} };
       const opened = this.#broker.openSession(info, {
         pause: () => this.#host.setPaused('broker', true),
@@ -167,10 +178,11 @@ export class LineConnection implements ProtocolConnection {
         unblocked: () => {},
         shutdown: (error) => this.shutdown(error),
       });
-      if (!opened.ok) return this.output.line(`error ${opened.error.message}`);
+      if (!opened.ok) return this.shutdown(opened.error);
       this.user = login.value.user;
       this.#session = opened.value;
       this.#channel = opened.value.openChannel(this.#events());
+      this.#counters.channelsOpened++;
       this.#setLife('running');
       this.output.line('ok');
     });
@@ -228,6 +240,7 @@ export class LineConnection implements ProtocolConnection {
     this.lost(error);
   }
   lost(error: BrokerError | null): void {
+    this.#cancelLogin?.();
     this.#session?.close();
     this.#session = this.#channel = null;
     this.#setLife('closed', error);

@@ -58,7 +58,7 @@ export class Administration {
     this.groups = new GroupQuestions(cluster, askMilliseconds);
   }
 
-  /** This node's copy. Read it for each use: a restored snapshot replaces it. */
+  /** This node's copy. */
   get metadata(): MetadataView {
     return this.#cluster.metadata;
   }

@@ -89,6 +89,7 @@ export interface ProtocolConnection {
   readonly stage: string;
   /** The user's name, as the client claims it; verified once the connection runs. */
   readonly user: string;
+  /** Open channels. The protocol counts each in `Counters.channelsOpened`. */
   readonly channelCount: number;
   /** Describes the connection. Null: the client has not logged in yet, or the connection is ending. */
   facts(): ConnectionFacts | null;
@@ -107,7 +108,7 @@ export interface ProtocolConnection {
   handshakeTimedOut?(): boolean;
   /** Closing takes too long: sends the answer now if the client waits for one. */
   answerClose(): void;
-  /** The socket has closed, or must be closed. */
+  /** The socket has closed, or must be closed: gives up a pending login, and closes the broker's sessions. */
   lost(error: BrokerError | null): void;
   /**
    * An exception has left the connection's state unknown: returns the bytes that tell the client, or null if the protocol has none. They replace the
@@ -148,6 +149,7 @@ export interface SocketHost {
   resumeHandshake(): void;
   /** Gives the client the whole handshake timeout again. */
   restartHandshake(): void;
+  /** Logs and counts `error`, such as that of a refused login. */
   lifeChanged(life: ClientLife, error: BrokerError | null): void;
 }
 

@@ -82,8 +82,17 @@ it('has its own port', async () => {
   other.close();
 });
 
+it('keeps a default port closed where the plain port of AMQP is, because passwords would travel as plain text', () => {
+  removeLineDoor();
+  removeLineDoor = addLineDoor(1883);
+  const portWith = (flags: Readonly<Record<string, number>>) => {
+    const read = configWith(flags);
+    return read.ok ? read.config.ports.find(({ key }) => key.startsWith('lines'))!.port : read.error;
+  };
+  expect([{}, { 'amqp.port': 0 }, { 'amqp.port': 0, 'lines.port': 1883 }].map(portWith)).toEqual([1883, 0, 1883]);
+});
+
 it('serves clients, and is seen by management tools, metrics and drains', async () => {
-  await say('login guest wrong', 'error login refused');
   await say('login guest guest', 'ok');
   await say('declare work', 'ok');
   await say('publish work first task', 'confirmed');

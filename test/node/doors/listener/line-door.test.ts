@@ -1,12 +1,13 @@
 // The interface between the broker and its doors: a new protocol in one file, over real sockets.
 
 import { connect, type Socket } from 'node:net';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { createClock, createNet, createRandom } from '../../../../cluster/os/index.ts';
 import { defaultSettings } from '../../../../node/config/config.ts';
+import { Counters } from '../../../../node/observe/statistics/connections.ts';
 import { createBroker } from '../../../support/broker-client.ts';
 import { strictBulkhead } from '../../../support/bulkhead.ts';
-import { lineDoor } from '../../../support/line-door.ts';
+import { LineConnection, lineDoor } from '../../../support/line-door.ts';
 import { MemoryCluster } from '../../../support/memory-cluster.ts';
 
 const quiet = { debug() {}, info() {}, warn() {} };
@@ -49,8 +50,10 @@ test('a door for lines of text publishes, consumes and acknowledges', async () =
   };
   const say = client();
   expect(await say('declare work')).toEqual(['error log in first']);
-  expect(await say('login guest wrong')).toEqual(['error login refused']);
+  expect(await client()('login guest wrong')).toEqual(['error login refused']);
   expect(await say('login guest guest')).toEqual(['ok']);
+  expect(await say('login guest guest')).toEqual(['error one login for each connection']);
+  expect(listener.counters).toMatchObject({ loginsRefused: 1, connectionsOpened: 1, channelsOpened: 1 });
   expect(await say('declare work')).toEqual(['ok']);
   expect(await say('publish work first task')).toEqual(['confirmed']);
   expect(await say('publish nowhere lost')).toEqual(['error no such queue']);
@@ -65,4 +68,13 @@ test('a door for lines of text publishes, consumes and acknowledges', async () =
   await next('login guest guest');
   expect(await next('consume work', 2)).toEqual(['ok', 'message 1 second']);
   await listener.close();
+});
+
+test('a client that hangs up gives up its login', () => {
+  const cancel = vi.fn();
+  const host = { broker: { login: () => cancel }, wake() {}, lifeChanged() {} };
+  const connection = new LineConnection(host as never, new Counters());
+  connection.push(Buffer.from('login guest guest\n'));
+  connection.lost(null);
+  expect(cancel).toHaveBeenCalledOnce();
 });
