@@ -313,7 +313,6 @@ export class StreamMachine implements Machine {
     isFull: () => this.#isFull,
     canSave: () => this.#closed.length === 0,
     saved: () => {
-      assert(this.#savingFrom <= this.#neededFrom, 'the log would forget entries that the state refers to');
       this.#keptFrom = this.#savingFrom;
     },
   };
@@ -354,6 +353,7 @@ export class StreamMachine implements Machine {
 
   snapshot(): SnapshotPieces {
     this.#savingFrom = this.#neededFrom;
+    assert(this.#savingFrom >= this.#keptFrom, 'the log may have forgotten entries that the state refers to');
     const { pipes, inbox, parts, retention, rewriting, streams, range, ranges } = this.#state;
     const writer = new ByteWriter();
     for (const value of [snapshotMagic, snapshotVersion, this.#version, this.group, this.#hash]) writer.u32(value);
