@@ -108,6 +108,8 @@ describe.each(pages)('%s', (path) => {
     expect(asked.filter((name) => !scripts.includes(name))).toEqual([]);
     const named = [...text.matchAll(/`((?:test|node|chaos|cluster)\/[\w./-]+)`/g)].map((match) => match[1]!);
     expect(named.filter((name) => !existsSync(join(root, name)))).toEqual([]);
+    const filters = [...text.matchAll(/npm run test:\w+ -- (test\/[\w./-]+)/g)].map((match) => match[1]!);
+    expect(filters.filter((filter) => !files.some((file) => file.startsWith(filter)))).toEqual([]);
     const modules = [...text.matchAll(/`([\w./-]+\.ts)`/g)].map((match) => match[1]!);
     expect(modules.filter((name) => !files.some((file) => `/${file}`.endsWith(`/${name}`)))).toEqual([]);
   });
