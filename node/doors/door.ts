@@ -18,14 +18,15 @@ import type { Turns } from '../base/turns.ts';
 import type { Administration } from '../broker/admin/administration.ts';
 import type { BrokerApi } from '../broker/api.ts';
 import type { SharedClients } from '../broker/shared-clients.ts';
+import type { Phase } from '../observe/health.ts';
 import type { LoginCounts } from '../observe/statistics/counts.ts';
 import type { Key, Settings } from '../settings/index.ts';
 import type { ListenPort } from '../settings/ports.ts';
-import type { HttpSources } from './http/sources.ts';
 import type { HttpGuest } from './http-kit/http-listener.ts';
 import type { Listener, ListenerNode } from './listener/listener.ts';
 
-export type Door = RequestDoor | ConnectionDoor;
+/** `Node`: the most that a door for requests gets of the node. */
+export type Door<Node extends StartingNode = StartingNode> = RequestDoor<Node> | ConnectionDoor;
 
 /** A port of a door. */
 export interface DoorPort extends ListenPort {
@@ -48,10 +49,10 @@ interface WithPorts {
 }
 
 /** A door whose requests stand alone: each says who asks. */
-export interface RequestDoor extends WithPorts {
+export interface RequestDoor<Node extends StartingNode = StartingNode> extends WithPorts {
   readonly kind: 'requests';
   /** `guests`: the protocols that share the ports of the HTTP door; the list is complete before any door listens. */
-  open(settings: Settings, node: HttpSources, guests: readonly HttpGuest[]): Promise<OpenRequestDoor>;
+  readonly open: (settings: Settings, node: Node, guests: readonly HttpGuest[]) => Promise<OpenRequestDoor>;
 }
 
 /** Clients log in, and stay. `Listener` has what such protocols have in common: limits, timeouts, heartbeats, backpressure, counts. */
@@ -72,7 +73,11 @@ export interface ServingNode extends ListenerNode {
 }
 
 /** What every door for requests may know of the node, from its start on. */
-export type StartingNode = Pick<HttpSources, 'phase' | 'failed'>;
+export interface StartingNode {
+  phase(): Phase;
+  /** Reports a request that failed because of a bug. */
+  failed(path: string, error: unknown): void;
+}
 
 /** What a door for requests gets of the node, once that has a broker. */
 export interface RequestNode {

@@ -31,14 +31,14 @@ import { holdPort } from './listen-check.ts';
 import { ProxyFront } from './proxy-front.ts';
 import { type FileWatch, readTls, watchTls } from './tls.ts';
 
-interface Opened<D extends Door, O> {
+interface Opened<D extends Door<HttpSources>, O> {
   readonly door: D;
   readonly open: O;
   endpoints: readonly Endpoint[];
 }
 
 export class OpenDoors {
-  readonly #doors: readonly Door[];
+  readonly #doors: readonly Door<HttpSources>[];
   readonly #settings: Settings;
   readonly #log: ListenerLog;
   /** How servers get the connections of a port that all processes of the node share. */
@@ -51,7 +51,7 @@ export class OpenDoors {
   readonly #front: ProxyFront | null;
   /** Null: no port has TLS. */
   #tlsFiles: FileWatch | null = null;
-  readonly #forRequests: Opened<RequestDoor, OpenRequestDoor>[] = [];
+  readonly #forRequests: Opened<RequestDoor<HttpSources>, OpenRequestDoor>[] = [];
   readonly #forConnections: Opened<ConnectionDoor, Listener>[] = [];
   /** Configured hosts that this machine does not have, and that the log has already reported. */
   readonly #missingHosts = new Set<string>();
@@ -62,7 +62,7 @@ export class OpenDoors {
 
   /** `optional`: the ports without which the node starts if they are taken. `listenShared`: for one of several processes of a node. */
   constructor(
-    doors: readonly Door[],
+    doors: readonly Door<HttpSources>[],
     settings: Settings,
     log: ListenerLog,
     optional: readonly Key[] = [],
@@ -85,7 +85,7 @@ export class OpenDoors {
     return this.#doors.flatMap((door) => this.#portsOf(door));
   }
 
-  #portsOf(door: Door): DoorPort[] {
+  #portsOf(door: Door<HttpSources>): DoorPort[] {
     return door.ports(this.#settings).map((port) => (this.#taken.has(port.key) ? { ...port, port: 0 } : port));
   }
 
@@ -147,7 +147,7 @@ export class OpenDoors {
     for (const opened of this.#forConnections) await this.#listen(opened, opened.open);
   }
 
-  async #listen(opened: Opened<Door, unknown>, listener: DoorListener): Promise<void> {
+  async #listen(opened: Opened<Door<HttpSources>, unknown>, listener: DoorListener): Promise<void> {
     for (const port of this.#portsOf(opened.door)) {
       if (port.port === 0) continue;
       const endpoints = await this.#listenOn(listener, port);

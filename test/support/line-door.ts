@@ -63,7 +63,7 @@ const limits = {
 
 /** Adds the door and its settings to those of this process. `port`: its default. Returns a function that removes them. */
 export function addLineDoor(port = 0): () => void {
-  const all = doors as Door[];
+  const all = doors as unknown as Door[];
   all.push(lineDoor);
   Object.assign(keys, lineSettings, { 'lines.port': { ...lineSettings['lines.port'], default: port } });
   return () => {

@@ -2,8 +2,9 @@
 
 import { readPort } from '../../settings/ports.ts';
 import type { RequestDoor } from '../door.ts';
+import type { HttpSources } from './sources.ts';
 
-export const httpDoor: RequestDoor = {
+export const httpDoor: RequestDoor<HttpSources> = {
   kind: 'requests',
   ports: (settings) => [
     { ...readPort(settings, 'http.port', 'http.host'), protocol: 'http', hasTls: false },

@@ -1,11 +1,12 @@
 // The parts of the node that the HTTP port reads and changes. Types only.
 
 import type { Changes } from '../../access/changes.ts';
-import type { Phase, StatusView } from '../../observe/health.ts';
+import type { StatusView } from '../../observe/health.ts';
 import type { ProcessMetricsText } from '../../observe/metrics/joined-metrics.ts';
 import type { KnownProcess } from '../../observe/node-health.ts';
 import type { Finding } from '../../observe/statistics/counts.ts';
 import type { Measures } from '../../observe/statistics/measures.ts';
+import type { StartingNode } from '../door.ts';
 import type { Authentication } from './authentication.ts';
 import type { Management } from './management.ts';
 
@@ -15,8 +16,7 @@ export interface HttpAccess {
   readonly changes: Changes;
 }
 
-export interface HttpSources {
-  phase(): Phase;
+export interface HttpSources extends StartingNode {
   /** Null while there is no cluster yet. */
   status(): StatusView | null;
   /** The status with one entry for each node, and the replicas of all processes of this one. Null while there is no cluster yet. */
@@ -41,6 +41,4 @@ export interface HttpSources {
   rebuild(group: number): Promise<string | null>;
   /** Removes a node from the cluster. Returns null if that has started, or the reason of a refusal. `isForced`: also if one copy of messages is left. */
   leave(node: number, isForced: boolean): Promise<string | null>;
-  /** Reports a request that failed because of a bug. */
-  failed(path: string, error: unknown): void;
 }
