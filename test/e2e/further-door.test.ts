@@ -61,5 +61,7 @@ it.each([
 
 it('warren doctor tries the ports of all doors', async () => {
   const usual = doorPorts(defaultSettings()).filter((one) => one.port !== 0).length;
-  expect(await warren('doctor')).toContain(`all ${names.length * (usual + 1)} ports of the nodes can be reached`);
+  await expect
+    .poll(() => warren('doctor'))
+    .toContain(`all ${names.length * (usual + 1)} ports of the nodes can be reached`);
 });

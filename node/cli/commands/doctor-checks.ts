@@ -264,7 +264,7 @@ function checkFiles({ nodes }: Facts): Check {
   );
 }
 
-function checkPorts({ ports }: Facts): Check {
+function checkPorts({ ports, nodes }: Facts): Check {
   const closed = ports.filter(({ problem }) => problem !== null && problem !== 'local');
   const local = ports.filter(({ problem }) => problem === 'local');
   const name = ({ node, what, address }: PortTrial) => `${what} of ${node} (${address})`;
@@ -274,6 +274,14 @@ function checkPorts({ ports }: Facts): Check {
       'warning',
       `not reached from here: ${closed.map((trial) => `${name(trial)}: ${trial.problem}`).join(', ')}`,
       'clients on this machine cannot use them: check firewalls, and the host settings of these ports, such as amqp.host and http.host',
+    );
+  const silent = nodes.filter(({ running, uptime }) => running && uptime === undefined).map((row) => row.name);
+  if (local.length === 0 && silent.length > 0)
+    return result(
+      'ports',
+      'ok',
+      `${countOf(ports.length, 'port')} can be reached from here; the other ports of ${silent.join(', ')} are not known yet`,
+      '',
     );
   if (local.length === 0)
     return result('ports', 'ok', `all ${ports.length} ports of the nodes can be reached from here`, '');

@@ -60,7 +60,9 @@ export async function readNodes(node: Api): Promise<NodeRow[]> {
 export const listenersOf = ({ listeners }: Overview, name: string): NodeListener[] =>
   listeners
     .filter(({ node, port }) => node === name && port > 0)
-    .filter(({ port }, at, all) => all.findIndex((other) => other.port === port) === at);
+    .filter(({ port }, at, all) => all.findIndex((other) => other.port === port) === at)
+    // As `warren start` names the ports with TLS.
+    .map((listener) => ({ ...listener, protocol: listener.protocol.replace(/\/ssl$/, 's') }));
 
 const stateOf = ({ running, being_drained: isDrained }: NodeRow): string =>
   running ? (isDrained ? 'drained' : 'runs') : 'DOWN';

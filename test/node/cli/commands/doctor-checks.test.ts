@@ -115,6 +115,14 @@ describe('the doctor', () => {
     expect(found).toEqual(expected.map((text) => expect.stringMatching(text)));
   });
 
+  it('claims all ports only if every running node has named its own', () => {
+    const textWith = (row: NodeRow) =>
+      diagnose(factsWith({ nodes: [row] })).find(({ check }) => check === 'ports')!.text;
+    const row = { name: 'n1', running: true, being_drained: false };
+    expect(textWith({ ...row, uptime: 1 })).toMatch(/^all /);
+    expect(textWith(row)).toBe('1 port can be reached from here; the other ports of n1 are not known yet');
+  });
+
   it('repeats findings, but for those that its own checks tell of', () => {
     const finding = {
       severity: 'warning',
