@@ -1,4 +1,4 @@
-// Every door calls this after a client has proved its identity, or has failed to: by password, certificate, cookie or signature.
+// A door calls this after it has checked a proof of identity by itself, such as a signature, whether that was right or not.
 //
 //   proof is right ──► `welcome`: null, or why this user may not come from there (`loopback.users`)
 //   proof is wrong ──► `failed`: logs it, also in the audit log, and resolves when the client may get its answer. Await it before you answer

@@ -1,4 +1,4 @@
-// A node's settings, checked as a whole, and values derived from them. The other files of this folder define the settings by topic; `sources.ts` reads their
+// A node's settings, checked as a whole, and values derived from them. `settings/` defines them by topic; `sources.ts` reads their
 // values from flags, environment and file.
 //
 // Invariants: a `NodeConfig` is always valid (each value in its bounds, `checkTogether` passed); reading one has no side effects.
