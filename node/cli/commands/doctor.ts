@@ -1,7 +1,7 @@
 // `warren doctor`: gathers facts about the cluster, from the nodes and from here, and prints a verdict and a hint for each check.
 
 import { connect } from 'node:net';
-import { isLoopbackHost, isWildcardHost } from '../../base/hosts.ts';
+import { isLoopbackHost, isWildcardHost, placeOf } from '../../base/hosts.ts';
 import { printable } from '../../base/text.ts';
 import type { Api } from '../api.ts';
 import type { Programs } from '../command.ts';
@@ -10,7 +10,7 @@ import type { ClusterView } from '../find-cluster.ts';
 import { countOf } from '../format.ts';
 import { type Check, type Checkup, diagnose, type PortTrial, worst } from './doctor-checks.ts';
 import type { Finding } from './findings.ts';
-import { listenersOf, type NodeRow, type Overview } from './status.ts';
+import { listenersOf, type NodeRow } from './status.ts';
 
 const connectMilliseconds = 3_000;
 /** Timeout for the checkup. It is long, because the nodes measure their disks. */
@@ -20,11 +20,12 @@ export const doctor: Programs = {
   '': async ({ api, isJson, printer }) => {
     const node = await api();
     const view = await node.read<ClusterView>('/cluster');
+    const rows = node.read<NodeRow[]>('/api/nodes');
     const [nodes, checkup, { findings }, ports] = await Promise.all([
-      node.read<NodeRow[]>('/api/nodes'),
+      rows,
       readCheckup(node),
       node.read<{ readonly findings: readonly Finding[] }>('/api/findings'),
-      node.read<Overview>('/api/overview').then((overview) => tryPorts(view, overview, node.address.host)),
+      rows.then((all) => tryPorts(view, all, node.address.host)),
     ]);
     const checks = diagnose({ view, nodes, checkup, findings, ports });
     const verdict = worst(checks.map((check) => check.verdict));
@@ -62,15 +63,18 @@ function linesOf({ check, verdict, text, hint }: Check): string[] {
 }
 
 /** `asked`: the host of the node that was asked. Nodes that are down are left out. */
-function tryPorts({ nodes }: ClusterView, overview: Overview, asked: string): Promise<PortTrial[]> {
+function tryPorts({ nodes }: ClusterView, rows: readonly NodeRow[], asked: string): Promise<PortTrial[]> {
   const trials = nodes
     .filter(({ up }) => up)
     .flatMap(({ name, peer }) =>
-      listenersOf(overview, name).map(({ protocol: what, ip_address: own, port }) => {
-        // A node that listens everywhere is reached where its peers reach it.
-        const host = isWildcardHost(own) ? hostOf(peer) || asked : own;
-        return { node: name, what, host, port, address: `${host}:${port}` };
-      }),
+      rows
+        .filter((row) => row.name === name)
+        .flatMap(listenersOf)
+        .map(({ protocol: what, ip_address: own, port }) => {
+          // A node that listens everywhere is reached where its peers reach it.
+          const host = isWildcardHost(own) ? placeOf(peer).host || asked : own;
+          return { node: name, what, host, port, address: `${host}:${port}` };
+        }),
     );
   return Promise.all(
     trials.map(async ({ host, port, ...trial }) => {
@@ -79,8 +83,6 @@ function tryPorts({ nodes }: ClusterView, overview: Overview, asked: string): Pr
     }),
   );
 }
-
-const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
 
 /** Returns why the port cannot be reached, or null. */
 function tryPort(host: string, port: number): Promise<string | null> {

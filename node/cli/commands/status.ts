@@ -8,8 +8,7 @@ import { type Finding, findingLines } from './findings.ts';
 interface Rates {
   readonly [name: string]: number | { readonly rate: number } | undefined;
 }
-export interface NodeListener {
-  readonly node: string;
+interface NodeListener {
   readonly protocol: string;
   readonly ip_address: string;
   readonly port: number;
@@ -20,7 +19,6 @@ export interface Overview {
   readonly message_stats: Rates;
   readonly queue_totals: { readonly messages_ready?: number; readonly messages_unacknowledged?: number };
   readonly object_totals: Readonly<Record<string, number | undefined>>;
-  readonly listeners: readonly NodeListener[];
   readonly missing_nodes: readonly { readonly name: string; readonly reason: string }[];
 }
 export interface NodeRow {
@@ -29,6 +27,7 @@ export interface NodeRow {
   /** The release of Warren that the node runs; undefined: it does not answer. */
   readonly version?: string;
   readonly being_drained: boolean;
+  readonly listeners?: readonly NodeListener[];
   readonly uptime?: number;
   readonly mem_used?: number;
   readonly mem_limit?: number;
@@ -57,9 +56,9 @@ export async function readNodes(node: Api): Promise<NodeRow[]> {
 }
 
 /** Returns the open ports of a node, of all its doors. A port with several addresses counts with the first. */
-export const listenersOf = ({ listeners }: Overview, name: string): NodeListener[] =>
+export const listenersOf = ({ listeners = [] }: NodeRow): NodeListener[] =>
   listeners
-    .filter(({ node, port }) => node === name && port > 0)
+    .filter(({ port }) => port > 0)
     .filter(({ port }, at, all) => all.findIndex((other) => other.port === port) === at)
     // As `warren start` names the ports with TLS.
     .map((listener) => ({ ...listener, protocol: listener.protocol.replace(/\/ssl$/, 's') }));
@@ -94,8 +93,8 @@ export const status: Programs = {
         .map((thing) => countOf(objects[`${thing}s`], thing))
         .join(', '),
     );
-    const ports = ({ name, running }: NodeRow) =>
-      (running ? listenersOf(overview, name) : []).map(({ protocol, port }) => `${protocol}:${port}`).join(' ');
+    const ports = (row: NodeRow) =>
+      (row.running ? listenersOf(row) : []).map(({ protocol, port }) => `${protocol}:${port}`).join(' ');
     printer.line();
     printer.table(
       [
