@@ -197,7 +197,7 @@ class Launcher {
     }
     const taken = await findTaken(whole.nodes, whole.optional);
     const closed = taken.map(({ key }) => key);
-    const plan = planNodes(this.#options, dataFolder, secret.value, environment, closed);
+    const plan = closed.length === 0 ? whole : planNodes(this.#options, dataFolder, secret.value, environment, closed);
     if (!plan.ok) return plan.error;
     for (const { config } of plan.nodes) {
       const refused = checkDataFolder(config);
