@@ -26,7 +26,7 @@ export interface HttpService {
 
 /** A protocol that also takes requests at the ports of the HTTP door. */
 export interface HttpGuest extends HttpService {
-  claims(request: IncomingMessage): boolean;
+  claims(request: IncomingMessage, query: string): boolean;
 }
 
 /** A client has this long to send the headers of a request. */

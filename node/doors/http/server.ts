@@ -17,13 +17,13 @@ import { Ui } from './ui/ui.ts';
 export function openHttp(settings: Settings, sources: HttpSources, guests: readonly HttpGuest[]): OpenRequestDoor {
   const ui = createUi(settings, sources);
   const limits = { patternSizeMax: settings['http.pattern.size.max'] };
-  const guestOf = (request: IncomingMessage) => guests.find((guest) => guest.claims(request));
+  const guestOf = (request: IncomingMessage, query: string) => guests.find((guest) => guest.claims(request, query));
   const service: HttpService = {
     answer(request, response, protocol) {
       const [path, query] = splitUrl(request);
       if (protocol === 'http/prometheus' && !metricsPaths.includes(path))
         return reply(response, 404, { error: 'not-found', paths: metricsPaths });
-      const guest = guestOf(request);
+      const guest = guestOf(request, query);
       if (guest !== undefined) return guest.answer(request, response, protocol);
       if (path.startsWith('/api/')) {
         const management = sources.management();
@@ -38,7 +38,7 @@ export function openHttp(settings: Settings, sources: HttpSources, guests: reado
       return answerPlain(request, response, path, query, sources, limits);
     },
     answerFailure(request, response, detail) {
-      const guest = guestOf(request);
+      const guest = guestOf(request, splitUrl(request)[1]);
       if (guest !== undefined) return guest.answerFailure(request, response, detail);
       response.setHeader('connection', 'close');
       reply(response, 500, { error: 'internal-error', reason: detail });

@@ -5,7 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Settings } from '../../settings/index.ts';
 import type { OpenRequestDoor, StartingNode } from '../door.ts';
 import type { HttpGuest } from '../http-kit/http-listener.ts';
-import { HttpListener, splitUrl } from '../http-kit/http-listener.ts';
+import { HttpListener } from '../http-kit/http-listener.ts';
 import { SqsError } from './errors.ts';
 import { isSqsRequest, writeAnyError } from './protocol.ts';
 import { SqsService } from './service.ts';
@@ -19,7 +19,7 @@ export function openSqs(settings: Settings, node: StartingNode): OpenRequestDoor
   };
   let service: SqsService | null = null;
   const guest: HttpGuest = {
-    claims: (request) => isSqsRequest(request, splitUrl(request)[1]),
+    claims: isSqsRequest,
     answer(request, response) {
       if (service !== null && node.phase() === 'running') return service.answer(request, response);
       const text = 'This node is starting and serves no clients yet. Try again.';
