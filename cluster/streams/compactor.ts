@@ -274,10 +274,7 @@ export class Compactor {
     await this.#until(pass, () => machine.offer?.number !== number, this.#context.limits.copyMilliseconds * 2);
     const stream = this.#streamOf(pass);
     // Retention may have removed one of the ranges meanwhile: then the machine has replaced none of them.
-    const isDone =
-      part === null
-        ? ![...machine.ranges.partsOf(stream)].some(({ range }) => replaced.includes(range))
-        : stream.compacted.ranges.includes(number);
+    const isDone = part === null ? !this.#hasPartIn(pass, replaced) : stream.compacted.ranges.includes(number);
     if (!isDone) throw new Interrupted();
   }
 
@@ -304,9 +301,9 @@ export class Compactor {
     return new Promise((resolve) => void this.#context.clock.after(milliseconds, resolve));
   }
 
-  /** False once the stream's part of the range was removed: a rewritten segment then lacks its records. */
-  #counts(pass: Pass, range: number): boolean {
-    return [...pass.replica.machine.ranges.partsOf(this.#streamOf(pass))].some((found) => found.range === range);
+  /** True if the stream still has a part in one of these ranges. A rewritten segment lacks the records of a part that was removed. */
+  #hasPartIn(pass: Pass, ranges: readonly number[]): boolean {
+    return [...pass.replica.machine.ranges.partsOf(this.#streamOf(pass))].some(({ range }) => ranges.includes(range));
   }
 
   /** Reads the stored records of a range. Ends early when `visit` returns false. */
@@ -324,7 +321,7 @@ export class Compactor {
       const [last] = records.slice(-1);
       if (last === undefined)
         return assert(
-          next === endOf(part) || !this.#counts(pass, range),
+          next === endOf(part) || !this.#hasPartIn(pass, [range]),
           'compaction has not read all records of a part',
         );
       const began = clock.now();
