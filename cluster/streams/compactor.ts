@@ -11,8 +11,7 @@
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import { assert } from '../machine/streams/assert.ts';
 import type { CompactionCommand } from '../machine/streams/compaction.ts';
-import type { RangePart } from '../machine/streams/ranges.ts';
-import { endOf, type FoundPart } from '../machine/streams/ranges.ts';
+import { endOf, type FoundPart, type RangePart } from '../machine/streams/ranges.ts';
 import { offsetsOf } from '../machine/streams/record-batch.ts';
 import type { Stream } from '../machine/streams/stream.ts';
 import type { CompactionLimits, ReportEvent, ReportFailure } from '../options.ts';

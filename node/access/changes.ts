@@ -6,8 +6,7 @@
 import type { TenantCommand } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
 import type { Log } from '../base/logger.ts';
-import type { AuditEntry } from './audit-entry.ts';
-import { refusalOf } from './audit-entry.ts';
+import { type AuditEntry, refusalOf } from './audit-entry.ts';
 import type { Principal } from './principal.ts';
 
 const keptMax = 1_000;

@@ -4,8 +4,7 @@ import { createServer, type Server } from 'node:net';
 import type { ListenAddress } from '../../cluster/index.ts';
 import { isMissingAddress } from '../base/errors.ts';
 import type { Key } from '../settings/index.ts';
-import type { ListenPort } from '../settings/ports.ts';
-import { listenAddresses } from '../settings/ports.ts';
+import { type ListenPort, listenAddresses } from '../settings/ports.ts';
 
 export interface BusyAddress {
   readonly key: Key;

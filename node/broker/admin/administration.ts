@@ -3,25 +3,23 @@
 //
 // State owned: the last list of consumer groups.
 
-import type {
-  AnswerQuestion,
-  Answers,
-  AskOptions,
-  Cluster,
-  ClusterStatus,
-  CommandReply,
-  MetadataView,
-  QueueRecord,
-  QueueStatus,
-  StreamStatus,
-  TenantCommand,
-} from '../../../cluster/index.ts';
 import {
+  type AnswerQuestion,
+  type Answers,
+  type AskOptions,
+  type Cluster,
+  type ClusterStatus,
+  type CommandReply,
   isInForce,
+  type MetadataView,
   notYetInForce,
+  type QueueRecord,
+  type QueueStatus,
   ResultCode,
   refusalText,
   retryKeys,
+  type StreamStatus,
+  type TenantCommand,
   tenantCommandProblem,
 } from '../../../cluster/index.ts';
 import type { Author, Changes } from '../../access/changes.ts';
@@ -31,12 +29,10 @@ import type { BrokerApi, PublishRequest } from '../api.ts';
 import { RequestClient } from '../client.ts';
 import { GroupQuestions } from '../consumer-groups/questions.ts';
 import { takesWhole } from '../publish/whole-commits.ts';
-import type { ReaderSum } from '../reader-sums.ts';
-import { readerSums } from '../reader-sums.ts';
+import { type ReaderSum, readerSums } from '../reader-sums.ts';
 import type { TopicPartition } from '../topics/api.ts';
 import { type Drain, type DrainedNode, drain } from './drain.ts';
-import type { ReaderMove } from './reader-moves.ts';
-import { moveReader, placeOfReader } from './reader-moves.ts';
+import { moveReader, placeOfReader, type ReaderMove } from './reader-moves.ts';
 
 const firstUserMilliseconds = 10_000;
 const lookMilliseconds = 50;
