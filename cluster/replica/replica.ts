@@ -499,8 +499,8 @@ export class Replica {
       this.#reading = null;
       resolve();
       if (this.#closed || this.#halted !== null) return;
-      // A snapshot installed in the meantime covers these entries.
-      if (this.#applied >= first) return this.#host.dirty(this);
+      // A snapshot has overtaken the read. The log drops the entries before the machine gets the new state; a failed installation reads them again.
+      if (this.#applied >= first || this.#snapshots.isInstalling) return this.#host.dirty(this);
       if (error !== null) return this.halt(error);
       const before = this.#applied;
       for (const entry of entries) {
