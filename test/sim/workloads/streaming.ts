@@ -116,12 +116,18 @@ class Followed {
     context.world.inProcess(node, (cluster) => {
       const pipe = cluster.pipe(place.group);
       if (pipe.isStalled || pipe.isCongestedFor()) return;
+      // A door routes by its node's metadata. Only a publish that runs ahead of it may come back.
+      const isAhead = cluster.metadata.queue('/', this.name) === undefined;
+      const returned = new Set<number>();
+      const unroutable = (tag: number) => {
+        if (isAhead) returned.add(tag);
+      };
       const confirmed = (first: number, last: number, ok: boolean) => {
-        for (let tag = first; ok && tag <= last; tag++) this.#confirmed.add(ids[tag]!);
+        for (let tag = first; ok && tag <= last; tag++) if (!returned.has(tag)) this.#confirmed.add(ids[tag]!);
       };
       context.operations += ids.length;
       for (const [tag, body] of bodies.entries())
-        pipe.publish(this, [place.uid], newMessage(body), { confirmed, unroutable() {} }, tag);
+        pipe.publish(this, [place.uid], newMessage(body), { confirmed, unroutable }, tag);
     });
   }
 
