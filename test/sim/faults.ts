@@ -10,7 +10,7 @@
 import type { Random, Timer } from '../../cluster/ports.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
 import { damageKinds, lostStreams } from './faults/damage.ts';
-import { diskKinds, lostWriteBack } from './faults/disk.ts';
+import { diskKinds, lateOperations, lostWriteBack } from './faults/disk.ts';
 import { changeKinds, membershipKinds } from './faults/membership.ts';
 import { cutZone, networkKinds } from './faults/network.ts';
 import { processKinds } from './faults/process.ts';
@@ -40,6 +40,7 @@ export const faultKinds: readonly FaultKind[] = [
   lostWriteBack,
   lostStreams,
   ...nodeKinds,
+  lateOperations,
 ];
 
 export interface FaultOptions {

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { Disk, DiskFile } from '../../cluster/ports.ts';
 import { turns } from '../cluster/log/support.ts';
 import { copyFiles, damageFile, liveDamages, restDamages } from './disk/damage.ts';
+import { createMemoryClock } from './memory-clock.ts';
 import { createMemoryDisk, type MemoryDisk } from './memory-disk.ts';
 import { createMemoryRandom } from './memory-random.ts';
 
@@ -281,6 +282,17 @@ describe('delayed operations', () => {
     disk.calm();
     await read(file, 0, 1000);
     expect(waits[51]).toBe(0);
+  });
+
+  it('overtake one that lags', async () => {
+    const clock = createMemoryClock();
+    const disk = createMemoryDisk({ schedule: (task, _operation, _path, _bytes, wait) => clock.after(wait, task) });
+    const order: string[] = [];
+    disk.lag = (operation) => (operation === 'makeFolder' ? 50 : 0);
+    void disk.makeFolder('late').then(() => order.push('made'));
+    void disk.list('').then((names) => order.push(`listed ${names.length}`));
+    await clock.run(100);
+    expect(order).toEqual(['listed 0', 'made']);
   });
 
   it('pause or hang, and then complete in order', async () => {

@@ -87,6 +87,8 @@ export interface MemoryDisk extends Disk {
   /** From now on no operation takes effect or completes, until the next `crash`, `kill` or `wipe`. */
   halt(): void;
   latency: DiskLatency;
+  /** Called as an operation begins: the milliseconds that it takes on top of `latency`, while later ones overtake it. Null: none. */
+  lag: ((operation: DiskOperation) => number) | null;
   /** Bytes that all files together may have. Default: Infinity. */
   capacity: number;
   /** Ends all of these faults except `halt`; damaged and lost bytes stay so. */
@@ -134,6 +136,7 @@ export function createMemoryDisk(options: MemoryDiskOptions = {}): MemoryDisk {
 class SimulatedDisk implements MemoryDisk {
   fault: MemoryDisk['fault'] = null;
   watch: MemoryDisk['watch'] = null;
+  lag: MemoryDisk['lag'] = null;
   capacity = Infinity;
   hasDirectReads = true;
   dropsLostBlocks = false;
@@ -327,6 +330,7 @@ class SimulatedDisk implements MemoryDisk {
   calm(): void {
     this.fault = null;
     this.watch = null;
+    this.lag = null;
     this.#failing.clear();
     this.latency = this.#options.latency ?? fastest;
     this.capacity = Infinity;
@@ -426,7 +430,7 @@ class SimulatedDisk implements MemoryDisk {
     };
     const { schedule } = this.#options;
     if (schedule === undefined) queueMicrotask(task);
-    else schedule(task, operation, path, bytes, this.#duration(bytes));
+    else schedule(task, operation, path, bytes, this.#duration(bytes) + (this.lag?.(operation) ?? 0));
     return true;
   }
 

@@ -1,4 +1,4 @@
-// Faults of disks that lose nothing durable: slow, hanging and full disks, failing writes and syncs, and a loss of power or a kill at a chosen
+// Faults of disks that lose nothing durable: slow, hanging and full disks, single late operations, failing writes and syncs, and a loss of power or a kill at a chosen
 // operation.
 
 import type { DiskOperation, OperationPhase } from '../../support/memory-disk.ts';
@@ -43,6 +43,34 @@ const stall: FaultKind = {
       milliseconds: between(20, oneIn(6) ? 60_000 : oneIn(2) ? 8_000 : 1_000),
       end: () => {
         disk[how] = false;
+      },
+    };
+  },
+};
+
+/** Single operations take long while the others overtake them, as when a thread of the pool gets no processor. */
+export const lateOperations: FaultKind = {
+  kind: 'late-operations',
+  profiles: everywhere,
+  separateSeeds: 5,
+  everyMilliseconds: 500,
+  begin({ target, pick, between, oneIn }) {
+    const operations = pick<readonly DiskOperation[]>([
+      ['read'],
+      ['read', 'open'],
+      ['write', 'sync'],
+      ['open', 'rename', 'remove', 'syncFolder', 'truncate'],
+    ]);
+    const share = pick([5, 20, 100]);
+    const mostMilliseconds = pick([50, 500, 3_000]);
+    const disks = target.nodes().map((node) => target.disk(node));
+    for (const disk of disks)
+      disk.lag = (operation) => (operations.includes(operation) && oneIn(share) ? between(1, mostMilliseconds) : 0);
+    return {
+      details: { operations: operations.join(), oneIn: share, mostMilliseconds },
+      milliseconds: between(1_000, 10_000),
+      end: () => {
+        for (const disk of disks) disk.lag = null;
       },
     };
   },
