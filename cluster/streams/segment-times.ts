@@ -13,6 +13,7 @@ import type { Encryption } from '../encryption/encryption.ts';
 import { readBytes, removeIfPresent, writeAll } from '../log/whole-files.ts';
 import type { Disk } from '../ports.ts';
 import type { BlockRow, SegmentId } from './segment-format.ts';
+import { TurnsByPath } from './turns.ts';
 
 export const timesFolder = 'streams/times';
 const magic = 0x314d5457;
@@ -79,6 +80,7 @@ export class TimeFiles {
   readonly #disk: Disk;
   readonly #encryption: Encryption | undefined;
   readonly #paths = new Set<string>();
+  readonly #turns = new TurnsByPath();
 
   /** `disk` encrypts new files, if that is on. */
   constructor(disk: Disk, encryption: Encryption | undefined) {
@@ -120,20 +122,23 @@ export class TimeFiles {
     }
   }
 
-  async write(id: SegmentId, { bytes }: SegmentTimes): Promise<void> {
-    await this.#disk.makeFolder(timesFolder);
-    await this.remove(id);
-    this.#paths.add(pathOf(id));
-    const file = await this.#disk.open(pathOf(id), 'create');
-    try {
-      await writeAll(file, [bytes], 0);
-    } finally {
-      await file.close();
-    }
+  write(id: SegmentId, { bytes }: SegmentTimes): Promise<void> {
+    const path = pathOf(id);
+    return this.#turns.run(path, async () => {
+      await this.#disk.makeFolder(timesFolder);
+      await this.#remove(path);
+      this.#paths.add(path);
+      const file = await this.#disk.open(path, 'create');
+      await writeAll(file, [bytes], 0).finally(() => file.close());
+    });
   }
 
-  async remove(id: SegmentId): Promise<void> {
+  remove(id: SegmentId): Promise<void> {
     const path = pathOf(id);
+    return this.#turns.run(path, () => this.#remove(path));
+  }
+
+  async #remove(path: string): Promise<void> {
     if (!this.#paths.has(path)) return;
     await removeIfPresent(this.#disk, path);
     this.#paths.delete(path);

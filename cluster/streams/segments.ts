@@ -6,6 +6,7 @@
 //
 // Invariants: a file under its name is whole and durable, and never changes: a rewritten one replaces it. A file that is being read is removed only afterwards, also
 // if its segment is gone or replaced. A damaged one is set aside until there is a sound one in its place, because it may have the last copy of some records.
+// Removing or setting aside a file never hits a newer one of the same name.
 
 import { isEncrypted } from '../encryption/encrypted-file.ts';
 import type { Encryption } from '../encryption/encryption.ts';
@@ -31,7 +32,7 @@ import {
   trailerBytes,
 } from './segment-format.ts';
 import { SegmentTimes, TimeFiles } from './segment-times.ts';
-import { Turns } from './turns.ts';
+import { Turns, TurnsByPath } from './turns.ts';
 
 export const segmentsFolder = 'streams/ranges';
 /** Segments with an index in memory and an open file. */
@@ -92,8 +93,10 @@ export class Segments {
   readonly #open = new Set<Segment>();
   /** Damaged segments, by the path that they had. */
   readonly #aside = new Map<string, SegmentId>();
-  /** Running writes, by path. */
-  readonly #writing = new Map<string, Promise<void>>();
+  /** Writers of one segment take turns, because they use the same temporary file. */
+  readonly #writers = new TurnsByPath();
+  /** Whatever renames or removes the files of a range takes turns. Apart from `#writers`, because a writer may find the old file damaged. */
+  readonly #names = new TurnsByPath();
   /** Segments that are being removed, and may be from before encryption was turned on, or off. */
   readonly #outdatedLeaving = new Set<Segment>();
   #isThere = false;
@@ -194,17 +197,8 @@ export class Segments {
     });
   }
 
-  /** Writers of one segment take turns, because they use the same temporary file. */
-  async #replace(id: SegmentId, fill: (file: DiskFile) => Promise<void>): Promise<void> {
-    const path = pathOf(id);
-    while (this.#writing.has(path)) await this.#writing.get(path);
-    const written = this.#writeFile(id, fill).finally(() => this.#writing.delete(path));
-    // The writer itself hears of its failure.
-    this.#writing.set(
-      path,
-      written.catch(() => {}),
-    );
-    await written;
+  #replace(id: SegmentId, fill: (file: DiskFile) => Promise<void>): Promise<void> {
+    return this.#writers.run(pathOf(id), () => this.#writeFile(id, fill));
   }
 
   async #writeFile(id: SegmentId, fill: (file: DiskFile) => Promise<void>): Promise<void> {
@@ -213,13 +207,19 @@ export class Segments {
     const old = this.#groups.get(id.group)?.get(id.range);
     // The file of times may be from before encryption was turned on, or off, like the old segment.
     await this.#timeFiles.remove(id);
-    // Readers of the old file go on with it: its name alone is given to the new one.
-    await replaceFile(disk, pathOf(id), async (file) => {
-      await fill(file);
-      await syncFile(file);
-    });
-    if (old !== undefined) this.#leave(old);
-    this.#add(id).isOutdated = false;
+    let endTurn = () => {};
+    try {
+      // Readers of the old file go on with it: its name alone is given to the new one.
+      await replaceFile(disk, pathOf(id), async (file) => {
+        await fill(file);
+        await syncFile(file);
+        endTurn = await this.#names.take(pathOf(id));
+      });
+      if (old !== undefined) this.#leave(old);
+      this.#add(id).isOutdated = false;
+    } finally {
+      endTurn();
+    }
     if (this.#aside.has(pathOf(id))) await this.removeSetAside(id);
   }
 
@@ -260,7 +260,9 @@ export class Segments {
   async removeSetAside(id: SegmentId): Promise<void> {
     const path = pathOf(id);
     this.#aside.delete(path);
-    await removeIfPresent(this.#context.disk, damagedPathOf(path));
+    await this.#names.run(path, async () => {
+      if (!this.#aside.has(path)) await removeIfPresent(this.#context.disk, damagedPathOf(path));
+    });
   }
 
   async #makeFolders(): Promise<void> {
@@ -436,8 +438,8 @@ export class Segments {
     if (ranges.size === 0) this.#groups.delete(id.group);
     this.#leave(segment);
     if (segment.isOutdated !== false) this.#outdatedLeaving.add(segment);
-    const removals = [removeIfPresent(this.#context.disk, segment.path), this.#timeFiles.remove(id)];
-    await Promise.all(removals).finally(() => this.#outdatedLeaving.delete(segment));
+    const removal = this.#unlessReplaced(segment, () => removeIfPresent(this.#context.disk, segment.path));
+    await Promise.all([removal, this.#timeFiles.remove(id)]).finally(() => this.#outdatedLeaving.delete(segment));
   }
 
   async #setAside(segment: Segment, error: SegmentError): Promise<void> {
@@ -447,14 +449,23 @@ export class Segments {
     segment.isGone = true;
     const { disk, damaged } = this.#context;
     try {
-      await disk.rename(segment.path, damagedPathOf(segment.path));
-      this.#aside.set(segment.path, { group: segment.group, range: segment.range });
+      await this.#unlessReplaced(segment, async () => {
+        await disk.rename(segment.path, damagedPathOf(segment.path));
+        this.#aside.set(segment.path, { group: segment.group, range: segment.range });
+      });
     } catch (failure) {
       const isMissing = (failure as NodeJS.ErrnoException).code === 'ENOENT';
       if (!isMissing && !isWithoutRoom(failure as Error)) throw failure;
     }
     damaged(segment, error);
     await this.#timeFiles.remove(segment);
+  }
+
+  /** Takes the file of a segment that no longer counts away from its name, unless a writer has given that to a new one. */
+  #unlessReplaced(segment: Segment, takeAway: () => Promise<void>): Promise<void> {
+    return this.#names.run(segment.path, async () => {
+      if (!this.has(segment)) await takeAway();
+    });
   }
 
   async close(): Promise<void> {

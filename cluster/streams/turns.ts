@@ -22,3 +22,29 @@ export class Turns {
     }
   }
 }
+
+/** One task at a time for each path, in the order of the calls: the disk may finish its operations in any order. */
+export class TurnsByPath {
+  /** Resolves when the latest task of a path has ended. */
+  readonly #latest = new Map<string, Promise<void>>();
+
+  /** Waits for the turn. Call the result to end it. */
+  async take(path: string): Promise<() => void> {
+    const before = this.#latest.get(path);
+    let end!: () => void;
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.#latest.set(path, ended);
+    await before;
+    return () => {
+      if (this.#latest.get(path) === ended) this.#latest.delete(path);
+      end();
+    };
+  }
+
+  async run(path: string, task: () => Promise<void>): Promise<void> {
+    const end = await this.take(path);
+    await task().finally(end);
+  }
+}
