@@ -81,8 +81,8 @@ export class TimeIndex {
       // This replica may be behind the one that the search has its end from.
       if (place === undefined) return { first, end: next, peak };
       for (const span of this.#spans(group, uid, place, first)) {
-        // The highest time of a span may be that of a record before `first`.
-        const isUnsure = span.first < first || span.highestTime === unknownTime;
+        // The highest time of a span may be that of a record before `first`, or from `next` on.
+        const isUnsure = span.first < first || span.end > next || span.highestTime === unknownTime;
         if (target === 'highest' ? isUnsure : span.highestTime >= target) return { first, end: span.end, peak };
         if (peak === null || span.highestTime > peak.highestTime) peak = span;
         first = span.end;

@@ -158,6 +158,24 @@ test('every node finds the first record of a time, and the highest time, whateve
     expect(await looksOf(() => search(withoutReplica(), target))).toBeLessThan(50);
 });
 
+test('a search finds no record that was stored after it began', async () => {
+  await start(1, 4_000);
+  await publishBatch([5, 7, 6]);
+  const question = { group, uid, first: 0, next, target: 'highest' as const };
+  const find = () =>
+    answerOf((done) =>
+      cluster
+        .node(1)
+        .cluster.searchStream({}, question, () => true)
+        .then(done),
+    );
+  await publishBatch([8]);
+  expect(await find(), 'in the log').toEqual({ offset: 1, time: 7 });
+  await publishMixed(60);
+  await untilIndexed();
+  expect(await find(), 'in a segment').toEqual({ offset: 1, time: 7 });
+});
+
 test('a search finds no deleted record, also inside of a batch', async () => {
   await start(1, 4_000);
   await publishMixed(30);
