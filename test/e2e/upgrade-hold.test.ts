@@ -8,6 +8,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Kafka, logLevel, Partitioners } from 'kafkajs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { askTrouble } from '../../chaos/ask.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
@@ -23,6 +24,8 @@ import { expectClean } from './support.ts';
 const releasedVersion = 11;
 const startMillisecondsMax = 90_000;
 const keys = 7;
+/** Release 0.2 halts a replica with these words if a snapshot overtakes a read of its log. A restart ends that, as the upgrade page says. */
+const overtakenRead = 'were truncated while they were read';
 
 const topics = {
   orders: { 'retention.ms': '604800000', 'retention.bytes': '1000000000' },
@@ -118,11 +121,25 @@ describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade that is held', { ti
       return admin.createTopics({ topics: [{ topic, numPartitions, configEntries }] });
     });
 
+  /** Returns why nodes are not healthy, and restarts those of release 0.2 that have halted by its known fault. */
+  async function tendNodes(): Promise<string[]> {
+    const troubles = [];
+    for (const node of cluster.nodes) {
+      const trouble = node.isRunning ? await askTrouble(node.http) : node.ended().message;
+      if (trouble === null) continue;
+      troubles.push(`${node.name}: ${trouble}`);
+      if (upgraded.has(node.number) || !trouble.includes(overtakenRead)) continue;
+      await node.kill('SIGTERM');
+      node.start();
+    }
+    return troubles;
+  }
+
   async function replace(node: LocalNode, signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     await node.kill(signal);
     if (!upgraded.delete(node.number)) upgraded.add(node.number);
     node.start();
-    await cluster.waitHealthy(cluster.nodes, startMillisecondsMax);
+    await expect.poll(tendNodes, { timeout: startMillisecondsMax }).toEqual([]);
     await expect.poll(async () => (await fetch(`${node.http}/health/ready`)).json()).toMatchObject({ status: 'ok' });
     const before = topicLoad!.confirmed;
     await expect.poll(() => topicLoad!.confirmed, { timeout: 60_000 }).toBeGreaterThan(before + 20);
@@ -221,7 +238,9 @@ describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade that is held', { ti
     // A node that cannot read a file would get the data from the others, and only its log would tell.
     const lines = cluster.nodes.flatMap((node) => node.output(100_000).split('\n'));
     const troubles = lines.filter((line) => /"level":[56]0|damage|rebuil|halt|malformed/.test(line));
-    // Release 0.2 logs an error when its stop overtakes work on segments.
-    expect(troubles.filter((line) => !(line.includes(folder) && line.includes('the log is closed')))).toEqual([]);
+    // Release 0.2 also logs an error when its stop overtakes work on segments. The stack tells the release.
+    const isKnown = (line: string) =>
+      line.includes(folder) && ['the log is closed', overtakenRead].some((words) => line.includes(words));
+    expect(troubles.filter((line) => !isKnown(line))).toEqual([]);
   });
 });
