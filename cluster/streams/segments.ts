@@ -402,9 +402,7 @@ export class Segments {
   }
 
   async #openFile(segment: Segment): Promise<Opened> {
-    const file = await this.#context.disk.open(segment.path, 'read').catch((error: NodeJS.ErrnoException) => {
-      throw error.code === 'ENOENT' ? new SegmentError('it is missing') : error;
-    });
+    const file = await this.#context.disk.open(segment.path, 'read').catch(throwAsDamage);
     try {
       return await open(file, file.size, segment);
     } catch (error) {
@@ -482,8 +480,9 @@ async function readPart(file: DiskFile, at: number, length: number): Promise<Buf
   }
 }
 
-/** Bytes that the disk cannot read are damage of their segment. Other errors stay as they are. */
+/** A missing file, and bytes that the disk cannot read, are damage of their segment. Other errors stay as they are. */
 function throwAsDamage(error: unknown): never {
+  if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw new SegmentError('it is missing');
   throw isDamage(error) ? new SegmentError((error as Error).message) : error;
 }
 

@@ -154,6 +154,13 @@ it('counts as damaged if it cannot be opened past the cache, because its first b
   expect(segments.has(id)).toBe(false);
 });
 
+it('counts as damaged if the disk cannot open it for a reader', async () => {
+  const { disk, segments, id, damaged } = await oneSegment();
+  disk.failNext('open', 'EIO');
+  expect(await segments.read(id, 1, 0, 0, 1_000)).toBeNull();
+  expect(damaged).toMatchObject([id]);
+});
+
 it('is closed again if its header cannot be read', async () => {
   const { disk, segments, id } = await oneSegment();
   disk.makeUnreadable(disk.paths()[0]!.path, 0, 1);

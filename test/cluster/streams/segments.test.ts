@@ -11,12 +11,16 @@ const [path, timesPath] = [`${segmentsFolder}/5-1.range`, `${timesFolder}/5-1.ti
 const payload = Buffer.from([0, 0, 0, 0]);
 const message = { payload, flags: 0, keyStart: 0, propertiesStart: 2, bodyStart: 4, bodyEnd: 4, before: [] };
 
+const write = (segments: Segments) =>
+  segments.write(id, async ({ blocks }) => {
+    blocks.begin(1, 0);
+    blocks.add(message, 1);
+  });
+
 const actions = {
-  write: (segments: Segments) =>
-    segments.write(id, async ({ blocks }) => {
-      blocks.begin(1, 0);
-      blocks.add(message, 1);
-    }),
+  write,
+  writeAndRemove: (segments: Segments) => write(segments).then(() => segments.remove(id)),
+  scrub: (segments: Segments) => segments.scrub(id, () => {}),
   remove: (segments: Segments) => segments.remove(id),
   read: (segments: Segments) => segments.read(id, 1, 0, 0, 1_000),
   findTimes: (segments: Segments) => segments.findTimes(id, async () => 42),
@@ -63,3 +67,14 @@ it.each(states.flatMap((state) => names.map((first) => [state, first] as const))
     for (const second of names) for (let late = 0; await overlap(state, first, second, late); ) late++;
   },
 );
+
+it('the scrub reports a segment as damaged whose file somebody has deleted, although it is still open', async () => {
+  const [disk, clock] = [createMemoryDisk(), createMemoryClock()];
+  const reasons: string[] = [];
+  const segments = new Segments({ disk, clock, readsMax: 2, damaged: (_id, { message }) => reasons.push(message) });
+  await write(segments);
+  await actions.read(segments);
+  await disk.remove(path);
+  expect(await actions.scrub(segments)).toBeNull();
+  expect([segments.has(id), reasons]).toEqual([false, [expect.stringContaining('it is missing')]]);
+});

@@ -137,7 +137,7 @@ export const streamNoMutants: readonly NoMutant[] = [
   {
     pitfall: 'streams',
     mistake: 'retention deletes a segment that is being read',
-    why: 'readers and other nodes get the rest from the open file. Only the search for damage opens it again, and ends the node if it is gone; test/cluster/streams/segment-format.test.ts has it',
+    why: 'readers and other nodes get the rest from the open file. Only the search for damage opens it again, and stops if it is gone; test/cluster/streams/segment-format.test.ts has it',
   },
   {
     pitfall: 'streams',
