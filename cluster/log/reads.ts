@@ -28,11 +28,19 @@ export interface Location {
   readonly slot: number;
 }
 
+/** A copy of what the run says: a truncation may shorten the run while the read is pending. */
+interface PlannedRecord extends Pick<Location, 'place' | 'index'> {
+  readonly term: number;
+  readonly offset: number;
+  readonly end: number;
+  readonly payloadBytes: number;
+}
+
 interface Segment {
   readonly file: LogFile;
   readonly offset: number;
   end: number;
-  readonly locations: Location[];
+  readonly records: PlannedRecord[];
 }
 
 export class Reads {
@@ -156,10 +164,10 @@ function isCurrent(group: GroupLog, entries: readonly LogEntry[]): boolean {
 function plan(locations: readonly Location[]): Segment[] {
   const segments: Segment[] = [];
   let current: Segment | null = null;
-  for (const location of locations) {
-    const { run, slot } = location;
+  for (const { place, index, run, slot } of locations) {
     const offset = run.offsets[slot]!;
     const end = offset + recordBytes(run, slot);
+    const record = { place, index, term: run.term, offset, end, payloadBytes: run.lengths[slot]! };
     const joins: boolean =
       current !== null &&
       current.file === run.file &&
@@ -168,9 +176,9 @@ function plan(locations: readonly Location[]): Segment[] {
       end - current.offset <= readBytesMax;
     if (joins) {
       current!.end = end;
-      current!.locations.push(location);
+      current!.records.push(record);
     } else {
-      current = { file: run.file, offset, end, locations: [location] };
+      current = { file: run.file, offset, end, records: [record] };
       segments.push(current);
     }
   }
@@ -184,23 +192,22 @@ function takeAll(
   take: (place: number, entry: RawEntry) => void,
 ): Error | null {
   const view = viewOf(bytes);
-  for (const { place, index, run, slot } of segment.locations) {
-    const offset = run.offsets[slot]!;
-    const length = run.lengths[slot]!;
+  const { file } = segment;
+  for (const { place, index, term, offset, end, payloadBytes } of segment.records) {
     const at = offset - segment.offset;
-    const header = readRecordHeader(bytes, view, at, run.file.salt);
+    const header = readRecordHeader(bytes, view, at, file.salt);
     const fits =
       header !== null &&
       header.group === group &&
       header.index === index &&
-      header.term === run.term &&
-      header.payloadBytes === length;
+      header.term === term &&
+      header.payloadBytes === payloadBytes;
     if (!fits)
-      return new LogError('corrupt', `record of entry ${index} of group ${group} is damaged`, run.file.path, offset);
-    const stored = bytes.subarray(at + recordHeaderBytes, at + recordBytes(run, slot));
-    const entry = openPayload(run.file.cipher, header, stored, offset);
+      return new LogError('corrupt', `record of entry ${index} of group ${group} is damaged`, file.path, offset);
+    const stored = bytes.subarray(at + recordHeaderBytes, end - segment.offset);
+    const entry = openPayload(file.cipher, header, stored, offset);
     if (entry === null)
-      return new LogError('corrupt', `payload of entry ${index} of group ${group} is damaged`, run.file.path, offset);
+      return new LogError('corrupt', `payload of entry ${index} of group ${group} is damaged`, file.path, offset);
     take(place, entry);
   }
   return null;

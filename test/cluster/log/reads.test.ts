@@ -59,4 +59,16 @@ describe('a pending read', () => {
     expect(await read(log, 1, 20, 22)).toEqual([...entries(1, 20, 20, 1), ...entries(1, 21, 22, 2)]);
     await log.close();
   });
+
+  it('finds no damage in a file that was sealed without the entries that it reads', async () => {
+    const { log, state, answer } = await open();
+    await append(log, write(1, { entries: entries(1, 1, 10, 1) }));
+    state.isSlow = true;
+    const replaced = rejection(read(log, 1, 7, 10));
+    await turns();
+    await append(log, write(1, { truncateFrom: 6, entries: entries(1, 6, 60, 2) }));
+    await answer();
+    expect((await replaced).code).toBe('missing');
+    await log.close();
+  });
 });
