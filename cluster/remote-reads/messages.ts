@@ -1,7 +1,7 @@
 // Reads messages of groups that have a replica here, from memory or disk, with the parts of large ones.
 //
-// State owned: none; the log bounds how many reads run at once. If the replica here is behind or halted, the answer is "cannot know", never
-// "deleted".
+// State owned: none; the log bounds how many reads run at once. If the replica here is behind or halted, or ends before the read does, the answer
+// is "cannot know", never "deleted".
 
 import { LogError } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
@@ -18,14 +18,21 @@ interface Place {
   readonly ordinal: number;
 }
 
+interface ReadableReplica {
+  readonly machine: Machine & { partsOf?(index: number, ordinal: number): readonly Place[] };
+}
+
+/** Why bytes are not here. `gone`: their message was settled. `unknown`: damage, or this process is stopping. */
+type Absence = 'gone' | 'unknown';
+
 export interface MessagesContext {
   readonly log: Log;
   readonly clock: Pick<Clock, 'after'>;
   readonly limits: LargeOptions;
   /** True while this node is busy with small entries. */
   isBusy(): boolean;
-  /** The machine of a readable replica here. */
-  machine(group: number): (Machine & { partsOf?(index: number, ordinal: number): readonly Place[] }) | undefined;
+  /** The replica here, if it is readable. A rebuilt one is another object, with the same machine. */
+  replica(group: number): ReadableReplica | undefined;
   /** An entry that must exist could not be read. */
   damaged(group: number, error: Error): void;
 }
@@ -42,7 +49,7 @@ export class Messages {
 
   /** The payload of an entry, if it is in memory and was applied here. An entry that was not applied may still be replaced. */
   cached(group: number, entry: number): Buffer | null {
-    const machine = this.#context.machine(group);
+    const machine = this.#context.replica(group)?.machine;
     if (machine === undefined || machine.appliedIndex < entry) return null;
     return this.#context.log.cachedPayload(group, entry) ?? null;
   }
@@ -59,10 +66,13 @@ export class Messages {
     givesWay: boolean,
     done: (views: MessageViews | null) => void,
   ): void {
-    const machine = this.#context.machine(group);
-    if (machine === undefined || machine.appliedIndex < entry) return done(null);
-    this.#payload(group, entry, (payload, isGone) => {
-      if (payload === null) return done(isGone ? ordinals.map(() => null) : null);
+    const replica = this.#context.replica(group);
+    if (replica === undefined || replica.machine.appliedIndex < entry) return done(null);
+    // The log of a replica that was rebuilt or has moved away lacks messages that still exist.
+    const answer = (views: MessageViews) => done(this.#context.replica(group) === replica ? views : null);
+    this.#payload(group, entry, (payload) => {
+      if (payload === 'unknown') return done(null);
+      if (payload === 'gone') return answer(ordinals.map(() => null));
       const views: (MessageView | null)[] = [];
       let bytes = 0;
       const next = () => {
@@ -74,32 +84,39 @@ export class Messages {
             bytes += view === null ? 0 : view.bodyEnd - view.keyStart;
             continue;
           }
-          const places = machine.partsOf?.(entry, ordinal) ?? [];
+          const places = replica.machine.partsOf?.(entry, ordinal) ?? [];
           return this.#pieces(group, places, givesWay, (before) => {
-            views.push(before === null ? null : { ...view, before });
+            if (before === 'unknown') return done(null);
+            views.push(before === 'gone' ? null : { ...view, before });
             bytes += view.bodyEnd - view.keyStart;
-            for (const piece of before ?? []) bytes += piece.length;
+            if (before !== 'gone') for (const piece of before) bytes += piece.length;
             next();
           });
         }
-        done(views);
+        answer(views);
       };
       next();
     });
   }
 
-  /** The parts stored at these places; null if the message was settled meanwhile and they are deleted. */
-  #pieces(group: number, places: readonly Place[], givesWay: boolean, done: (pieces: Buffer[] | null) => void): void {
+  /** The parts stored at these places. */
+  #pieces(
+    group: number,
+    places: readonly Place[],
+    givesWay: boolean,
+    done: (pieces: Buffer[] | Absence) => void,
+  ): void {
     const { clock, limits, isBusy } = this.#context;
     const pieces: Buffer[] = [];
     let left = limits.bytesAtOnce;
     const next = () => {
       const place = places[pieces.length];
       // The message has parts, but the machine knows none of them: it was settled.
-      if (place === undefined) return done(pieces.length > 0 ? pieces : null);
+      if (place === undefined) return done(pieces.length > 0 ? pieces : 'gone');
       this.#payload(group, place.index, (payload) => {
-        const at = payload === null ? -1 : findCommand(payload, place.ordinal);
-        if (payload === null || payload[at] !== CommandKind.part) return done(null);
+        if (typeof payload === 'string') return done(payload);
+        const at = findCommand(payload, place.ordinal);
+        if (payload[at] !== CommandKind.part) return done('gone');
         const { bytes } = readPart(payload, at);
         pieces.push(bytes);
         left -= bytes.length;
@@ -111,16 +128,16 @@ export class Messages {
     next();
   }
 
-  #payload(group: number, entry: number, done: (payload: Buffer | null, isGone: boolean) => void): void {
+  #payload(group: number, entry: number, done: (payload: Buffer | Absence) => void): void {
     const { log, damaged } = this.#context;
-    if (!log.has(group, entry)) return done(null, true);
+    if (!log.has(group, entry)) return done('gone');
     log.readLive(group, entry, (error, found) => {
+      if (error === null) return done(found?.kind === 'data' ? found.data.payload : 'gone');
       // `missing`: the message was settled and its file deleted. `closed`: this process is stopping. Any other error is damage.
       const code = error instanceof LogError ? error.code : null;
-      const isMissing = code === 'missing';
-      if (error !== null && !isMissing && code !== 'closed') damaged(group, error);
-      const payload = error === null && found?.kind === 'data' ? found.data.payload : null;
-      done(payload, error === null || isMissing);
+      if (code === 'missing') return done('gone');
+      if (code !== 'closed') damaged(group, error);
+      done('unknown');
     });
   }
 }

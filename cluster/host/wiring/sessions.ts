@@ -48,9 +48,9 @@ export const createMessages = ({ context: { log, ports, options }, parts, damage
     clock: ports.clock,
     limits: options.limits.large,
     isBusy: () => parts.traffic.isBusy,
-    machine: (id) => {
+    replica: (id) => {
       const group = parts.replicas.groups.get(id);
-      return group?.isReadable === true ? group.machine : undefined;
+      return group?.isReadable === true ? group : undefined;
     },
     damaged,
   });

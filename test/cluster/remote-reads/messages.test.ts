@@ -29,8 +29,8 @@ function partOf(bytes: Buffer): Buffer {
 describe('messages here', () => {
   test('are not read from an entry that may still be replaced', () => {
     const log = { cachedPayload: () => payloadOf() } as unknown as Log;
-    const machine = { appliedIndex: 4 } as Machine;
-    const messages = new Messages({ log, clock, limits, isBusy, machine: () => machine, damaged: () => {} });
+    const replica = { machine: { appliedIndex: 4 } as Machine };
+    const messages = new Messages({ log, clock, limits, isBusy, replica: () => replica, damaged: () => {} });
     expect(messages.cached(1, 4)).not.toBeNull();
     expect(messages.cached(1, 5)).toBeNull();
   });
@@ -48,7 +48,7 @@ describe('messages here', () => {
         },
       } as unknown as Log;
       const places = Array.from({ length: 6 }, (_, i) => ({ index: i + 1, ordinal: 0 }));
-      const machine = { appliedIndex: 7, partsOf: () => places } as unknown as Machine;
+      const replica = { machine: { appliedIndex: 7, partsOf: () => places } as unknown as Machine };
       const messages = new Messages({
         log,
         limits,
@@ -60,7 +60,7 @@ describe('messages here', () => {
           },
         },
         isBusy: () => state.isBusy,
-        machine: () => machine,
+        replica: () => replica,
         damaged: () => {},
       });
       const bodies: string[] = [];
