@@ -85,7 +85,7 @@ export class Reads {
       entries[place] = toEntry(raw);
     };
     this.readAll(id, locations, take, (error) => {
-      if (error !== null) return done(error, []);
+      if (error !== null) return done(errorFor(group, error), []);
       if (entries.some((entry) => entry.kind === 'data' && entry.data.remains === true))
         return done(new LogError('missing', `entries of group ${id} were reduced to their live messages`), []);
       if (group.epoch !== epoch && !isCurrent(group, entries))
@@ -95,13 +95,15 @@ export class Reads {
   }
 
   /** Reads one entry of a run, also if only its live messages remain. */
-  remains(group: number, run: Run, index: number, done: (error: Error | null, entry: LogEntry | null) => void): void {
+  remains(group: GroupLog, run: Run, index: number, done: (error: Error | null, entry: LogEntry | null) => void): void {
     let entry: LogEntry | null = null;
     const take = (_place: number, raw: RawEntry) => {
       entry = toEntry(raw);
     };
     const location = { place: 0, index, run, slot: run.slot(index) };
-    this.readAll(group, [location], take, (error) => done(error, error === null ? entry : null));
+    this.readAll(group.group, [location], take, (error) =>
+      error === null ? done(null, entry) : done(errorFor(group, error), null),
+    );
   }
 
   /** Reads these records of one group. Calls `take` for each, and `done` once, after the last record or with the first error. */
@@ -154,6 +156,10 @@ export class Reads {
     });
   }
 }
+
+/** Damage in a log that has ended meanwhile says nothing about the replica that has taken its place. */
+const errorFor = ({ group, hasEnded }: GroupLog, error: Error): Error =>
+  hasEnded && isDamage(error) ? new LogError('missing', `the log of group ${group} ended while it was read`) : error;
 
 /** True if none of these entries was replaced by a truncation. */
 function isCurrent(group: GroupLog, entries: readonly LogEntry[]): boolean {

@@ -233,7 +233,7 @@ export class Store implements Log {
     // Entries in memory, and entries that may be truncated, are always whole.
     if (group === undefined || run === null || index > group.compacted.index || group.cached(index) !== undefined)
       return this.read(id, index, index, 1, (error, entries) => done(error, entries[0] ?? null));
-    this.#reads.remains(id, run, index, done);
+    this.#reads.remains(group, run, index, done);
   }
 
   #group(id: number): GroupLog {

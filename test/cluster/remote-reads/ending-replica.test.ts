@@ -57,6 +57,22 @@ test.each([
   expect(answers).toEqual(['there']);
 });
 
+test.each(['bytes', 'an error'])('a read outlasts a whole rebuild, and ends with %s', async (end) => {
+  const cluster = await start(1);
+  const lease = await leaseIn(cluster, 1, 'hello');
+  const row = followersOf(cluster, 1)[0]!;
+  let reads = 0;
+  row.disk.lag = (operation) => (operation === 'read' && ++reads === 1 ? 3_000 : 0);
+  if (end === 'an error') ends['cannot read'](row);
+  const answers: string[] = [];
+  ask(row, lease, (answer) => answers.push(answer));
+  ends['is rebuilt'](row);
+  await cluster.clock.run(10_000);
+  expect(answers).toEqual(['there']);
+  const rebuilds = row.logs.map(({ event }) => event).filter((event) => event.includes('built anew'));
+  expect(rebuilds).toEqual(['a replica is built anew', 'a replica was built anew']);
+});
+
 test('a replica moves to a new node', async () => {
   const cluster = await start(4);
   const leases = [];
