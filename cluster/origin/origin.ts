@@ -110,7 +110,7 @@ export class LocalOrigin {
   }
 
   #newPipe(group: number): Pipe {
-    if (this.#isGone(group)) return this.#gone;
+    if (this.isGone(group)) return this.#gone;
     const pipe = this.#createPipe(group);
     this.#pipes.set(group, pipe);
     this.#listen(group);
@@ -347,7 +347,7 @@ export class LocalOrigin {
 
   /** Observes the replica here if it is readable and no older than what sessions have seen; otherwise asks another node for the events. */
   #listen(group: number): void {
-    if (this.#isGone(group)) return;
+    if (this.isGone(group)) return;
     const { groups, feeds } = this.#context;
     const { remote } = feeds;
     const replica = groups.get(group);
@@ -381,10 +381,11 @@ export class LocalOrigin {
 
   /** The metadata has advanced: ends the pipes to dropped groups, and to volatile groups of incarnations that ended. */
   metadataApplied(): void {
-    for (const group of this.#pipes.keys()) if (this.#isGone(group)) this.#endGroup(group);
+    for (const group of this.#pipes.keys()) if (this.isGone(group)) this.#endGroup(group);
   }
 
-  #isGone(group: number): boolean {
+  /** True if the group was dropped, or is the volatile one of an incarnation that has ended. */
+  isGone(group: number): boolean {
     const { metadata } = this.#context;
     if (!isVolatileGroup(group)) return metadata.isDropped(group);
     const node = nodeOfVolatileGroup(group);
@@ -402,7 +403,6 @@ export class LocalOrigin {
     this.#heard.delete(group);
     feeds.remote.leave(group);
     pipe.end();
-    feeds.questions.groupEnded(group);
     this.#feed?.reconciled(group, () => false);
     schedule();
   }

@@ -43,6 +43,8 @@ export interface FeedsContext {
   bufferedBytes(node: number, lane: Lane): number;
   incarnation(): number;
   pipe(group: number): Pipe;
+  /** True if the group has ended on all nodes. */
+  isGone(group: number): boolean;
   sessions(): Feed | null;
   fenced(): void;
   /** Every node takes entries that are sent ahead of leases. */
@@ -87,6 +89,7 @@ export class Feeds {
       limits,
       now,
       sources,
+      isGone: context.isGone,
       sendQuery: (node, frame) => post(node, 'control', FrameKind.query, [frame]),
       readHere: (group, entry, ordinals, done) =>
         messages.read(group, entry, ordinals, limits.answerBytesMax, true, done),

@@ -4,10 +4,13 @@
 // know, another node is asked. Before that, messages are looked for in the replica here: it may have caught up meanwhile, or be the last one left. So
 // each question is answered in the end, unless the answer is no longer wanted.
 //
+// A node answers in order, also questions that were repeated since. So a question that every source has let wait stays in line while the answers come
+// nearer: else all answers of overloaded nodes would be too late, and the repeats would keep them overloaded.
+//
 // Invariant: `done` of a question is called at most once, and never before the call that asked has returned.
 
 import type { QueueStatus } from '../machine/machine.ts';
-import type { FeedOptions } from '../options.ts';
+import { type FeedOptions, queryMillisecondsAfter } from '../options.ts';
 import {
   type AnswerState,
   decodeAnswerHead,
@@ -23,6 +26,8 @@ export interface RemoteMessagesContext {
   now(): number;
   /** Reachable nodes with a replica of the group, the preferred one first; never this node. */
   sources(group: number): readonly number[];
+  /** True if the group has ended on all nodes. */
+  isGone(group: number): boolean;
   sendQuery(node: number, frame: Buffer): boolean;
   /** Reads messages of the replica here; null: it cannot know them, or there is none. */
   readHere(group: number, entry: number, ordinals: readonly number[], done: (views: MessageViews | null) => void): void;
@@ -55,6 +60,10 @@ interface Question {
   asked: number;
   source: number;
   askAgainAt: number;
+  /** Number of attempts that got no answer in time. */
+  timeouts: number;
+  /** True while this attempt waits for its turn at the source, beyond `askAgainAt`. */
+  staysInLine: boolean;
   gathered: GatheredMessages;
   nextFrame: number;
 }
@@ -63,6 +72,8 @@ export class RemoteMessages {
   readonly #context: RemoteMessagesContext;
   /** Questions by the request number of their last attempt: answers to earlier attempts are ignored. */
   readonly #questions = new Map<number, Question>();
+  /** The latest frame that each node has answered with. */
+  readonly #heard = new Map<number, { readonly request: number; readonly at: number }>();
   #lastRequest = 0;
 
   constructor(context: RemoteMessagesContext) {
@@ -109,6 +120,7 @@ export class RemoteMessages {
     const head = decodeAnswerHead(frame);
     if (head === null) return false;
     const { request, number, state } = head;
+    this.#heard.set(from, { request, at: this.#context.now() });
     const question = this.#questions.get(request);
     if (question === undefined || question.source !== from) return true;
     if (state === 'unavailable' || number !== question.nextFrame) {
@@ -122,7 +134,7 @@ export class RemoteMessages {
     }
     question.nextFrame++;
     if (state === 'more') {
-      question.askAgainAt = this.#context.now() + this.#context.limits.queryMilliseconds;
+      question.askAgainAt = this.#context.now() + this.#patience(question);
       return true;
     }
     this.#questions.delete(request);
@@ -135,11 +147,26 @@ export class RemoteMessages {
     const now = this.#context.now();
     for (const [request, question] of [...this.#questions]) {
       if (!question.terms.isWanted()) this.#questions.delete(request);
-      else if (now >= question.terms.until) {
+      else if (now >= question.terms.until || this.#context.isGone(question.terms.group)) {
         this.#questions.delete(request);
         question.terms.failed();
-      } else if (now >= question.askAgainAt) this.#askAgain(request, question);
+      } else if (now >= question.askAgainAt) this.#due(request, question, now);
     }
+  }
+
+  #due(request: number, question: Question, now: number): void {
+    // Otherwise the question was refused, its node was lost, or there was none to ask.
+    if (question.askAgainAt > 0 && question.source !== 0) {
+      const heard = this.#heard.get(question.source);
+      const isComing = heard !== undefined && heard.request < request && now < heard.at + this.#patience(question);
+      if (question.staysInLine && isComing) return;
+      question.timeouts++;
+    }
+    this.#askAgain(request, question);
+  }
+
+  #patience({ timeouts }: Question): number {
+    return queryMillisecondsAfter(timeouts, this.#context.limits);
   }
 
   /** Another node must answer the questions that the lost node was asked. */
@@ -147,17 +174,9 @@ export class RemoteMessages {
     for (const question of this.#questions.values()) if (question.source === node) question.askAgainAt = 0;
   }
 
-  /** The group has ended, so its questions fail. */
-  groupEnded(group: number): void {
-    for (const [request, question] of [...this.#questions]) {
-      if (question.terms.group !== group) continue;
-      this.#questions.delete(request);
-      question.terms.failed();
-    }
-  }
-
   #ask(terms: Terms): void {
-    this.#send({ terms, asked: 0, source: 0, askAgainAt: 0, gathered: { views: [], before: [] }, nextFrame: 0 });
+    const attempts = { asked: 0, source: 0, askAgainAt: 0, timeouts: 0, staysInLine: false };
+    this.#send({ terms, ...attempts, gathered: { views: [], before: [] }, nextFrame: 0 });
   }
 
   #askAgain(request: number, question: Question): void {
@@ -184,6 +203,8 @@ export class RemoteMessages {
     question.nextFrame = 0;
     question.source = candidates[question.asked++ % Math.max(1, candidates.length)] ?? 0;
     const isSent = question.source !== 0 && sendQuery(question.source, question.terms.encode(request));
-    question.askAgainAt = now() + (isSent ? limits.queryMilliseconds : limits.retryMilliseconds);
+    if (!isSent) question.source = 0;
+    question.staysInLine = question.timeouts >= candidates.length - 1;
+    question.askAgainAt = now() + (isSent ? this.#patience(question) : limits.retryMilliseconds);
   }
 }

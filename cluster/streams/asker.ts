@@ -60,9 +60,13 @@ export class Asker {
     };
   }
 
-  /** Asks one node. Null: it cannot tell, or does not answer. */
-  askNode(only: number, group: number, question: StreamQuestion): Promise<Buffer | null> {
-    const milliseconds = this.#context.limits.queryMilliseconds;
+  /** Asks one node. Null: it cannot tell, or does not answer within `milliseconds`. */
+  askNode(
+    only: number,
+    group: number,
+    question: StreamQuestion,
+    milliseconds = this.#context.limits.queryMilliseconds,
+  ): Promise<Buffer | null> {
     return new Promise((done) => {
       const empty = { asked: 0, source: 0, until: 0, pieces: [] };
       this.#send({ group, question, done, isWanted: () => true, only, milliseconds, ...empty });

@@ -59,11 +59,9 @@ export class LocalReader {
     return typeof stream === 'string' || stream === undefined ? stream : statusOf(stream);
   }
 
-  /** A replica that does not know the stream yet may be behind the metadata. */
+  /** A replica that does not know the stream yet may be behind the metadata. That of a deleted stream may be gone on all nodes. */
   #find(group: number, uid: number): Stream | undefined | 'unknown' {
-    const machine = this.#context.machine(group);
-    if (machine === undefined) return 'unknown';
-    return machine.stream(uid) ?? (this.#context.exists(uid) ? 'unknown' : undefined);
+    return this.#context.machine(group)?.stream(uid) ?? (this.#context.exists(uid) ? 'unknown' : undefined);
   }
 
   read(group: number, uid: number, from: StreamStart, bytesMax: number, done: Done, attempts = attemptsMax): void {

@@ -15,7 +15,7 @@ import type { Machine, Restoring } from '../machine/machine.ts';
 import { streamsKind } from '../machine/metadata/group-table.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
 import { StreamMachine, type StreamsRestoring } from '../machine/streams/stream-machine.ts';
-import type { ClusterLimits } from '../options.ts';
+import { type ClusterLimits, queryMillisecondsAfter } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Clock } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
@@ -233,20 +233,23 @@ export class StreamService implements Streams {
     here: (answer: (found: T | 'unknown') => void) => void,
     decode: (answer: Buffer) => T,
     done: (found: T) => void,
-    asked = 0,
+    attempts = { asked: 0, timeouts: 0 },
   ): void {
     const again = () => {
-      if (isWanted()) this.#findOut(group, question, isWanted, here, decode, done, asked + 1);
+      if (isWanted()) this.#findOut(group, question, isWanted, here, decode, done, attempts);
     };
     here((found) => {
       if (!isWanted()) return;
       if (found !== 'unknown') return done(found);
       const { clock, limits, asker } = this.#context;
       const sources = asker.sources(group);
-      const node = sources[asked % Math.max(1, sources.length)];
+      const node = sources[attempts.asked++ % Math.max(1, sources.length)];
       const later = () => void clock.after(limits.feed.retryMilliseconds, again);
       if (node === undefined) return later();
-      void this.#asker.askNode(node, group, question).then((answer) => {
+      const milliseconds = queryMillisecondsAfter(attempts.timeouts, limits.feed);
+      const deadline = clock.now() + milliseconds;
+      void this.#asker.askNode(node, group, question, milliseconds).then((answer) => {
+        if (clock.now() >= deadline) attempts.timeouts++;
         const found = answer === null ? null : decoded(answer, decode);
         if (found === null) later();
         else if (isWanted()) done(found.value);

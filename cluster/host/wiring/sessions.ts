@@ -76,6 +76,7 @@ export function createFeeds(wiring: Wiring): Feeds {
     bufferedBytes: (to, lane) => parts.mail.bufferedBytes(to, lane),
     incarnation: () => parts.origin.incarnation,
     pipe: (group) => parts.origin.pipe(group),
+    isGone: (group) => parts.origin.isGone(group),
     sessions: () => parts.origin.sessions,
     fenced: () => parts.origin.fenced(),
     sendsEntries: () => isInForce('processes', metadata.machineVersion),

@@ -31,6 +31,7 @@ const textOf = (views: MessageViews | null) =>
 class World {
   now = 0;
   sources = [1, 2];
+  isGone = false;
   /** The content of entry 5 at each node: null if the node does not know it. */
   readonly known = new Map<number, MessageViews | null>([
     [1, [message('a'), null, message('b')]],
@@ -50,6 +51,7 @@ class World {
       limits,
       now: () => this.now,
       sources: () => this.sources,
+      isGone: () => this.isGone,
       readHere: (_group, _entry, _ordinals, done) => this.later(() => done(this.own)),
       sendQuery: (node, frame) => {
         this.asked.push(node);
@@ -148,7 +150,8 @@ describe('messages of another node', () => {
     world.run(60_000);
     wanted = false;
     world.run(100);
-    world.remote.groupEnded(3);
+    world.isGone = true;
+    world.run(100);
     expect([unwanted, gone.map(textOf)]).toEqual([[], [[null, null, null]]]);
     world.sources = [1];
     world.run(10_000);
