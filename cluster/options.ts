@@ -126,8 +126,6 @@ export interface FeedOptions {
   readonly frameBytes: number;
   /** A question for messages or a queue's state is repeated after this time. */
   readonly queryMilliseconds: number;
-  /** That time doubles with each attempt without an answer, up to this: repeats must not add to the load of slow disks. */
-  readonly queryMillisecondsMax: number;
   /** A question for a queue's state fails after this time. */
   readonly statusMilliseconds: number;
   /** Bytes of messages in one answer, beyond the first message; also the limit for bytes waiting on the way to the asking node. */
@@ -137,12 +135,6 @@ export interface FeedOptions {
   /** Memory for entries that other nodes send ahead of leases. */
   readonly entriesBytesMax: number;
 }
-
-/** How long a node may take for its answer, after so many attempts without one. */
-export const queryMillisecondsAfter = (
-  timeouts: number,
-  { queryMilliseconds: first, queryMillisecondsMax }: FeedOptions,
-): number => Math.max(first, Math.min(first * 2 ** timeouts, queryMillisecondsMax));
 
 /** Messages sent from one group to another: dead letters. */
 export interface OutboxOptions {
@@ -390,7 +382,6 @@ export const defaultLimits: ClusterLimits = {
     avoidMilliseconds: 2_000,
     frameBytes: 256 * kib,
     queryMilliseconds: 2_000,
-    queryMillisecondsMax: 32_000,
     statusMilliseconds: 10_000,
     answerBytesMax: 4 * mib,
     questionsMax: 1_024,

@@ -1,7 +1,8 @@
 // Answers questions of other nodes about the replicas here: messages, and the state of queues.
 //
-// State owned: for each asking node, its questions in order and the remaining frames of the present answer. One question per node is answered at a
-// time, and a frame is sent only when the lane has room. So large messages neither fill the memory nor delay entries for long.
+// State owned: for each asking node, its questions for messages in order and the remaining frames of the present answer. One question per node is answered at a
+// time, and a frame is sent only when the lane has room. So large messages neither fill the memory nor delay entries for long. The state of a queue needs no disk, and
+// does not wait for these.
 
 import type { QueueStatus } from '../machine/machine.ts';
 import type { FeedOptions } from '../options.ts';
@@ -33,8 +34,10 @@ export interface AnswersContext {
   bufferedBytes(node: number): number;
 }
 
+type MessagesQuery = Extract<Query, { what: 'messages' }>;
+
 interface Asking {
-  readonly questions: Query[];
+  readonly questions: MessagesQuery[];
   /** Remaining frames of the present answer. */
   frames: Buffer[][];
   isReading: boolean;
@@ -52,10 +55,19 @@ export class Answers {
   query(from: number, frame: Buffer): boolean {
     const query = decodeQuery(frame);
     if (query === null) return false;
+    const { limits, status, sendAnswer } = this.#context;
+    const { request } = query;
+    if (query.what === 'status') {
+      // If there is no room for the answer, the asking node repeats its question.
+      status(from, query.group, query.uid, (found, term) =>
+        sendAnswer(from, found === null ? encodeUnavailable(request) : encodeStatus(request, found, term)),
+      );
+      return true;
+    }
     let asking = this.#askings.get(from);
     if (asking === undefined) this.#askings.set(from, (asking = { questions: [], frames: [], isReading: false }));
-    // If there are too many questions, this one is dropped: the node repeats it, here or elsewhere.
-    if (asking.questions.length < this.#context.limits.questionsMax) asking.questions.push(query);
+    if (asking.questions.length < limits.questionsMax) asking.questions.push(query);
+    else sendAnswer(from, encodeUnavailable(request));
     this.#pump(from, asking);
     return true;
   }
@@ -83,20 +95,10 @@ export class Answers {
     }
   }
 
-  #answer(node: number, asking: Asking, query: Query): void {
-    const { limits, read, status, sendAnswer } = this.#context;
+  #answer(node: number, asking: Asking, query: MessagesQuery): void {
+    const { limits, read } = this.#context;
     const { request, group } = query;
     let isInCall = true;
-    if (query.what === 'status') {
-      status(node, group, query.uid, (found, term) => {
-        const frame = found === null ? encodeUnavailable(request) : encodeStatus(request, found, term);
-        // A late answer is sent at once, without delaying others. If there is no room for it now, the asking node repeats its question.
-        if (isInCall) asking.frames = [frame];
-        else sendAnswer(node, frame);
-      });
-      isInCall = false;
-      return;
-    }
     asking.isReading = true;
     read(group, query.entry, query.ordinals, limits.answerBytesMax, (views) => {
       asking.isReading = false;

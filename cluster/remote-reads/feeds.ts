@@ -177,7 +177,11 @@ export class Feeds {
 
   /** The state of a queue; `undefined` if there is none, or no node answers. `done` may be called before this returns. */
   status(group: number, uid: number, done: (status: QueueStatus | undefined) => void): void {
-    if (this.#readable(group) !== undefined) done(this.#context.shards.get(group)?.queueStatus(uid));
+    this.#status(group, uid, (status) => done(status));
+  }
+
+  #status(group: number, uid: number, done: (status: QueueStatus | undefined, isAnswered: boolean) => void): void {
+    if (this.#readable(group) !== undefined) done(this.#context.shards.get(group)?.queueStatus(uid), true);
     else this.questions.status(group, uid, done);
   }
 
@@ -188,7 +192,8 @@ export class Feeds {
   latestStatus(source: Source, group: number, uid: number, done: LatestStatus): void {
     const { node, shards, leaderOf, pipe: pipeTo } = this.#context;
     const pipe = pipeTo(group);
-    const tell = (isKnown: boolean) => this.status(group, uid, (status) => done(status, isKnown));
+    const tell = (isKnown: boolean) =>
+      this.#status(group, uid, (status, isAnswered) => done(status, isKnown && isAnswered));
     // The group does not answer in time, so the state known here must do.
     if (pipe.isStalled) return tell(false);
     const tellBehindEntry = () => pipe.whenUpToDate(source, (result) => tell(result !== null));
@@ -203,7 +208,7 @@ export class Feeds {
       return this.standing.ask(group, node, (term) => take(shards.get(group)?.queueStatus(uid), term !== null));
     const known = this.standing.termKnown(group);
     if (known === Number.POSITIVE_INFINITY) return tellBehindEntry();
-    this.questions.status(group, uid, (status, term) => take(status, term !== null && term >= known));
+    this.questions.status(group, uid, (status, _isAnswered, term) => take(status, term !== null && term >= known));
   }
 
   /** Entries of this group were applied here. */

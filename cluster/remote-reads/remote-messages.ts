@@ -1,16 +1,14 @@
 // Asks other nodes for messages and the state of queues, in groups that cannot be read here.
 //
-// State owned: pending questions, each with the part of its answer that has arrived. If a question is not answered in time, or the node asked cannot
-// know, another node is asked. Before that, messages are looked for in the replica here: it may have caught up meanwhile, or be the last one left. So
-// each question is answered in the end, unless the answer is no longer wanted.
-//
-// A node answers in order, also questions that were repeated since. So a question that every source has let wait stays in line while the answers come
-// nearer: else all answers of overloaded nodes would be too late, and the repeats would keep them overloaded.
+// State owned: pending questions, and their open attempts, each with the part of its answer that has arrived. If a question is not answered in time, or the
+// node asked cannot know, another node is asked too (`attempts.ts`). Before that, messages are looked for in the replica here: it may have caught up meanwhile,
+// or be the last one left. So each question is answered in the end, unless the answer is no longer wanted.
 //
 // Invariant: `done` of a question is called at most once, and never before the call that asked has returned.
 
 import type { QueueStatus } from '../machine/machine.ts';
-import { type FeedOptions, queryMillisecondsAfter } from '../options.ts';
+import type { FeedOptions } from '../options.ts';
+import { type Attempt, nextSource } from './attempts.ts';
 import {
   type AnswerState,
   decodeAnswerHead,
@@ -48,7 +46,7 @@ interface Terms {
   readonly encode: (request: number) => Buffer;
   readonly answered: (state: AnswerState, frame: Buffer, gathered: GatheredMessages) => void;
   /** The group has ended, or no node answered in time. */
-  readonly failed: () => void;
+  readonly failed: (isGone: boolean) => void;
   readonly isWanted: () => boolean;
   /** Deadline; Infinity: as long as the answer is wanted. */
   readonly until: number;
@@ -56,24 +54,30 @@ interface Terms {
 
 interface Question {
   readonly terms: Terms;
-  /** Number of attempts; each goes to the next source. */
-  asked: number;
+  readonly open: SentAttempt[];
+  /** The node that was asked last; 0: none. */
   source: number;
+  /** Infinity while the replica here is read. */
   askAgainAt: number;
-  /** Number of attempts that got no answer in time. */
-  timeouts: number;
-  /** True while this attempt waits for its turn at the source, beyond `askAgainAt`. */
-  staysInLine: boolean;
-  gathered: GatheredMessages;
+}
+
+interface SentAttempt extends Attempt {
+  readonly request: number;
+  readonly question: Question;
+  readonly gathered: GatheredMessages;
   nextFrame: number;
 }
 
+/** `isAnswered` false: no node has told whether there is such a queue. `term`: the term in which the answering node leads the group, or null. */
+type TakeStatus = (status: QueueStatus | undefined, isAnswered: boolean, term: number | null) => void;
+
 export class RemoteMessages {
   readonly #context: RemoteMessagesContext;
-  /** Questions by the request number of their last attempt: answers to earlier attempts are ignored. */
-  readonly #questions = new Map<number, Question>();
-  /** The latest frame that each node has answered with. */
-  readonly #heard = new Map<number, { readonly request: number; readonly at: number }>();
+  readonly #questions = new Set<Question>();
+  /** By their request numbers. */
+  readonly #attempts = new Map<number, SentAttempt>();
+  /** The latest messages that each node has sent. A node reads for the questions in their order. */
+  readonly #progress = new Map<number, { readonly request: number; readonly at: number }>();
   #lastRequest = 0;
 
   constructor(context: RemoteMessagesContext) {
@@ -99,17 +103,16 @@ export class RemoteMessages {
     });
   }
 
-  /** `undefined`: there is no such queue, or no node answers. `term`: the term in which the answering node leads the group, or null. */
-  status(group: number, uid: number, done: (status: QueueStatus | undefined, term: number | null) => void): void {
+  status(group: number, uid: number, done: TakeStatus): void {
     this.#ask({
       group,
       messages: null,
       encode: (request) => encodeQuery({ what: 'status', request, group, uid }),
       answered: (_state, frame) => {
         const { status, term } = decodeStatus(frame);
-        done(status, term);
+        done(status, true, term);
       },
-      failed: () => done(undefined, null),
+      failed: (isGone) => done(undefined, isGone, null),
       isWanted: () => true,
       until: this.#context.now() + this.#context.limits.statusMilliseconds,
     });
@@ -120,91 +123,98 @@ export class RemoteMessages {
     const head = decodeAnswerHead(frame);
     if (head === null) return false;
     const { request, number, state } = head;
-    this.#heard.set(from, { request, at: this.#context.now() });
-    const question = this.#questions.get(request);
-    if (question === undefined || question.source !== from) return true;
-    if (state === 'unavailable' || number !== question.nextFrame) {
-      question.askAgainAt = 0;
+    const now = this.#context.now();
+    const isMessages = state === 'more' || state === 'last';
+    if (isMessages) this.#progress.set(from, { request, at: now });
+    const attempt = this.#attempts.get(request);
+    if (attempt === undefined || attempt.node !== from) return true;
+    const { question, gathered } = attempt;
+    if (state === 'unavailable' || number !== attempt.nextFrame) {
+      this.#giveUp(attempt);
       return true;
     }
-    const isMessages = state === 'more' || state === 'last';
-    if (isMessages && !readAnswer(frame, question.gathered)) {
-      question.askAgainAt = 0;
+    if (isMessages && !readAnswer(frame, gathered)) {
+      this.#giveUp(attempt);
       return false;
     }
-    question.nextFrame++;
+    attempt.nextFrame++;
     if (state === 'more') {
-      question.askAgainAt = this.#context.now() + this.#patience(question);
+      attempt.heardAt = now;
+      question.askAgainAt = Math.max(question.askAgainAt, now + this.#context.limits.queryMilliseconds);
       return true;
     }
-    this.#questions.delete(request);
-    question.terms.answered(state, frame, question.gathered);
+    this.#end(question);
+    question.terms.answered(state, frame, gathered);
     return true;
   }
 
   /** Repeats questions that were not answered in time. */
   tick(): void {
     const now = this.#context.now();
-    for (const [request, question] of [...this.#questions]) {
-      if (!question.terms.isWanted()) this.#questions.delete(request);
-      else if (now >= question.terms.until || this.#context.isGone(question.terms.group)) {
-        this.#questions.delete(request);
-        question.terms.failed();
-      } else if (now >= question.askAgainAt) this.#due(request, question, now);
+    for (const question of [...this.#questions]) {
+      const { terms } = question;
+      const isGone = this.#context.isGone(terms.group);
+      if (!terms.isWanted()) this.#end(question);
+      else if (isGone || now >= terms.until) {
+        if (this.#end(question)) terms.failed(isGone);
+      } else if (now >= question.askAgainAt) this.#askAgain(question);
     }
-  }
-
-  #due(request: number, question: Question, now: number): void {
-    // Otherwise the question was refused, its node was lost, or there was none to ask.
-    if (question.askAgainAt > 0 && question.source !== 0) {
-      const heard = this.#heard.get(question.source);
-      const isComing = heard !== undefined && heard.request < request && now < heard.at + this.#patience(question);
-      if (question.staysInLine && isComing) return;
-      question.timeouts++;
-    }
-    this.#askAgain(request, question);
-  }
-
-  #patience({ timeouts }: Question): number {
-    return queryMillisecondsAfter(timeouts, this.#context.limits);
   }
 
   /** Another node must answer the questions that the lost node was asked. */
   peerDown(node: number): void {
-    for (const question of this.#questions.values()) if (question.source === node) question.askAgainAt = 0;
+    this.#progress.delete(node);
+    for (const attempt of this.#attempts.values()) if (attempt.node === node) this.#giveUp(attempt);
+  }
+
+  #giveUp(attempt: SentAttempt): void {
+    const { question } = attempt;
+    this.#attempts.delete(attempt.request);
+    question.open.splice(question.open.indexOf(attempt), 1);
+    if (question.open.length === 0 && question.askAgainAt < Number.POSITIVE_INFINITY) question.askAgainAt = 0;
+  }
+
+  /** False if the question has ended before. */
+  #end(question: Question): boolean {
+    for (const { request } of question.open) this.#attempts.delete(request);
+    return this.#questions.delete(question);
   }
 
   #ask(terms: Terms): void {
-    const attempts = { asked: 0, source: 0, askAgainAt: 0, timeouts: 0, staysInLine: false };
-    this.#send({ terms, ...attempts, gathered: { views: [], before: [] }, nextFrame: 0 });
+    const question = { terms, open: [], source: 0, askAgainAt: 0 };
+    this.#questions.add(question);
+    this.#send(question);
   }
 
-  #askAgain(request: number, question: Question): void {
+  #askAgain(question: Question): void {
     const { group, messages, isWanted } = question.terms;
-    const ask = () => {
-      // The group may have ended meanwhile.
-      if (this.#questions.delete(request)) this.#send(question);
-    };
-    if (messages === null) return ask();
-    question.source = 0;
+    if (messages === null) return this.#send(question);
     question.askAgainAt = Number.POSITIVE_INFINITY;
     this.#context.readHere(group, messages.entry, messages.ordinals, (views) => {
-      if (views === null) ask();
-      else if (this.#questions.delete(request) && isWanted()) messages.done(views);
+      if (views === null) this.#send(question);
+      else if (this.#end(question) && isWanted()) messages.done(views);
     });
   }
 
   #send(question: Question): void {
-    const { limits, now, sources, sendQuery } = this.#context;
-    const candidates = sources(question.terms.group);
+    if (!this.#questions.has(question)) return;
+    const { limits, sources, sendQuery } = this.#context;
+    const { terms, open } = question;
+    const now = this.#context.now();
+    for (const attempt of open) {
+      const progress = this.#progress.get(attempt.node);
+      if (progress !== undefined && progress.request < attempt.request)
+        attempt.heardAt = Math.max(attempt.heardAt, progress.at);
+    }
+    question.askAgainAt = now + (open.length > 0 ? limits.queryMilliseconds : limits.retryMilliseconds);
+    const node = nextSource(sources(terms.group), question.source, open, now, limits.queryMilliseconds);
+    if (node === 0) return;
+    question.source = node;
     const request = ++this.#lastRequest;
-    this.#questions.set(request, question);
-    question.gathered = { views: [], before: [] };
-    question.nextFrame = 0;
-    question.source = candidates[question.asked++ % Math.max(1, candidates.length)] ?? 0;
-    const isSent = question.source !== 0 && sendQuery(question.source, question.terms.encode(request));
-    if (!isSent) question.source = 0;
-    question.staysInLine = question.timeouts >= candidates.length - 1;
-    question.askAgainAt = now() + (isSent ? this.#patience(question) : limits.retryMilliseconds);
+    if (!sendQuery(node, terms.encode(request))) return;
+    const attempt = { node, heardAt: now, request, question, gathered: { views: [], before: [] }, nextFrame: 0 };
+    open.push(attempt);
+    this.#attempts.set(request, attempt);
+    question.askAgainAt = now + limits.queryMilliseconds;
   }
 }

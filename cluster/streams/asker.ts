@@ -60,16 +60,12 @@ export class Asker {
     };
   }
 
-  /** Asks one node. Null: it cannot tell, or does not answer within `milliseconds`. */
-  askNode(
-    only: number,
-    group: number,
-    question: StreamQuestion,
-    milliseconds = this.#context.limits.queryMilliseconds,
-  ): Promise<Buffer | null> {
+  /** Asks one node. Null: it cannot tell, or does not answer in time. With `isWanted` it has time for as long as that returns true. */
+  askNode(only: number, group: number, question: StreamQuestion, isWanted?: () => boolean): Promise<Buffer | null> {
+    const milliseconds = isWanted === undefined ? this.#context.limits.queryMilliseconds : Number.POSITIVE_INFINITY;
     return new Promise((done) => {
       const empty = { asked: 0, source: 0, until: 0, pieces: [] };
-      this.#send({ group, question, done, isWanted: () => true, only, milliseconds, ...empty });
+      this.#send({ group, question, done, isWanted: isWanted ?? (() => true), only, milliseconds, ...empty });
     });
   }
 

@@ -15,10 +15,11 @@ import type { Machine, Restoring } from '../machine/machine.ts';
 import { streamsKind } from '../machine/metadata/group-table.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
 import { StreamMachine, type StreamsRestoring } from '../machine/streams/stream-machine.ts';
-import { type ClusterLimits, queryMillisecondsAfter } from '../options.ts';
+import type { ClusterLimits } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock, Timer } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
+import { type Attempt, nextSource } from '../remote-reads/attempts.ts';
 import type { Replica } from '../replica/replica.ts';
 import { Answerer, type AnswererContext } from './answerer.ts';
 import type { StreamAnswer, StreamStart, StreamStatus, Streams, TimeAnswer, TimeQuestion } from './api.ts';
@@ -233,28 +234,45 @@ export class StreamService implements Streams {
     here: (answer: (found: T | 'unknown') => void) => void,
     decode: (answer: Buffer) => T,
     done: (found: T) => void,
-    attempts = { asked: 0, timeouts: 0 },
   ): void {
-    const again = () => {
-      if (isWanted()) this.#findOut(group, question, isWanted, here, decode, done, attempts);
+    const { clock, limits, asker } = this.#context;
+    const { queryMilliseconds, retryMilliseconds } = limits.feed;
+    const open: Attempt[] = [];
+    let last = 0;
+    let timer: Timer | undefined;
+    let isOver = false;
+    const isOpen = () => !isOver && isWanted();
+    const end = (found: T) => {
+      isOver = true;
+      timer?.cancel();
+      done(found);
     };
-    here((found) => {
-      if (!isWanted()) return;
-      if (found !== 'unknown') return done(found);
-      const { clock, limits, asker } = this.#context;
-      const sources = asker.sources(group);
-      const node = sources[attempts.asked++ % Math.max(1, sources.length)];
-      const later = () => void clock.after(limits.feed.retryMilliseconds, again);
-      if (node === undefined) return later();
-      const milliseconds = queryMillisecondsAfter(attempts.timeouts, limits.feed);
-      const deadline = clock.now() + milliseconds;
-      void this.#asker.askNode(node, group, question, milliseconds).then((answer) => {
-        if (clock.now() >= deadline) attempts.timeouts++;
+    const lookAfter = (milliseconds: number) => {
+      timer?.cancel();
+      timer = clock.after(milliseconds, () => isOpen() && look());
+    };
+    const askNext = () => {
+      const node = nextSource(asker.sources(group), last, open, clock.now(), queryMilliseconds);
+      lookAfter(node === 0 && open.length === 0 ? retryMilliseconds : queryMilliseconds);
+      if (node === 0) return;
+      last = node;
+      const attempt = { node, heardAt: clock.now() };
+      open.push(attempt);
+      void this.#asker.askNode(node, group, question, isOpen).then((answer) => {
+        if (!isOpen()) return;
         const found = answer === null ? null : decoded(answer, decode);
-        if (found === null) later();
-        else if (isWanted()) done(found.value);
+        if (found !== null) return end(found.value);
+        open.splice(open.indexOf(attempt), 1);
+        if (open.length === 0) lookAfter(retryMilliseconds);
       });
-    });
+    };
+    const look = (): void =>
+      here((found) => {
+        if (!isOpen()) return;
+        if (found === 'unknown') askNext();
+        else end(found);
+      });
+    look();
   }
 
   searchStream(owner: object, question: TimeQuestion, isWanted: () => boolean): Promise<TimeAnswer> {

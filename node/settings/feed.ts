@@ -35,13 +35,7 @@ export const feedSettings = {
     2000,
     50,
     60_000,
-    'timeout when asking another node for a message; then it is asked again',
-  ),
-  'feed.query.milliseconds.max': integer(
-    32_000,
-    50,
-    600_000,
-    'the timeout of a question doubles with each repeat, up to this, so that slow disks get their answers through',
+    'timeout when asking another node for a message; then the next one is asked too',
   ),
   'feed.status.milliseconds': integer(
     10_000,
@@ -68,7 +62,6 @@ export const feedLimits = (settings: Values<typeof feedSettings>): ClusterLimits
   avoidMilliseconds: settings['feed.avoid.milliseconds'],
   frameBytes: settings['feed.frame.bytes'],
   queryMilliseconds: settings['feed.query.milliseconds'],
-  queryMillisecondsMax: settings['feed.query.milliseconds.max'],
   statusMilliseconds: settings['feed.status.milliseconds'],
   answerBytesMax: settings['feed.answer.bytes.max'],
   questionsMax: settings['feed.questions.max'],

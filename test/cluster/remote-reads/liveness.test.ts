@@ -1,10 +1,11 @@
 // Every read that is still wanted ends: also if the disks of other nodes are overloaded, or its group is dropped meanwhile.
 
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { defaultLimits } from '../../../cluster/index.ts';
+import { Answers } from '../../../cluster/remote-reads/answers.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
-import { MemoryCluster } from '../../support/memory-cluster.ts';
-import { consume, declareQueue, Publisher } from '../../support/messages.ts';
+import { MemoryCluster, type MemoryNode } from '../../support/memory-cluster.ts';
+import { consume, declareQueue } from '../../support/messages.ts';
 
 /** No body of the tests fits into the cache. */
 const log = { ...defaultLimits.log, cacheBytesMax: 4096, scrubBytesPerSecond: 0 };
@@ -19,46 +20,116 @@ async function start(nodes: number, replication = 3): Promise<MemoryCluster> {
   return cluster;
 }
 
-describe('a node without a replica gets all its answers from slow disks', () => {
-  const loads = [
-    [3, 300, 100],
-    [1, 1_200, 10],
-    [3, 2, 3_000],
-  ];
-  /** Returns the node without a replica. */
-  function slowDown(cluster: MemoryCluster, group: number, milliseconds: number) {
-    for (const { disk } of cluster.nodes) disk.lag = (operation) => (operation === 'read' ? milliseconds : 0);
-    return cluster.nodes.find(({ node, cluster: { metadata } }) => !metadata.replicas(group).includes(node))!.cluster;
-  }
+const readsTake = (milliseconds: number) => (operation: string) => (operation === 'read' ? milliseconds : 0);
 
-  test.each(loads)('%i replicas, %i reads of messages, %i ms each', async (replication, count, milliseconds) => {
-    const cluster = await start(4, replication);
-    const queue = await declareQueue(cluster, 1, 'q');
-    new Publisher().publish(cluster.node(1), queue, body);
-    const leases = consume(cluster.node(1), queue, 1);
-    await cluster.clock.run(1_000);
-    const { shard, entryIndex, ordinal } = leases()[0]!;
-    const asker = slowDown(cluster, shard, milliseconds);
-    let answers = 0;
-    for (let left = count; left > 0; left--)
-      asker.readMessages(shard, entryIndex, [ordinal], isWanted, ([view]) => view && answers++);
-    await cluster.until(() => answers === count, 90_000);
-    expect(answers).toBe(count);
+/** One message in a queue or a stream, and a node without a replica that reads it. */
+async function remote(kind: 'queue' | 'stream', replication: number, nodes = 4) {
+  const cluster = await start(nodes, replication);
+  const client = new BrokerClient(createBroker(cluster.node(2), cluster), cluster);
+  await client.declare('q', kind === 'stream' ? stream : {});
+  client.publish('q', body);
+  const { metadata } = cluster.node(1).cluster;
+  const record = metadata.queue('/', 'q')!;
+  const { shard, uid } = record;
+  const leases = kind === 'queue' ? consume(cluster.node(1), record, 1) : () => [];
+  await cluster.clock.run(1_000);
+  const hasReplica = ({ node }: MemoryNode) => metadata.replicas(shard).includes(node);
+  const asker = cluster.nodes.find((row) => !hasReplica(row))!;
+  const leader = cluster.leaderOf(shard)!;
+  const replicas = [leader, ...cluster.nodes.filter((row) => hasReplica(row) && row !== leader)];
+  const read = (done: () => void) => {
+    const lease = leases()[0]!;
+    if (kind === 'stream') asker.cluster.readStream(shard, uid, 0, 1_000, isWanted, (piece) => piece?.next && done());
+    else asker.cluster.readMessages(shard, lease.entryIndex, [lease.ordinal], isWanted, ([view]) => view && done());
+  };
+  /** Begins so many reads. The result waits for their answers, and returns how many are missing. */
+  const readMany = (count: number) => {
+    let missing = count;
+    for (let left = count; left > 0; left--) read(() => missing--);
+    return (milliseconds: number) => cluster.until(() => missing === 0, milliseconds).then(() => missing);
+  };
+  /** Each reader asks again when it has its answer. Returns their numbers of answers. */
+  const readSteadily = (readers: number) => {
+    const counts = new Array<number>(readers).fill(0);
+    const again = (reader: number) =>
+      read(() => {
+        counts[reader]!++;
+        cluster.clock.after(1, () => again(reader));
+      });
+    for (const reader of counts.keys()) again(reader);
+    return counts;
+  };
+  return { cluster, record, asker, replicas, readMany, readSteadily };
+}
+
+describe.each(['queue', 'stream'] as const)('a node without a replica reads a %s', (kind) => {
+  test.each([
+    [3, 100, 100],
+    [1, 1_100, 3],
+    [3, 2, 3_000],
+  ])('from %i slow disks: %i readers keep getting answers, a read takes %i ms', async (replication, readers, lag) => {
+    const { cluster, replicas, readSteadily } = await remote(kind, replication);
+    for (const { disk } of replicas) disk.lag = readsTake(lag);
+    const counts = readSteadily(readers);
+    // Twice the time that one disk needs for three rounds.
+    await cluster.until(() => counts.every((count) => count >= 3), 6 * readers * lag);
+    expect(counts.filter((count) => count < 3)).toHaveLength(0);
   });
 
-  test.each(loads)('%i replicas, %i reads of a stream, %i ms each', async (replication, count, milliseconds) => {
-    const cluster = await start(4, replication);
-    const client = new BrokerClient(createBroker(cluster.node(1), cluster), cluster);
-    await client.declare('s', stream);
-    client.publish('s', body);
+  test.each([0, 1, 2])('while replica %i stays slow, from the others as soon as they recover', async (slow) => {
+    const { cluster, replicas, readMany } = await remote(kind, 3);
+    for (const [at, { disk }] of replicas.entries()) disk.lag = readsTake(at === slow ? 1_000 : 7_000);
+    const missingAfter = readMany(200);
+    await cluster.clock.run(6_900);
+    for (const [at, { disk }] of replicas.entries()) if (at !== slow) disk.lag = null;
+    expect(await missingAfter(5_000)).toBe(0);
+  });
+
+  test('while one disk hangs, from a node as soon as it is back', async () => {
+    const { cluster, replicas, readMany } = await remote(kind, 3, 5);
+    replicas[0]!.disk.lag = readsTake(1e7);
+    for (const { node } of replicas.slice(1)) cluster.kill(node);
     await cluster.clock.run(1_000);
-    const { shard, uid } = cluster.node(1).cluster.metadata.queue('/', 's')!;
-    const asker = slowDown(cluster, shard, milliseconds);
-    let answers = 0;
-    for (let left = count; left > 0; left--)
-      asker.readStream(shard, uid, 0, 1_000, isWanted, (piece) => piece?.next === 1 && answers++);
-    await cluster.until(() => answers === count, 90_000);
-    expect(answers).toBe(count);
+    const missingAfter = readMany(1);
+    await cluster.clock.run(32_000);
+    await cluster.restart(replicas[1]!.node);
+    expect(await missingAfter(5_000)).toBe(0);
+  });
+});
+
+test('a question that waits in the line of a slow disk is not repeated there', async () => {
+  const { replicas, readMany } = await remote('queue', 1);
+  const { disk } = replicas[0]!;
+  disk.lag = readsTake(100);
+  const before = disk.counts.read;
+  expect(await readMany(100)(11_000)).toBe(0);
+  await readMany(1)(60_000);
+  expect(disk.counts.read - before).toBe(101);
+});
+
+describe('the state of a queue on other nodes', () => {
+  const latestOf = async ({ cluster, record, asker }: Awaited<ReturnType<typeof remote>>, milliseconds: number) => {
+    const answers: unknown[] = [];
+    asker.cluster.latestQueueStatus({}, record.shard, record.uid, (status, isKnown) =>
+      answers.push({ consumers: status?.consumers, isKnown }),
+    );
+    await cluster.until(() => answers.length > 0, milliseconds);
+    return answers;
+  };
+
+  test('does not wait for their disks', async () => {
+    const world = await remote('queue', 3);
+    for (const { disk } of world.replicas) disk.lag = readsTake(100);
+    world.readSteadily(300);
+    await world.cluster.clock.run(7_000);
+    expect(await latestOf(world, 500)).toEqual([{ consumers: 1, isKnown: true }]);
+  });
+
+  test('is unknown if none answers: the queue does not count as deleted', async () => {
+    const world = await remote('queue', 3);
+    const query = vi.spyOn(Answers.prototype, 'query').mockReturnValue(true);
+    onTestFinished(() => query.mockRestore());
+    expect(await latestOf(world, 30_000)).toEqual([{ consumers: undefined, isKnown: false }]);
   });
 });
 
@@ -79,7 +150,7 @@ describe('a group is dropped', () => {
       client.publish(queue, `${queue} ${body}`);
       await cluster.clock.run(500);
     }
-    row.disk.lag = (operation) => (operation === 'read' ? 4_000 : 0);
+    row.disk.lag = readsTake(4_000);
     const drop = async () => {
       await cluster.clock.run(50);
       cluster.node(2).cluster.changeMetadata({ kind: 'deleteQueue', uid }, () => {});

@@ -126,6 +126,25 @@ describe('messages of another node', () => {
     }
   });
 
+  test('are requested from a silent node again, ever more rarely, in case the question was lost', () => {
+    const world = new World();
+    world.sources = [1];
+    world.silent.add(1);
+    const got = ask(world);
+    world.run(13 * limits.queryMilliseconds);
+    expect(world.asked).toEqual([1, 1, 1, 1]);
+    world.silent.clear();
+    world.run(5 * limits.queryMilliseconds);
+    expect(got.map(textOf)).toEqual([['a', null, 'b']]);
+  });
+
+  test('are requested from the next node at once if too many wait at the first', () => {
+    const world = new World();
+    const all = Array.from({ length: limits.questionsMax + 2 }, () => ask(world));
+    world.run(100);
+    expect([all.at(-1)!.length, world.asked.filter((node) => node === 2)]).toEqual([1, [2]]);
+  });
+
   test('come from the replica here once it has caught up, also if it is the last one', () => {
     const world = new World();
     world.known.set(1, null);
