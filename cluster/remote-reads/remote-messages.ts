@@ -8,7 +8,7 @@
 
 import type { QueueStatus } from '../machine/machine.ts';
 import type { FeedOptions } from '../options.ts';
-import { type Attempt, nextSource } from './attempts.ts';
+import { type Attempt, closeAttempt, nextSource } from './attempts.ts';
 import {
   type AnswerState,
   decodeAnswerHead,
@@ -144,7 +144,7 @@ export class RemoteMessages {
       return true;
     }
     this.#end(question);
-    question.terms.answered(state, frame, gathered);
+    if (question.terms.isWanted()) question.terms.answered(state, frame, gathered);
     return true;
   }
 
@@ -170,8 +170,7 @@ export class RemoteMessages {
   #giveUp(attempt: SentAttempt): void {
     const { question } = attempt;
     this.#attempts.delete(attempt.request);
-    question.open.splice(question.open.indexOf(attempt), 1);
-    if (question.open.length === 0 && question.askAgainAt < Number.POSITIVE_INFINITY) question.askAgainAt = 0;
+    if (closeAttempt(question.open, attempt) && question.askAgainAt < Number.POSITIVE_INFINITY) question.askAgainAt = 0;
   }
 
   /** False if the question has ended before. */
@@ -199,7 +198,9 @@ export class RemoteMessages {
   #send(question: Question): void {
     if (!this.#questions.has(question)) return;
     const { limits, sources, sendQuery } = this.#context;
-    const { terms, open } = question;
+    const { terms } = question;
+    // A question for a state costs little and waits in no line, so earlier attempts do not delay the next one.
+    const open = terms.messages === null ? [] : question.open;
     const now = this.#context.now();
     for (const attempt of open) {
       const progress = this.#progress.get(attempt.node);
@@ -213,7 +214,7 @@ export class RemoteMessages {
     const request = ++this.#lastRequest;
     if (!sendQuery(node, terms.encode(request))) return;
     const attempt = { node, heardAt: now, request, question, gathered: { views: [], before: [] }, nextFrame: 0 };
-    open.push(attempt);
+    question.open.push(attempt);
     this.#attempts.set(request, attempt);
     question.askAgainAt = now + limits.queryMilliseconds;
   }

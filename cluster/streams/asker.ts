@@ -19,6 +19,8 @@ interface Pending {
   readonly question: StreamQuestion;
   readonly done: (answer: Buffer | null) => void;
   readonly isWanted: () => boolean;
+  /** A part of the answer has arrived. */
+  readonly progressed?: (() => void) | undefined;
   /** Only this node is asked, once; 0: any. */
   readonly only: number;
   readonly milliseconds: number;
@@ -60,12 +62,17 @@ export class Asker {
     };
   }
 
-  /** Asks one node. Null: it cannot tell, or does not answer in time. With `isWanted` it has time for as long as that returns true. */
-  askNode(only: number, group: number, question: StreamQuestion, isWanted?: () => boolean): Promise<Buffer | null> {
-    const milliseconds = isWanted === undefined ? this.#context.limits.queryMilliseconds : Number.POSITIVE_INFINITY;
+  /** Asks one node. Null: it cannot tell, or does not answer in time. With `patience` it has time for as long as the answer is wanted. */
+  askNode(
+    only: number,
+    group: number,
+    question: StreamQuestion,
+    patience?: Pick<Pending, 'isWanted' | 'progressed'>,
+  ): Promise<Buffer | null> {
+    const milliseconds = patience === undefined ? this.#context.limits.queryMilliseconds : Number.POSITIVE_INFINITY;
     return new Promise((done) => {
       const empty = { asked: 0, source: 0, until: 0, pieces: [] };
-      this.#send({ group, question, done, isWanted: isWanted ?? (() => true), only, milliseconds, ...empty });
+      this.#send({ group, question, done, isWanted: () => true, ...patience, only, milliseconds, ...empty });
     });
   }
 
@@ -83,6 +90,7 @@ export class Asker {
     pending.pieces.push(bytes);
     if (state === 'more') {
       pending.until = this.#context.now() + pending.milliseconds;
+      pending.progressed?.();
       return true;
     }
     this.#pending.delete(request);

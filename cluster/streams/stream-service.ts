@@ -19,7 +19,7 @@ import type { ClusterLimits } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Clock, Timer } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
-import { type Attempt, nextSource } from '../remote-reads/attempts.ts';
+import { type Attempt, closeAttempt, nextSource } from '../remote-reads/attempts.ts';
 import type { Replica } from '../replica/replica.ts';
 import { Answerer, type AnswererContext } from './answerer.ts';
 import type { StreamAnswer, StreamStart, StreamStatus, Streams, TimeAnswer, TimeQuestion } from './api.ts';
@@ -258,12 +258,15 @@ export class StreamService implements Streams {
       last = node;
       const attempt = { node, heardAt: clock.now() };
       open.push(attempt);
-      void this.#asker.askNode(node, group, question, isOpen).then((answer) => {
+      const progressed = () => {
+        attempt.heardAt = clock.now();
+        if (isOpen()) lookAfter(queryMilliseconds);
+      };
+      void this.#asker.askNode(node, group, question, { isWanted: isOpen, progressed }).then((answer) => {
         if (!isOpen()) return;
         const found = answer === null ? null : decoded(answer, decode);
         if (found !== null) return end(found.value);
-        open.splice(open.indexOf(attempt), 1);
-        if (open.length === 0) lookAfter(retryMilliseconds);
+        if (closeAttempt(open, attempt)) lookAfter(retryMilliseconds);
       });
     };
     const look = (): void =>

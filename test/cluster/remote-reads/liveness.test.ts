@@ -3,6 +3,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { defaultLimits } from '../../../cluster/index.ts';
 import { Answers } from '../../../cluster/remote-reads/answers.ts';
+import { Asker } from '../../../cluster/streams/asker.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
 import { MemoryCluster, type MemoryNode } from '../../support/memory-cluster.ts';
 import { consume, declareQueue } from '../../support/messages.ts';
@@ -23,11 +24,11 @@ async function start(nodes: number, replication = 3): Promise<MemoryCluster> {
 const readsTake = (milliseconds: number) => (operation: string) => (operation === 'read' ? milliseconds : 0);
 
 /** One message in a queue or a stream, and a node without a replica that reads it. */
-async function remote(kind: 'queue' | 'stream', replication: number, nodes = 4) {
+async function remote(kind: 'queue' | 'stream', replication: number, nodes = 4, text = body) {
   const cluster = await start(nodes, replication);
   const client = new BrokerClient(createBroker(cluster.node(2), cluster), cluster);
   await client.declare('q', kind === 'stream' ? stream : {});
-  client.publish('q', body);
+  client.publish('q', text);
   const { metadata } = cluster.node(1).cluster;
   const record = metadata.queue('/', 'q')!;
   const { shard, uid } = record;
@@ -83,6 +84,23 @@ describe.each(['queue', 'stream'] as const)('a node without a replica reads a %s
     await cluster.clock.run(6_900);
     for (const [at, { disk }] of replicas.entries()) if (at !== slow) disk.lag = null;
     expect(await missingAfter(5_000)).toBe(0);
+  });
+
+  test('while one disk hangs and the next node dies, from the third at once', async () => {
+    const { cluster, replicas, readMany } = await remote(kind, 3, 5);
+    for (const { disk } of replicas.slice(0, 2)) disk.lag = readsTake(1e7);
+    cluster.clock.after(2_300, () => cluster.kill(replicas[1]!.node));
+    expect(await readMany(1)(3_000)).toBe(0);
+  });
+
+  test('through a narrow link, and does not ask again while the answer arrives', async () => {
+    const { cluster, asker, replicas, readMany } = await remote(kind, 1, 4, 'x'.repeat(4_000_000));
+    cluster.network.setBandwidth(`n${replicas[0]!.node}`, `n${asker.node}`, 1_200);
+    const asked = kind === 'queue' ? vi.spyOn(Answers.prototype, 'query') : vi.spyOn(Asker.prototype, 'askNode');
+    onTestFinished(() => asked.mockRestore());
+    const missingAfter = readMany(1);
+    expect([await missingAfter(3_000), await missingAfter(1_000)]).toEqual([1, 0]);
+    expect(asked.mock.calls.filter((call) => kind === 'queue' || call[2]?.kind === 'read')).toHaveLength(1);
   });
 
   test('while one disk hangs, from a node as soon as it is back', async () => {

@@ -138,6 +138,25 @@ describe('messages of another node', () => {
     expect(got.map(textOf)).toEqual([['a', null, 'b']]);
   });
 
+  test('are requested from a node that was silent for long within half a minute', () => {
+    const world = new World();
+    world.sources = [1];
+    world.silent.add(1);
+    const got = ask(world);
+    world.run(140_000);
+    world.silent.clear();
+    world.run(35_000);
+    expect(got).toHaveLength(1);
+  });
+
+  test('are not passed on once they are unwanted', () => {
+    const world = new World();
+    world.run(1);
+    const got = ask(world, () => false);
+    world.run(10);
+    expect([got, world.frames.length]).toEqual([[], 1]);
+  });
+
   test('are requested from the next node at once if too many wait at the first', () => {
     const world = new World();
     const all = Array.from({ length: limits.questionsMax + 2 }, () => ask(world));
@@ -203,6 +222,18 @@ describe('the state of a queue', () => {
     for (const uid of [7, 8]) world.remote.status(3, uid, (status) => told.push(status));
     world.run(200);
     expect(told).toEqual([{ uid: 7, ready: 1, unsettled: 2, returning: 0, consumers: 3, bytes: 4 }, undefined]);
+  });
+
+  test('is requested at the same pace until its timeout', () => {
+    const world = new World();
+    world.sources = [1];
+    world.silent.add(1);
+    const told: unknown[] = [];
+    world.remote.status(3, 7, (status) => told.push(status?.uid));
+    world.run(limits.statusMilliseconds - 1.5 * limits.queryMilliseconds);
+    world.silent.clear();
+    world.run(2 * limits.queryMilliseconds);
+    expect(told).toEqual([7]);
   });
 
   test('fails after a timeout without an answer', () => {
