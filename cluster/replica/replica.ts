@@ -499,7 +499,7 @@ export class Replica {
       this.#reading = null;
       resolve();
       if (this.#closed || this.#halted !== null) return;
-      // A snapshot has overtaken the read. The log drops the entries before the machine gets the new state; a failed installation reads them again.
+      // A snapshot has overtaken the read. The log drops the entries before the machine gets the new state. If the installation fails, `apply` reads them again.
       if (this.#applied >= first || this.#snapshots.isInstalling) return this.#host.dirty(this);
       if (error !== null) return this.halt(error);
       const before = this.#applied;

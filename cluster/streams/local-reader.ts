@@ -59,7 +59,7 @@ export class LocalReader {
     return typeof stream === 'string' || stream === undefined ? stream : statusOf(stream);
   }
 
-  /** A replica that does not know the stream yet may be behind the metadata. That of a deleted stream may be gone on all nodes. */
+  /** A replica that does not know the stream yet may be behind the metadata. The metadata alone tells of a deleted stream, because its group may be gone. */
   #find(group: number, uid: number): Stream | undefined | 'unknown' {
     return this.#context.machine(group)?.stream(uid) ?? (this.#context.exists(uid) ? 'unknown' : undefined);
   }

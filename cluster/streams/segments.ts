@@ -95,7 +95,7 @@ export class Segments {
   readonly #aside = new Map<string, SegmentId>();
   /** Writers of one segment take turns, because they use the same temporary file. */
   readonly #writers = new TurnsByPath();
-  /** Whatever renames or removes the files of a range takes turns. Apart from `#writers`, because a writer may find the old file damaged. */
+  /** Renames and removals of a range's files take turns. They cannot share `#writers`: a writer that finds the old file damaged would wait for itself. */
   readonly #names = new TurnsByPath();
   /** Segments that are being removed, and may be from before encryption was turned on, or off. */
   readonly #outdatedLeaving = new Set<Segment>();
@@ -459,7 +459,7 @@ export class Segments {
     await this.#timeFiles.remove(segment);
   }
 
-  /** Takes the file of a segment that no longer counts away from its name, unless a writer has given that to a new one. */
+  /** Runs `takeAway`, which removes or renames the file of a dropped segment, unless a new segment has its name by then. */
   #unlessReplaced(segment: Segment, takeAway: () => Promise<void>): Promise<void> {
     return this.#names.run(segment.path, async () => {
       if (!this.has(segment)) await takeAway();
