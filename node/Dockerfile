@@ -18,7 +18,7 @@ COPY tsconfig.json ./
 COPY cluster cluster
 COPY node node
 # The client package, and what it needs, is for programs.
-RUN npx tsc -b && npm prune --omit=dev --ignore-scripts && rm -rf node_modules/warren-client node_modules/undici
+RUN npx tsc -b && npm prune --omit=dev --omit=optional --ignore-scripts && rm -rf node_modules/warren-client node_modules/undici
 
 FROM ${BASE}
 ENV NODE_ENV=production \

@@ -5,33 +5,18 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { KeySealer } from '../../node/access/access-keys.ts';
-import {
-  type Access,
-  accessOf,
-  type Operation,
-  type OperationName,
-  operations,
-  type Thing,
-} from '../../node/access/operations.ts';
+import { type Operation, type OperationName, operations, type Thing } from '../../node/access/operations.ts';
 import { CommandExit, ExitCode } from '../../node/base/exit-codes.ts';
-import type { SharedClients } from '../../node/broker/shared-clients.ts';
 import { type PolicyRule, queueArgumentRows } from '../../node/broker/topology/queue-arguments.ts';
 import { commands } from '../../node/cli/commands.ts';
 import { commandHelp } from '../../node/cli/help.ts';
 import { nodeFlags } from '../../node/cli/parse.ts';
 import { environmentName } from '../../node/config/variables.ts';
-import { accessKeyRoutes } from '../../node/doors/http/api/access-key-routes.ts';
-import { auditRoutes } from '../../node/doors/http/api/audit-routes.ts';
-import type { Context } from '../../node/doors/http/api/context.ts';
-import { managementRoutes } from '../../node/doors/http/management.ts';
-import { messageRoutes } from '../../node/doors/http/messages/routes.ts';
-import { plainRoutes } from '../../node/doors/http/plain-routes.ts';
-import type { Route } from '../../node/doors/http-kit/routes.ts';
 import { doors as allDoors } from '../../node/doors/index.ts';
 import { allowedText, formerNames, type KeySpec, owners } from '../../node/settings/index.ts';
 import { textBy } from '../../node/settings/spec.ts';
 import { root } from '../support/root.ts';
+import { httpPage, whoText } from './http-page.ts';
 
 /** The generated files, by their path below the root. */
 export const generated: Readonly<Record<string, () => string>> = {
@@ -123,78 +108,6 @@ ${settingsTable(common)}
 Their defaults fit most clusters. \`npx warren node --help all\` prints all ${all.length} settings.
 
 ${others.join('\n\n')}
-`;
-}
-
-type Row = Pick<Route, 'about' | 'access'> & { readonly method: string; readonly path: string };
-
-/** Which users may do something, in a word or two. */
-const whoText = ({ who }: Pick<Access, 'who'>): string =>
-  who === 'anybody' ? who : who === 'user' ? 'any user' : `\`${who}\``;
-
-function httpPage(): string {
-  // Routes use the cluster only when they are called.
-  const none = { admin: { metadata: {} }, options: {}, turns: {} } as unknown as Context;
-  const table = (rows: readonly Row[]) =>
-    [
-      '| method | path | answer | who |',
-      '|---|---|---|---|',
-      ...rows.map(({ method, path, about, access }) => `| ${method} | \`${path}\` | ${about} | ${whoText(access)} |`),
-    ].join('\n');
-  const limits = {
-    publishBytesMax: 1,
-    batchMessagesMax: 1,
-    messageBytesMax: 1,
-    restoredPropertiesBytesMax: 1024,
-    rawPropertiesBytesMax: 1024,
-  };
-  const routes = [
-    ...managementRoutes(none),
-    ...messageRoutes(none, {} as SharedClients, limits),
-    ...accessKeyRoutes(none, {} as KeySealer),
-    ...auditRoutes(none),
-  ];
-  const managed = routes.map((each) => ({ ...each, path: `/api/${each.words.join('/')}` }));
-  managed.sort(({ path: a }, { path: b }) => (a < b ? -1 : a > b ? 1 : 0));
-  const ui = { method: 'GET', path: '/', about: 'the web UI, for browsers', access: accessOf('GET /', 'http') };
-  return `# HTTP
-
-Each node has an HTTP port, 15672 by default, and answers for the whole cluster.
-
-${table([ui, ...plainRoutes])}
-
-## Management API
-
-Paths, fields and statuses are those of RabbitMQ's management API; programs that exchange messages find more in [Messages by HTTP](http-messages.md). Requests need a user and password
-(basic authentication), or a [token](oauth.md) (\`Authorization: Bearer TOKEN\`). Names in a path are percent-encoded: the virtual host \`/\` is \`%2F\`.
-
-\`\`\`sh
-curl -u guest:guest http://127.0.0.1:15672/api/queues/%2F/orders
-curl -u guest:guest -X PUT -H 'content-type: application/json' -d '{"durable": true}' http://127.0.0.1:15672/api/queues/%2F/orders
-\`\`\`
-
-Lists take \`columns\`, \`sort\`, \`sort_reverse\`, and with \`page\` also \`page_size\`, \`name\` and \`use_regex\`. An error is \`{"error": …, "reason": …}\`. If something does not exist, both have RabbitMQ's words, and \`detail\` names the thing.
-
-${table(managed)}
-
-## Limits of a request
-
-Limits count work as well as bytes, so that one request does not hold up other clients. A refusal has status 400 or 413, and names its [setting](settings.md).
-
-| what | default | setting |
-|---|---|---|
-| a body | 16 MiB | \`http.body.bytes.max\` |
-| an object, a list or a text in it, except the text of a \`payload\`; an item of definitions; the names of its fields together | 128 KiB | \`http.value.bytes.max\` |
-| values in it, where an object or a list counts as four | a quarter of \`http.body.bytes.max\` | \`http.body.values.max\` |
-| levels of objects and lists | 1,000 | \`http.body.depth.max\` |
-| values in the headers of a message | 10,000 | \`http.headers.values.max\` |
-| characters of a regular expression, with repetitions such as \`{100}\` written out; for \`/metrics/detailed\` of all together | 10,000 | \`http.pattern.size.max\` |
-| the arguments of all partitions of a stream together | 16 MiB | \`http.body.bytes.max\` |
-| routing keys and properties of the messages in one \`restore\` | 1 MiB | \`http.restore.properties.bytes.max\` |
-
-An import checks all definitions before it changes anything, and meanwhile takes about 1 kB of memory for each item.
-
-A lone surrogate in a name or a routing key is stored as U+FFFD, like bytes that are no UTF-8.
 `;
 }
 

@@ -1,17 +1,9 @@
 // A valid request for each route of the HTTP door. Its path, fields and query follow from the route's row; this file only knows a good value for each name.
 
-import type { KeySealer } from '../../node/access/access-keys.ts';
-import type { SharedClients } from '../../node/broker/shared-clients.ts';
 import { queueArgumentRows } from '../../node/broker/topology/queue-arguments.ts';
-import { accessKeyRoutes } from '../../node/doors/http/api/access-key-routes.ts';
-import { auditRoutes } from '../../node/doors/http/api/audit-routes.ts';
-import type { Context } from '../../node/doors/http/api/context.ts';
-import { managementRoutes } from '../../node/doors/http/management.ts';
-import type { PublishLimits } from '../../node/doors/http/messages/publish-routes.ts';
-import { messageRoutes } from '../../node/doors/http/messages/routes.ts';
-import { plainRoutes } from '../../node/doors/http/plain-routes.ts';
 import { encodeProperties } from '../../node/message/fields.ts';
 import { encodeMoved } from '../../node/message/moved.ts';
+import { allRoutes, fieldsOf } from '../support/http-routes.ts';
 import { guest } from './bench.ts';
 import { encoded, queryOf, type WireRequest } from './http-wire.ts';
 import { Embedded, type Fields, isBranch, textOf } from './json-trees.ts';
@@ -32,23 +24,28 @@ export interface Live {
   lease(): Promise<string>;
 }
 
-// Routes use the cluster only when they are called.
-const none = { admin: { metadata: {} }, options: {}, turns: {} } as unknown as Context;
-const apiRoutes = managementRoutes(none, [
-  ...messageRoutes(none, {} as SharedClients, {} as PublishLimits),
-  ...accessKeyRoutes(none, {} as KeySealer),
-  ...auditRoutes(none),
-]).map(({ method, words, about }) => ({ method, path: `/api/${words.join('/')}`, about }));
+/** A route, with the names of its parameters and fields. */
+interface Described {
+  readonly method: string;
+  readonly path: string;
+  readonly inQuery: readonly string[];
+  readonly inBody: readonly string[];
+}
+
+const described = allRoutes.map((route): Described => {
+  const { inQuery, inBody } = fieldsOf(route);
+  return { ...route, inQuery: inQuery.map(({ name }) => name), inBody: inBody.map(({ name }) => name) };
+});
 
 /** The web UI has no table. */
-const uiRoutes = [
-  { method: 'GET', path: '/', about: '' },
-  { method: 'GET', path: '/ui/live', about: '`path`' },
-  { method: 'GET', path: '/ui/session', about: '' },
-  { method: 'POST', path: '/ui/session', about: '`user`, `password`' },
-  { method: 'GET', path: '/ui/provider', about: '`page`' },
-  { method: 'GET', path: '/ui/:hash/:file', about: '' },
-];
+const uiRoutes: Described[] = [
+  { method: 'GET', path: '/' },
+  { method: 'GET', path: '/ui/live', inQuery: ['path'] },
+  { method: 'GET', path: '/ui/session' },
+  { method: 'POST', path: '/ui/session', inBody: ['user', 'password'] },
+  { method: 'GET', path: '/ui/provider', inQuery: ['page'] },
+  { method: 'GET', path: '/ui/:hash/:file' },
+].map((route) => ({ inQuery: [], inBody: [], ...route }));
 
 const death = { queue: 'jobs', reason: 'rejected', exchange: '', time: 1, 'routing-keys': ['jobs'] };
 const properties = {
@@ -105,10 +102,11 @@ const fieldValues: Fields = {
   ...{ only: 'queue', lengths_age: 60, user: guest.user, event: 'setUser', vhost: '/', object: 'jobs', limit: 5 },
   ...{ since: '2020-01-01T00:00Z', until: '2999-01-01T00:00Z', family: 'queue_metrics', queue: ['^w.*k'] },
   ...{ text: 'text', key: 'key', header: 'a=1', cursor: '0_0_0_0_0_0_0_0_0_0_0__', ids: ['1-1-0'] },
+  ...{ lengths_incr: 5, msg_rates_age: 60, msg_rates_incr: 5, 'if-empty': false, 'if-unused': false, force: false },
+  ...{ streams_from: 0, streams_count: 1, readers: true, history: true, dry_run: false, tracing: false },
   ...{ path: ['/api/queues?page=1'], page: 'http://127.0.0.1/' },
 };
 const listQuery = { page: 1, page_size: 9, name: '.', use_regex: true, sort: 'name', columns: 'name,arguments.a' };
-const rangeQuery = { lengths_age: 60, lengths_incr: 5, msg_rates_age: 60, msg_rates_incr: 5 };
 const headers = {
   ...{ 'content-type': 'application/json', accept: 'text/html', 'accept-encoding': 'identity' },
   ...{ 'x-forwarded-for': '127.0.0.1', origin: undefined },
@@ -199,23 +197,25 @@ const firstOfEach = () => Object.fromEntries(Object.entries(definitions).map(([n
 /** With valid numbers these routes rightly remove a node or a replica. So this name gets a number that does not exist. */
 const exceptions: Fields = { 'POST /groups/:group/rebuild': 'group', 'POST /cluster/nodes/:node/leave': 'node' };
 
-function usualTree({ method, path, about }: (typeof uiRoutes)[number], live: Live): Record<string, Fields> {
+function usualTree({ method, path, inQuery, inBody }: Described, live: Live): Record<string, Fields> {
   const names = [...path.matchAll(/:(\w+)/g)].map(([, name]) => name!);
   const nameFor = (name: string) => {
     if (name === 'node') return live.node;
     const isDeleted = method === 'DELETE' && name === names.at(-1) && !['key', 'limit', 'group'].includes(name);
     return isDeleted ? 'spare' : (pathValues[name] ?? 'known');
   };
-  const named = [...about.matchAll(/`([\w-]+)`/g)].map(([, name]) => name!).filter((name) => name in fieldValues);
-  const fields = Object.fromEntries(named.map((name) => [name, fieldValues[name]]));
-  const flags = Object.fromEntries([...about.matchAll(/`\?([\w-]+)=true`/g)].map(([, name]) => [name, false]));
-  const isList = path.startsWith('/api/') && /s(\/:vhost)?$/.test(path);
-  const ofLists = { ...(isList ? listQuery : { columns: 'name' }), ...('lengths_age' in fields ? rangeQuery : {}) };
+  const valuesOf = (named: readonly string[]) =>
+    Object.fromEntries(named.filter((name) => name in fieldValues).map((name) => [name, fieldValues[name]]));
+  const shown = inQuery.includes('page_size')
+    ? listQuery
+    : method === 'GET' && !path.startsWith('/ui')
+      ? { columns: 'name' }
+      : {};
   return {
     names: Object.fromEntries(names.map((name) => [name, nameFor(name)])),
-    query: method === 'GET' ? { ...ofLists, ...fields } : flags,
+    query: { ...valuesOf(inQuery), ...shown },
     headers: {},
-    body: method === 'GET' ? {} : fields,
+    body: valuesOf(inBody),
   };
 }
 
@@ -235,7 +235,7 @@ function wireOf(method: string, path: string, { names, query, headers: more, bod
 }
 
 export function httpSamples(live: Live): Sample[] {
-  return [...apiRoutes, ...plainRoutes, ...uiRoutes].flatMap((route) => {
+  return [...described, ...uiRoutes].flatMap((route) => {
     const name = `${route.method} ${route.path}`;
     const [, ...forms] = variants.find(([pattern]) => pattern.test(name)) ?? [null, () => ({})];
     return forms.map((variant: Variant) => ({

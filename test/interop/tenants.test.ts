@@ -6,9 +6,8 @@ import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { type ChannelModel, connect, type GetMessage } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Context } from '../../node/doors/http/api/context.ts';
-import { managementRoutes } from '../../node/doors/http/management.ts';
 import { useCluster } from '../e2e/support.ts';
+import { routesOfApi } from '../support/http-routes.ts';
 import { until } from './brokers.ts';
 
 const cluster = useCluster();
@@ -35,8 +34,6 @@ const codeOf = (work: Promise<unknown>) =>
     (error) => error.code,
   );
 
-/** Routes are only described, never called. */
-const noContext = { admin: {}, options: {} } as Context;
 const everything = { configure: '.*', write: '.*', read: '.*' };
 
 describe('virtual hosts, users and rights', () => {
@@ -212,7 +209,7 @@ describe.each(['management', 'policymaker'])('a user with the tag %s and permiss
   test('sees and changes nothing of others, by any route', async () => {
     const before = JSON.stringify((await ask(1, 'GET', 'definitions')).body);
     const wrong: string[] = [];
-    for (const { method, words } of managementRoutes(noContext)) {
+    for (const { method, words } of routesOfApi) {
       const path = words.map((word) => (word[0] === ':' ? encodeURIComponent(names[word.slice(1)]!) : word)).join('/');
       const { status, body: answer } = await ask(1, method, path, method === 'GET' ? undefined : body, clerk);
       const isRefused = words.includes(':vhost') ? status === 401 : [401, 403, 404].includes(status);

@@ -6,7 +6,7 @@
 /** The layers of each folder that has folders, from the bottom. A layer is a list of names; `*` stands for every other name. */
 const layers: Readonly<Record<string, readonly string[]>> = {
   node: [
-    'base client',
+    'base client http-answers',
     'settings message',
     'access',
     'broker',

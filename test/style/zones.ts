@@ -28,6 +28,7 @@ type ZoneName =
   | 'migration'
   | 'pages'
   | 'http'
+  | 'answers'
   | 'broker'
   | 'started'
   | 'client'
@@ -64,6 +65,7 @@ const inNode: readonly ZoneName[] = [
   'amqp',
   'kafka',
   'http',
+  'answers',
   'broker',
   'started',
   'plain',
@@ -214,21 +216,31 @@ const zones: readonly Zone[] = [
     modules: 'all',
     globals: 'all',
   },
+  { name: 'answers', files: /^node\/http-answers\//, imports: ['answers'], modules: 'all', globals: 'pure' },
   // Commands know the cluster only by HTTP.
   {
     name: 'cli',
     files: /^node\/cli\//,
     imports: ['cli', 'started', 'plain', 'operations', 'migration'],
+    types: ['answers'],
     modules: 'all',
     globals: 'all',
   },
   // Code that runs in browsers.
-  { name: 'pages', files: /^node\/doors\/http\/ui\/pages\//, imports: ['pages'], modules: 'all', globals: 'all' },
+  {
+    name: 'pages',
+    files: /^node\/doors\/http\/ui\/pages\//,
+    imports: ['pages'],
+    types: ['answers'],
+    modules: 'all',
+    globals: 'all',
+  },
   {
     name: 'http',
     files: /^node\/doors\/(http|http-kit|sqs)\//,
     imports: [
       'http',
+      'answers',
       'broker',
       'api',
       'bulkhead',

@@ -16,12 +16,10 @@ import { answerPeeks } from '../../node/broker/consume/peek.ts';
 import { guardSessions } from '../../node/broker/guarded-broker.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
 import { queueCounts } from '../../node/broker/tallies.ts';
-import { accessKeyRoutes } from '../../node/doors/http/api/access-key-routes.ts';
 import { Context } from '../../node/doors/http/api/context.ts';
 import { Authentication } from '../../node/doors/http/authentication.ts';
 import { Management } from '../../node/doors/http/management.ts';
 import type { PublishLimits } from '../../node/doors/http/messages/publish-routes.ts';
-import { messageRoutes } from '../../node/doors/http/messages/routes.ts';
 import { isSqsRequest } from '../../node/doors/sqs/protocol.ts';
 import { SqsService } from '../../node/doors/sqs/service.ts';
 import { withDeath, withoutDeaths } from '../../node/message/deaths.ts';
@@ -188,10 +186,7 @@ export class HttpWorld {
     const admin = new Administration(row.cluster, broker, changes, 1000);
     const turns = new Turns(5);
     const context = new Context(admin, options, turns, noStatistics);
-    const management = new Management(context, authentication, [
-      ...messageRoutes(context, clients, publishLimits),
-      ...accessKeyRoutes(context, sealer),
-    ]);
+    const management = new Management(context, authentication, { clients, publishLimits, sealer });
     const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
     const sqs = new SqsService(
       { ...options, bodiesBytesMax: 64 * 1024 * 1024, valuesMax: 10_000 },

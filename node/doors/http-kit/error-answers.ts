@@ -1,6 +1,7 @@
 // Answers for the errors of handlers. Pure.
 
 import { BrokerError } from '../../base/errors.ts';
+import type { Problem } from '../../http-answers/index.ts';
 import type { Answer } from './routes.ts';
 
 /** Statuses of requests that may succeed later. */
@@ -11,7 +12,7 @@ const retrySeconds = 1;
 const notFound = { error: 'Object Not Found', reason: 'Not Found' };
 
 /** Rethrows errors that are not answers. `method`: of the request. */
-export function answerOf(error: unknown, method = 'POST'): Answer {
+export function answerOf(error: unknown, method = 'POST'): Answer & { readonly body: Problem } {
   if (!(error instanceof BrokerError)) throw error;
   const { httpStatus: status, detail } = error;
   const headers = temporary.includes(status) ? { 'retry-after': `${retrySeconds}` } : {};

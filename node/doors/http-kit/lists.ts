@@ -5,19 +5,23 @@
 
 import { createContext, Script } from 'node:vm';
 import { collect, sortInTurns, type Turns } from '../../base/turns.ts';
+import type { Page } from '../../http-answers/index.ts';
+import { anyOf, arrayOf, pageOf } from '../../http-answers/parts.ts';
 import { type Column, type Columns, columnOf, fieldAt, pick, readColumns } from './columns.ts';
+import * as f from './fields.ts';
 import type { Shelf } from './shelf.ts';
 import { badRequest, type Description } from './values.ts';
 
 /** The records of a list, and how to describe each of them. */
-export interface Kind<T> {
+export interface Kind<T, Row extends Description = Description> {
   /** The record's name. Null: the record has none, and matches no pattern. */
   nameOf(record: T): string | null;
-  describe(record: T): Description;
+  /** Returns the whole row, or what `more` leaves. */
+  describe(record: T): Partial<Row>;
   /** Fields that take longer than `describe`, and a function that gets them for all records at once, one row for each. */
   readonly more?: {
     readonly fields: ReadonlySet<string>;
-    describe(records: readonly T[]): Promise<Description[]>;
+    describe(records: readonly T[]): Promise<Row[]>;
   };
   /** Tells whether the record still exists. False: it was deleted after the list was made. */
   isThere?(record: T): boolean;
@@ -26,14 +30,21 @@ export interface Kind<T> {
 }
 
 /** A long list that is described while it is written. */
-export class Rows {
-  readonly #batches: () => AsyncIterable<readonly Description[]>;
+export class Rows<Row = Description> {
+  readonly #batches: () => AsyncIterable<readonly Row[]>;
 
-  constructor(batches: () => AsyncIterable<readonly Description[]>) {
+  /** Describes one record at a time, for records that may be large. */
+  static of<T, Row>(records: readonly T[], describe: (record: T) => Row): Rows<Row> {
+    return new Rows(async function* () {
+      for (const record of records) yield [describe(record)];
+    });
+  }
+
+  constructor(batches: () => AsyncIterable<readonly Row[]>) {
     this.#batches = batches;
   }
 
-  batches(): AsyncIterable<readonly Description[]> {
+  batches(): AsyncIterable<readonly Row[]> {
     return this.#batches();
   }
 }
@@ -42,32 +53,47 @@ export interface ListLimits {
   readonly columnsMax: number;
 }
 
-const pageSizeDefault = 100;
-const pageSizeMax = 500;
+export const listQuery = {
+  columns: f.optional(f.about(f.text, 'only these fields, with commas between them: `name,message_stats.publish`')),
+  sort: f.optional(f.about(f.text, 'the field to sort by')),
+  sort_reverse: f.queryFlag,
+  page: f.optional(f.about(f.numeric(f.wholeNumber(1)), 'the answer is this page, and no plain list')),
+  page_size: f.optional(f.about(f.numeric(f.wholeNumber(1, 500)), 'with `page`'), 100),
+  name: f.optional(f.about(f.text, 'with `page`: only rows whose names contain this')),
+  use_regex: f.about(f.queryFlag, '`name` is a regular expression'),
+};
+export type ListQuery = f.Values<typeof listQuery>;
+
+/** Describes a route that answers with `list`. */
+export const listing = <Row extends f.Schema>(about: string, row: Row) => ({
+  about,
+  query: listQuery,
+  answers: { 200: anyOf(arrayOf(row), pageOf(row)) },
+});
+
 /** Records described together: other nodes may have to be asked for their status. */
 const recordsAtOnce = 100;
 
 /** Returns the list that a request wants: rows, or an object with a page of them. */
-export async function list<T>(
+export async function list<T, Row extends Description>(
   records: Iterable<T>,
-  kind: Kind<T>,
-  query: URLSearchParams,
+  kind: Kind<T, Row>,
+  query: ListQuery,
   { columnsMax }: ListLimits,
   turns: Turns,
   shelf: Pick<Shelf, 'get'> | null = null,
-): Promise<Rows | Description> {
-  const columns = readColumns(query.get('columns'), columnsMax);
-  const page = query.get('page');
-  const size = page === null ? 0 : wholeOf(query.get('page_size') ?? `${pageSizeDefault}`, 'page_size', pageSizeMax);
-  const number = page === null ? 0 : wholeOf(page, 'page', Number.MAX_SAFE_INTEGER);
+): Promise<Rows<Row> | Page<Row>> {
+  const columns = readColumns(query.columns ?? null, columnsMax);
+  const { page: number } = query;
+  const size = number === undefined ? 0 : query.page_size;
   const arrange = () => arranged(records, kind, query, turns);
-  const wanted = ['name', 'use_regex', 'sort', 'sort_reverse'].map((name) => query.get(name));
-  const isShared = shelf !== null && page !== null;
+  const wanted = [query.name, query.use_regex, query.sort, query.sort_reverse];
+  const isShared = shelf !== null && number !== undefined;
   const { total, sorted } = await (isShared ? shelf.get(JSON.stringify(wanted), arrange) : arrange());
-  if (page === null) return new Rows(() => described(sorted, kind, columns, turns));
+  if (number === undefined) return new Rows(() => described(sorted, kind, columns, turns));
   const pages = Math.max(1, Math.ceil(sorted.length / size));
   if (number > pages) throw badRequest(`there is no page ${number}: there are ${pages}`);
-  const items: Description[] = [];
+  const items: Row[] = [];
   const there = sorted.slice((number - 1) * size, number * size).filter((record) => kind.isThere?.(record) !== false);
   for await (const some of described(there, kind, columns, turns)) items.push(...some);
   return {
@@ -85,27 +111,27 @@ export async function list<T>(
 async function arranged<T>(
   records: Iterable<T>,
   kind: Kind<T>,
-  query: URLSearchParams,
+  query: ListQuery,
   turns: Turns,
 ): Promise<{ readonly total: number; readonly sorted: readonly T[] }> {
   const all = await collect(records, () => true, turns);
-  const fitting = query.has('page') ? await named(all, kind, query, turns) : all;
-  const sort = query.get('sort');
-  const sorted = sort === null || sort === '' ? fitting : await sortedBy(fitting, kind, columnOf(sort), turns);
-  if (query.get('sort_reverse') === 'true') sorted.reverse();
+  const fitting = query.page !== undefined ? await named(all, kind, query, turns) : all;
+  const { sort = '' } = query;
+  const sorted = sort === '' ? fitting : await sortedBy(fitting, kind, columnOf(sort), turns);
+  if (query.sort_reverse) sorted.reverse();
   return { total: all.length, sorted };
 }
 
 /** Small steps between two looks at the clock. */
 const stepsPerLook = 256;
 
-/** Yields the rows in order, some at a time. */
-export async function* described<T>(
+/** Yields the rows in order, some at a time. With `columns` they have only these fields, whatever their type says. */
+export async function* described<T, Row extends Description>(
   records: readonly T[],
-  kind: Kind<T>,
+  kind: Kind<T, Row>,
   columns: Columns,
   turns: Turns,
-): AsyncGenerator<readonly Description[]> {
+): AsyncGenerator<readonly Row[]> {
   const needsMore = columns === null || columns.some((column) => isMore(kind, column));
   for (let at = 0; at < records.length; at += recordsAtOnce) {
     if (turns.isOver) await turns.next();
@@ -114,18 +140,11 @@ export async function* described<T>(
       needsMore && kind.more !== undefined
         ? await kind.more.describe(some)
         : some.map((record) => kind.describe(record));
-    yield columns === null ? rows : rows.map((row) => pick(row, columns));
+    yield (columns === null ? rows : rows.map((row) => pick(row, columns))) as Row[];
   }
 }
 
 const isMore = <T>({ more }: Kind<T>, [first]: Column): boolean => more?.fields.has(first!) === true;
-
-function wholeOf(text: string, what: string, most: number): number {
-  const value = Number(text);
-  if (!Number.isInteger(value) || value < 1 || value > most)
-    throw badRequest(`${what} must be a whole number from 1 to ${most}`);
-  return value;
-}
 
 /** Some patterns take extremely long with some names, and would block the whole node. */
 const patternMilliseconds = 50;
@@ -137,12 +156,11 @@ const namesPerPattern = 1000;
 export async function named<T>(
   records: T[],
   kind: Pick<Kind<T>, 'nameOf'>,
-  query: URLSearchParams,
+  { name = '', use_regex: isPattern }: Pick<ListQuery, 'name' | 'use_regex'>,
   turns: Turns,
 ): Promise<T[]> {
-  const name = query.get('name') ?? '';
   if (name === '') return records;
-  if (query.get('use_regex') !== 'true') {
+  if (!isPattern) {
     const wanted = name.toLowerCase();
     return collect(records, (record) => kind.nameOf(record)?.toLowerCase().includes(wanted) === true, turns);
   }

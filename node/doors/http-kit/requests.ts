@@ -2,10 +2,11 @@
 
 import type { Principal } from '../../broker/api.ts';
 import type { BodyMemory, Document } from './body.ts';
-import { badRequest } from './values.ts';
+import { badRequest, type Description } from './values.ts';
 
-export interface ApiRequest {
-  readonly query: URLSearchParams;
+/** `Query`, `Body`: what the route's description makes of them. */
+export interface ApiRequest<Query = unknown, Body = unknown> {
+  readonly query: Query;
   readonly principal: Principal;
   readonly remoteAddress: string;
   /** Calls `run` once if the client closes its connection before it has its answer. */
@@ -14,11 +15,14 @@ export interface ApiRequest {
   header(name: string): string | undefined;
   /** Returns the body as it was sent. Rejects if it is too large, or has no place in `memory`. `bytesMax`: default: as for all bodies. */
   bytes(memory: BodyMemory, bytesMax?: number): Promise<Buffer>;
-  /** Returns an object; {} without a body. Rejects if the body is too large, or not JSON. */
-  body(): Promise<{ readonly [name: string]: unknown }>;
+  /** A request without a body has an empty object. Rejects if the body is too large, not JSON, or not as the route describes it. */
+  body(): Promise<Body>;
   /** Returns definitions. Rejects like `body`, and if there are none. */
   document(): Promise<Document>;
 }
+
+/** A request before it reaches its route. */
+export type RawRequest = ApiRequest<URLSearchParams, Description>;
 
 /**
  * Splits the path of a request into its names; an empty one stays where it is. Slashes before and after all parts have no meaning. Throws for invalid

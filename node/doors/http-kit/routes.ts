@@ -1,9 +1,16 @@
-// Declares and finds routes. `access/operations.ts` says who may call them. Pure.
+// Describes and finds routes. `access/operations.ts` says who may call them. Pure.
 //
-//   route('GET', 'queues/:vhost/:queue', 'one queue', (request, { vhost, queue }) => …)
+//   route('PUT', 'things/:name', { about: 'makes a thing', body: f.object({ size: f.wholeNumber(1) }), answers: { 201: null } }, handler)
+//
+// The description checks the request, gives the handler its types, and becomes the route's entry in `/api/openapi` and in the manual.
 
 import { type Access, accessOf } from '../../access/operations.ts';
-import type { ApiRequest } from './requests.ts';
+import type { Shape } from '../../http-answers/parts.ts';
+import { check, type Fields, type Output, type Schema, type Values } from './fields.ts';
+import type { Rows } from './lists.ts';
+import type { LongText } from './long-text.ts';
+import { checkExact, queryReader } from './query.ts';
+import type { ApiRequest, RawRequest } from './requests.ts';
 
 /** `body` omitted: an answer without a body. A `Buffer` is sent as it is; everything else as JSON. */
 export interface Answer {
@@ -15,9 +22,58 @@ export interface Answer {
   readonly errors?: readonly unknown[];
 }
 
-export const ok = (body: unknown): Answer => ({ status: 200, body });
-export const created: Answer = { status: 201 };
-export const done: Answer = { status: 204 };
+export const ok = <const Body>(body: Body) => ({ status: 200, body }) as const;
+export const created = { status: 201 } as const;
+export const done = { status: 204 } as const;
+
+/** The answers of a route that answers `done`, and of one that answers `created` if the thing is new. */
+export const whenDone = { 204: null };
+export const whenSet = { 201: null, 204: null };
+
+/** Descriptions by name. All of them are Markdown. */
+type Explained = Readonly<Record<string, string>>;
+
+export interface RouteDescription {
+  readonly about: string;
+  /** Names in the path that do not explain themselves. */
+  readonly names?: Explained;
+  readonly query?: Fields;
+  /** Unknown and repeated parameters are refused. */
+  readonly isQueryExact?: boolean;
+  readonly headers?: Explained;
+  /** The JSON that `request.body()` checks. */
+  readonly body?: Schema;
+  /** For a handler that reads the body in another way, and checks it itself: its schemas by content type. Null: any bytes. */
+  readonly content?: Readonly<Record<string, Schema | null>>;
+  /** The JSON of each status; null: no body. `default`: of errors, if it is more than a `Problem`. */
+  readonly answers: { readonly [status: number]: Schema | null; readonly default?: Schema };
+  /** The content type of an answer with status 200 that is no JSON. */
+  readonly otherType?: string;
+  readonly answerHeaders?: Explained;
+}
+
+/** An answer as its handler makes it: long lists and texts may be made while they are written. */
+export type Unwritten<T> = T extends readonly (infer Row)[]
+  ? readonly Unwritten<Row>[] | Rows<Unwritten<Row>>
+  : T extends object
+    ? { readonly [Name in keyof T]: Name extends 'payload' ? T[Name] | LongText : Unwritten<T[Name]> }
+    : T;
+
+/** The request that the handler of a route gets. */
+export type RequestOf<Of extends RouteDescription> = ApiRequest<
+  Of extends { readonly query: infer Query extends Fields } ? Values<Query> : unknown,
+  Of extends { readonly body: infer Body extends Schema } ? Output<Body> : unknown
+>;
+
+/** What the handler of a route may answer. */
+export type AnswerOf<Of extends RouteDescription> = Omit<Answer, 'status' | 'body'> &
+  (
+    | { [Status in keyof Of['answers']]: WithStatus<Status, Of['answers'][Status]> }[keyof Of['answers']]
+    | (Of extends { readonly otherType: string } ? { readonly status: 200; readonly body: Buffer } : never)
+  );
+type WithStatus<Status, Body> = { readonly status: Status extends number ? Status : number } & (Body extends Schema
+  ? { readonly body: Unwritten<Shape<Body>> }
+  : { readonly body?: never });
 
 /** The words of a pattern that begin with a colon. */
 type NamesIn<Pattern extends string> = Pattern extends `${infer First}/${infer Rest}`
@@ -28,28 +84,42 @@ type NamesIn<Pattern extends string> = Pattern extends `${infer First}/${infer R
 
 export type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
-export interface Route {
+export interface DescribedRoute {
   readonly method: Method;
-  readonly words: readonly string[];
-  /** Description for the manual, in Markdown. */
-  readonly about: string;
+  /** The whole path, such as `/api/queues/:vhost`. */
+  readonly path: string;
+  readonly description: RouteDescription;
   /** The route's row in the table of rights. */
   readonly access: Access;
-  readonly handle: (request: ApiRequest, names: never) => Answer | Promise<Answer>;
 }
 
-export function route<Pattern extends string>(
+/** A route below /api/. */
+export interface Route extends DescribedRoute {
+  readonly words: readonly string[];
+  readonly handle: (request: RawRequest, names: never) => Answer | Promise<Answer>;
+}
+
+export function route<Pattern extends string, Of extends RouteDescription>(
   method: Method,
   pattern: Pattern,
-  about: string,
-  handle: (request: ApiRequest, names: Readonly<Record<NamesIn<Pattern>, string>>) => Answer | Promise<Answer>,
+  description: Of,
+  handle: NoInfer<
+    (request: RequestOf<Of>, names: Readonly<Record<NamesIn<Pattern>, string>>) => AnswerOf<Of> | Promise<AnswerOf<Of>>
+  >,
 ): Route {
+  const { query = {}, isQueryExact = false, body } = description;
+  const readQuery = queryReader(query);
   return {
     method,
+    path: `/api/${pattern}`,
     words: pattern.split('/'),
-    about,
-    handle,
+    description,
     access: accessOf(`${method} ${pattern}`, 'api', 'messages'),
+    handle(raw, names) {
+      if (isQueryExact) checkExact(query, raw.query);
+      const readBody = body === undefined ? raw.body : async () => check(body, await raw.body());
+      return handle({ ...raw, query: readQuery(raw.query), body: readBody } as RequestOf<Of>, names);
+    },
   };
 }
 

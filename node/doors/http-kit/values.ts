@@ -1,8 +1,7 @@
-// Converts between JSON and the broker's values: tables of arguments, and the properties of a message. Pure.
+// Converts between JSON and the broker's values: names, bytes, patterns and tables of arguments. Pure.
 
 import { type Arguments, type ArgumentValue, compilePattern, createPattern } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { type MessageProperties, type PropertyKind, propertyKinds } from '../../message/fields.ts';
 import { isList, tableDepthMax } from '../../message/table.ts';
 import { patternSize, patternSizeProblem } from './pattern-size.ts';
 
@@ -17,11 +16,11 @@ export class Unsupported extends BrokerError {
   }
 }
 
-/** An object in a request or an answer. */
 export function throwIfAny(problem: BrokerError | null): void {
   if (problem !== null) throw problem;
 }
 
+/** An object in a request or an answer. */
 export type Description = { readonly [name: string]: unknown };
 
 export const isObject = (value: unknown): value is Description =>
@@ -45,11 +44,13 @@ export const wellFormed = (text: string): string => text.replace(/\p{Surrogate}/
 export const encodeName = (name: string): string => encodeURIComponent(wellFormed(name));
 
 /** AMQP encodes the length of names and routing keys in one byte. */
+export const shortTextProblem = (text: string): string | null =>
+  Buffer.byteLength(text) > shortStringBytesMax ? `is longer than ${shortStringBytesMax} bytes` : null;
+
 export function shortText(value: unknown, what: string): string {
-  if (typeof value !== 'string') throw badRequest(`${what} must be text`);
-  if (Buffer.byteLength(value) > shortStringBytesMax)
-    throw badRequest(`${what} is longer than ${shortStringBytesMax} bytes`);
-  return wellFormed(value);
+  const problem = typeof value === 'string' ? shortTextProblem(value) : 'must be text';
+  if (problem !== null) throw badRequest(`${what} ${problem}`);
+  return wellFormed(value as string);
 }
 
 /** Reads bytes that a request gives as base64, with or without padding and line breaks. Node.js alone would skip what is no base64. */
@@ -82,25 +83,11 @@ export interface PatternLimits {
 const cachedSizeMax = 200;
 
 /** Reads a valid pattern. */
-export function patternText(value: unknown, what: string, { patternSizeMax }: PatternLimits): string {
-  if (typeof value !== 'string') throw badRequest(`${what} must be a regular expression`);
+export function patternText(value: string, what: string, { patternSizeMax }: PatternLimits): string {
   const compile = patternSize(value) > cachedSizeMax ? compilePattern : createPattern;
   const pattern = patternSizeProblem([value], patternSizeMax) ?? compile(value);
   if (typeof pattern === 'string') throw new Unsupported(`${what}: ${pattern}`);
   return value;
-}
-
-export function wholeNumber(value: unknown, what: string): number {
-  if (!Number.isSafeInteger(value)) throw badRequest(`${what} must be a whole number`);
-  return value as number;
-}
-
-/** Reads a list of texts; older tools write one text with commas. */
-export function textList(value: unknown, what: string): string[] {
-  const items = typeof value === 'string' ? value.split(',') : value;
-  if (!Array.isArray(items) || items.some((item) => typeof item !== 'string'))
-    throw badRequest(`${what} must be a list of texts, or a text with commas`);
-  return items.map((item: string) => item.trim()).filter((item) => item !== '');
 }
 
 /** `what` names the table in errors. An omitted table is empty. */
@@ -158,64 +145,4 @@ function restoredValue(value: ArgumentValue): ArgumentValue {
   if (typeof value !== 'object' || value === null) return value;
   if (isList(value)) return value.map(restoredValue);
   return 'table' in value ? { table: restoredArguments(value.table) } : value;
-}
-
-/** JSON names of the properties: `content_type` for `contentType`. */
-const jsonNames = new Map(
-  Object.keys(propertyKinds).map((name) => [
-    name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
-    name as keyof MessageProperties,
-  ]),
-);
-
-/** Reads the properties of a message from a request. `what` names them in errors. */
-export function readMessageProperties(given: unknown, what = 'properties'): MessageProperties {
-  const values = isNothing(given) ? {} : given;
-  if (!isObject(values)) throw badRequest(`${what} must be an object`);
-  const properties: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(values)) {
-    const field = jsonNames.get(name);
-    if (field === undefined)
-      throw badRequest(`${what} has no ${name}; it may have ${[...jsonNames.keys()].join(', ')}`);
-    if (value !== null && value !== undefined)
-      properties[field] = readProperty(value, propertyKinds[field], `${what}.${name}`);
-  }
-  return properties as MessageProperties;
-}
-
-/** Throws if the headers of a message have more than `valuesMax` values. Encoding takes several microseconds for each. */
-export function checkHeaders({ headers = {} }: MessageProperties, valuesMax: number): void {
-  if (countValues(Object.values(headers)) > valuesMax)
-    throw new BrokerError(
-      'content-too-large',
-      `the headers of a message have more than ${valuesMax} values (http.headers.values.max): put the data into its payload`,
-    );
-}
-
-function countValues(values: readonly ArgumentValue[]): number {
-  let count = values.length;
-  for (const value of values)
-    if (isList(value)) count += countValues(value);
-    else if (typeof value === 'object' && value !== null && 'table' in value)
-      count += countValues(Object.values(value.table));
-  return count;
-}
-
-function readProperty(value: unknown, kind: PropertyKind, what: string): string | number | Arguments {
-  if (kind === 'text') return shortText(value, what);
-  if (kind === 'table') return readArguments(value, what);
-  const most = kind === 'octet' ? 255 : Number.MAX_SAFE_INTEGER;
-  if (typeof value !== 'number' || !Number.isInteger(value) || value < 0 || value > most)
-    throw badRequest(`${what} must be a whole number from 0 to ${most}`);
-  return value;
-}
-
-export function propertiesAsJson(properties: MessageProperties): Description {
-  const values: Record<string, unknown> = {};
-  for (const [name, field] of jsonNames) {
-    const value = properties[field];
-    if (value === undefined) continue;
-    values[name] = typeof value === 'object' ? argumentsAsJson(value, 'shown') : value;
-  }
-  return values;
 }

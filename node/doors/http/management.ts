@@ -14,64 +14,16 @@ import { clientAddress } from '../http-kit/client-address.ts';
 import { pick, readColumns } from '../http-kit/columns.ts';
 import { answerOf } from '../http-kit/error-answers.ts';
 import { Rows } from '../http-kit/lists.ts';
-import { type ApiRequest, pathOf } from '../http-kit/requests.ts';
-import { type Answer, emptyName, ok, type Route, RouteTable, route } from '../http-kit/routes.ts';
+import type { RawRequest } from '../http-kit/requests.ts';
+import { pathOf } from '../http-kit/requests.ts';
+import { type Answer, emptyName, type Route, RouteTable } from '../http-kit/routes.ts';
 import { badRequest, isObject } from '../http-kit/values.ts';
 import { textOf, writeAnswer } from '../http-kit/writing.ts';
-import { accessRoutes } from './api/access-routes.ts';
-import { bindingRoutes } from './api/binding-routes.ts';
-import { answerChanges, changeRoutes } from './api/change-routes.ts';
-import { checkupRoutes } from './api/checkup-routes.ts';
-import { clientRoutes } from './api/client-routes.ts';
-import { clusterRoutes } from './api/cluster-routes.ts';
-import { groupRoutes } from './api/consumer-group-routes.ts';
+import { answerChanges } from './api/change-routes.ts';
 import type { Context } from './api/context.ts';
-import { deadLetterRoutes } from './api/dead-letter-routes.ts';
-import { drainRoutes } from './api/drain-routes.ts';
-import { exchangeRoutes } from './api/exchange-routes.ts';
-import { findRoutes } from './api/find-routes.ts';
-import { healthRoutes } from './api/health-routes.ts';
-import { openApiOf } from './api/openapi.ts';
-import { policyRoutes } from './api/policy-routes.ts';
-import { queueRoutes } from './api/queue-routes.ts';
-import { statisticsRoutes } from './api/statistics-routes.ts';
-import { streamRoutes } from './api/stream-routes.ts';
-import { toolRoutes } from './api/tool-routes.ts';
-import { topicRoutes } from './api/topic-routes.ts';
-import { vhostRoutes } from './api/vhost-routes.ts';
 import { type Authentication, uiHeader, type Visitor } from './authentication.ts';
 import { DefinitionsFile, type DefinitionsFileOptions } from './definitions/file.ts';
-import { definitionRoutes } from './definitions/routes.ts';
-
-/** `more`: routes from other folders. */
-export function managementRoutes(context: Context, more: readonly Route[] = []): Route[] {
-  const routes = [
-    statisticsRoutes,
-    clusterRoutes,
-    definitionRoutes,
-    healthRoutes,
-    drainRoutes,
-    checkupRoutes,
-    deadLetterRoutes,
-    clientRoutes,
-    queueRoutes,
-    streamRoutes,
-    topicRoutes,
-    findRoutes,
-    groupRoutes,
-    exchangeRoutes,
-    bindingRoutes,
-    vhostRoutes,
-    accessRoutes,
-    policyRoutes,
-    changeRoutes,
-    toolRoutes,
-  ].flatMap((some) => some(context));
-  routes.push(...more);
-  const about = 'this table by OpenAPI 3.1, for generators of clients';
-  routes.push(route('GET', 'openapi', about, () => ok(openApiOf(routes, context.options.version))));
-  return routes;
-}
+import { apiRoutes, type RouteParts } from './routes.ts';
 
 export interface LiveAnswer {
   readonly status: number;
@@ -84,12 +36,11 @@ export class Management {
   /** Identifies the users of requests. */
   readonly authentication: Authentication;
 
-  /** `more`: routes below /api/ from other folders. */
-  constructor(context: Context, authentication: Authentication, more: readonly Route[] = []) {
+  constructor(context: Context, authentication: Authentication, parts: RouteParts) {
     answerChanges(context);
     this.#context = context;
     this.authentication = authentication;
-    this.#routes = new RouteTable(managementRoutes(context, more));
+    this.#routes = new RouteTable(apiRoutes(context, parts));
   }
 
   /** Returns the importer for a file with definitions (`definitions/file.ts`). */
@@ -201,7 +152,7 @@ export class Management {
     if (token !== null) response.setHeader('set-cookie', this.authentication.cookieFor(request, token));
   }
 
-  async #handle(method: string | undefined, path: readonly string[], request: ApiRequest): Promise<Answer> {
+  async #handle(method: string | undefined, path: readonly string[], request: RawRequest): Promise<Answer> {
     const { query } = request;
     const fitting = this.#routes.find(path);
     const found = fitting.find(({ route }) => route.method === method);
@@ -223,14 +174,14 @@ export class Management {
   }
 
   async #run(
-    { method, words, access, handle }: Route,
+    { method, path, access, handle }: Route,
     names: Record<string, string>,
-    request: ApiRequest,
+    request: RawRequest,
   ): Promise<Answer> {
     const { vhost, ...others } = names;
     const failed = (error: unknown) => {
       const target = { vhost, object: Object.values(others)[0] };
-      this.#context.admin.changes.refused(request, `${method} /api/${words.join('/')}`, error, target);
+      this.#context.admin.changes.refused(request, `${method} ${path}`, error, target);
     };
     try {
       checkTag(request.principal, access);

@@ -6,11 +6,15 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Author, NodeEvent } from '../../access/changes.ts';
 import { type Access, accessOf } from '../../access/operations.ts';
 import { checkTag } from '../../access/roles.ts';
-import { type Health, healthOf, readinessOf, rebuildCommand, type StatusView } from '../../observe/health.ts';
+import { ClusterView, Health, Leaving, Rebuilding } from '../../http-answers/index.ts';
+import { arrayOf } from '../../http-answers/parts.ts';
+import { healthOf, readinessOf, rebuildCommand, type StatusView } from '../../observe/health.ts';
 import { healthOfNode } from '../../observe/node-health.ts';
-import type { Finding } from '../../observe/statistics/counts.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { answerOf } from '../http-kit/error-answers.ts';
+import * as f from '../http-kit/fields.ts';
+import { queryReader } from '../http-kit/query.ts';
+import type { DescribedRoute, Method, RouteDescription } from '../http-kit/routes.ts';
 import type { PatternLimits } from '../http-kit/values.ts';
 import { answerMetrics, metricsProblem } from './metrics-answers.ts';
 import type { HttpSources } from './sources.ts';
@@ -27,36 +31,41 @@ interface Asked {
   readonly route: string;
 }
 
-interface PlainRoute {
-  readonly method: 'GET' | 'POST';
-  /** The path. A part such as `:node` matches any number. */
-  readonly path: string;
+interface PlainRoute extends DescribedRoute {
+  /** Matches the path. A part such as `:node` matches any number. */
   readonly pattern: RegExp;
-  /** Description for the manual, in Markdown. */
-  readonly about: string;
-  readonly access: Access;
   readonly handle: (asked: Asked, number: number) => void | Promise<void>;
 }
 
 const plain = (
-  method: PlainRoute['method'],
+  method: Method,
   path: string,
-  about: string,
+  description: RouteDescription,
   handle: PlainRoute['handle'],
 ): PlainRoute => ({
   method,
   path,
   pattern: new RegExp(`^${path.replace(/:[a-z]+/, '([0-9]{1,10})')}$`),
-  about,
+  description,
   access: accessOf(`${method} ${path}`, 'http'),
   handle,
 });
+
+const probing = (about: string) => ({ about, answers: { 200: Health, 503: Health } });
+const measuring = (about: string) => ({ about, answers: { 200: null, 400: null }, otherType: 'text/plain' });
+const changeQuery = {
+  cluster: f.optional(f.about(f.text, 'refuses if the node belongs to a cluster with another id')),
+};
+const leaveQuery = { ...changeQuery, force: f.about(f.queryFlag, 'also if every message then has a single copy') };
+const readQuery = queryReader(leaveQuery);
 
 export const plainRoutes: readonly PlainRoute[] = [
   plain(
     'GET',
     '/health',
-    '200 if the node and its shards serve clients, else 503; the reasons, and `findings`: since when, why, and what to do',
+    probing(
+      '200 if the node and its shards serve clients, else 503; the reasons, and `findings`: since when, why, and what to do',
+    ),
     ({ request, response, sources }) => {
       const own = healthOf(sources.phase(), sources.status(), sources.formingWith(), addressOf(request));
       const health = healthOfNode(own, sources.others());
@@ -67,13 +76,13 @@ export const plainRoutes: readonly PlainRoute[] = [
   plain(
     'GET',
     '/health/live',
-    '200 as long as the process works, also without a majority: for liveness probes',
+    probing('200 as long as the process works, also without a majority: for liveness probes'),
     ({ response }) => replyHealth(response, { status: 'ok', reasons: [] }),
   ),
   plain(
     'GET',
     '/health/ready',
-    '200 if clients can come to this node, else 503: for readiness probes and load balancers',
+    probing('200 if clients can come to this node, else 503: for readiness probes and load balancers'),
     ({ response, sources }) =>
       replyHealth(
         response,
@@ -84,37 +93,59 @@ export const plainRoutes: readonly PlainRoute[] = [
         ),
       ),
   ),
-  plain('GET', '/cluster', 'nodes, groups, leaders, disk space, replicas on the move', async (asked) => {
-    const { request, response, sources } = asked;
-    const status = await sources.view();
-    if (status === null) reply(response, 503, healthOf(sources.phase(), null, sources.formingWith()));
-    else reply(response, 200, withCommands(status, addressOf(request)));
-  }),
+  plain(
+    'GET',
+    '/cluster',
+    { about: 'nodes, groups, leaders, disk space, replicas on the move', answers: { 200: ClusterView, 503: Health } },
+    async (asked) => {
+      const { request, response, sources } = asked;
+      const status = await sources.view();
+      if (status === null) reply(response, 503, healthOf(sources.phase(), null, sources.formingWith()));
+      else reply(response, 200, withCommands(status, addressOf(request)));
+    },
+  ),
   plain(
     'GET',
     '/metrics',
-    'metrics in the text format of Prometheus, with the series of RabbitMQ beside our own',
+    measuring('metrics in the text format of Prometheus, with the series of RabbitMQ beside our own'),
     measure,
   ),
-  plain('GET', '/metrics/per-object', 'the same with series for each queue and exchange', measure),
+  plain('GET', '/metrics/per-object', measuring('the metrics, with series for each queue and exchange'), measure),
   plain(
     'GET',
     '/metrics/detailed',
-    'series of queues and exchanges by `family`, `vhost` and `queue`, which is a name or a regular expression; each may be given several times',
+    {
+      ...measuring('chosen series of queues and exchanges; each parameter may be given several times'),
+      query: {
+        family: f.optional(arrayOf(f.text)),
+        vhost: f.optional(arrayOf(f.text)),
+        queue: f.optional(f.about(arrayOf(f.text), 'a name or a regular expression')),
+      },
+    },
     measure,
   ),
   plain(
     'POST',
     '/groups/:group/rebuild',
-    "rebuilds this node's replica of a group from the other nodes",
+    {
+      about: "rebuilds this node's replica of a group from the other nodes",
+      names: { group: 'its number' },
+      query: changeQuery,
+      answers: { 202: Rebuilding },
+    },
     (asked, group) => change(asked, () => asked.sources.rebuild(group), 'rebuildReplica', { group }, 'rebuilding'),
   ),
   plain(
     'POST',
     '/cluster/nodes/:node/leave',
-    'moves everything off a node, and then ends it; `?force=true`: also if every message then has a single copy',
+    {
+      about: 'moves everything off a node, and then ends it',
+      names: { node: 'its number' },
+      query: leaveQuery,
+      answers: { 202: Leaving },
+    },
     (asked, node) => {
-      const isForced = new URLSearchParams(asked.query).get('force') === 'true';
+      const isForced = readQuery(new URLSearchParams(asked.query)).force;
       return change(asked, () => asked.sources.leave(node, isForced), 'removeNode', { node }, 'leaving');
     },
   ),
@@ -182,9 +213,11 @@ async function change(
 
 /** Refuses a request that names another cluster: the address may belong to a different cluster than the client expects. */
 function otherCluster({ query, sources }: Asked): string | null {
-  const wanted = new URLSearchParams(query).get('cluster');
+  const wanted = readQuery(new URLSearchParams(query)).cluster;
   const known = sources.status()?.clusterId;
-  return wanted === null || wanted === known ? null : `this node belongs to cluster '${known}', not to '${wanted}'`;
+  return wanted === undefined || wanted === known
+    ? null
+    : `this node belongs to cluster '${known}', not to '${wanted}'`;
 }
 
 async function measure({ request, response, path, query, sources, limits }: Asked): Promise<void> {
@@ -212,7 +245,7 @@ function withCommands(status: StatusView, http: string): StatusView {
   return { ...status, groups };
 }
 
-const replyHealth = (response: ServerResponse, health: Health & { readonly findings?: readonly Finding[] }): void =>
+const replyHealth = (response: ServerResponse, health: Health): void =>
   reply(response, health.status === 'ok' ? 200 : 503, health);
 
 /** Answers while the node starts. The request had no effect, so clients may repeat it. */

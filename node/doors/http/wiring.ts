@@ -5,13 +5,12 @@ import type { ClusterStatistics } from '../../observe/statistics/cluster-statist
 import type { Settings } from '../../settings/index.ts';
 import type { RequestNode } from '../door.ts';
 import type { Listener } from '../listener/listener.ts';
-import { accessKeyRoutes } from './api/access-key-routes.ts';
-import { answerAudits, auditRoutes } from './api/audit-routes.ts';
+import { answerAudits } from './api/audit-routes.ts';
 import { answerForClients } from './api/client-answers.ts';
 import { Context } from './api/context.ts';
 import type { Authentication } from './authentication.ts';
 import { Management } from './management.ts';
-import { messageRoutes } from './messages/routes.ts';
+import { plainRoutes } from './plain-routes.ts';
 
 /** What the management API needs beside that which all doors for requests get. */
 export interface ManagedNode extends RequestNode {
@@ -60,9 +59,10 @@ export function createManagement(settings: Settings, node: ManagedNode): Managem
   const context = new Context(admin, { ...limits, product, version }, turns, node.statistics);
   answerAudits(admin, node.audit);
   answerForClients(admin, node.name, node.listeners, turns);
-  return new Management(context, node.authentication, [
-    ...messageRoutes(context, node.clients, publishLimits),
-    ...accessKeyRoutes(context, node.sealer),
-    ...auditRoutes(context),
-  ]);
+  return new Management(context, node.authentication, {
+    clients: node.clients,
+    publishLimits,
+    sealer: node.sealer,
+    plainRoutes,
+  });
 }

@@ -25,12 +25,9 @@ import { commands } from '../../../node/cli/commands.ts';
 import { defaultSettings } from '../../../node/config/config.ts';
 import { amqpDoor } from '../../../node/doors/amqp/door.ts';
 import { methodNames } from '../../../node/doors/amqp/methods.ts';
-import { accessKeyRoutes } from '../../../node/doors/http/api/access-key-routes.ts';
-import { auditRoutes } from '../../../node/doors/http/api/audit-routes.ts';
 import { Context } from '../../../node/doors/http/api/context.ts';
 import { Authentication } from '../../../node/doors/http/authentication.ts';
 import { Management } from '../../../node/doors/http/management.ts';
-import { messageRoutes } from '../../../node/doors/http/messages/routes.ts';
 import { plainRoutes } from '../../../node/doors/http/plain-routes.ts';
 import { Sessions } from '../../../node/doors/http/sessions.ts';
 import { operations as sqsOperations } from '../../../node/doors/sqs/service.ts';
@@ -163,11 +160,7 @@ async function serve(): Promise<void> {
   });
   const admin = new Administration(row.cluster, broker, changes, 100);
   const context = new Context(admin, options, new Turns(5), statistics.cluster);
-  management = new Management(context, authentication, [
-    ...messageRoutes(context, clients, limits),
-    ...accessKeyRoutes(context, new KeySealer('s')),
-    ...auditRoutes(context),
-  ]);
+  management = new Management(context, authentication, { clients, publishLimits: limits, sealer: new KeySealer('s') });
   port = await freeHttpPort();
   server = await openHttp(
     {

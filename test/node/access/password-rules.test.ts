@@ -10,7 +10,9 @@ it('a new password needs its length and must match the pattern, and a stored has
   expect(passwordProblem('long enough', rules)).toBe('must match [0-9] (password.pattern)');
   expect(passwordProblem('long enough 1', rules)).toBeNull();
   expect(passwordProblem('x', { lengthMin: 0, pattern: '' })).toBeNull();
-  await expect(readUser({ password: 'short1', tags: '' }, 'user', rules)).rejects.toThrow('user.password needs 8');
+  await expect(readUser({ password: 'short1', tags: [], scram: false }, 'user', rules)).rejects.toThrow(
+    'user.password needs 8',
+  );
   const hash = 'lUxZUDa6VPGPcqYO8/6aoqnDwJ5VDf1cBnuPvMzii/D00H0K';
-  expect((await readUser({ password_hash: hash, tags: '' }, 'user', rules)).password?.hash).toBe(hash);
+  expect((await readUser({ password_hash: hash, tags: [], scram: false }, 'user', rules)).password?.hash).toBe(hash);
 });

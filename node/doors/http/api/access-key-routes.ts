@@ -2,7 +2,9 @@
 
 import { type KeySealer, keyCommand } from '../../../access/access-keys.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { done, ok, type Route, route } from '../../http-kit/routes.ts';
+import { AccessKey, NewAccessKey } from '../../../http-answers/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
+import { created, done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
 
 export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
@@ -13,24 +15,30 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
     return user;
   };
   return [
-    route('GET', 'users/:user/access-keys', 'ids of the user’s access keys', (_, { user }) =>
-      ok(userOf(user).accessKeys.map(({ id }) => ({ id }))),
+    route(
+      'GET',
+      'users/:user/access-keys',
+      { about: 'ids of the user’s access keys', answers: { 200: arrayOf(AccessKey) } },
+      (_, { user }) => ok(userOf(user).accessKeys.map(({ id }) => ({ id }))),
     ),
     route(
       'POST',
       'users/:user/access-keys',
-      'makes an access key for Amazon SQS. The answer has its `secret`, which is not shown again',
+      {
+        about: 'makes an access key for Amazon SQS. The answer has its `secret`, which is not shown again',
+        answers: { 201: NewAccessKey },
+      },
       async (request, { user }) => {
         const record = userOf(user);
         const { key, secret } = sealer.create();
         await context.admin.change(request, keyCommand(record, { kind: 'add', ...key }, metadata.machineVersion));
-        return { status: 201, body: { id: key.id, secret } };
+        return { ...created, body: { id: key.id, secret } };
       },
     ),
     route(
       'DELETE',
       'users/:user/access-keys/:id',
-      'deletes an access key: its signatures are refused from now on',
+      { about: 'deletes an access key: its signatures are refused from now on', answers: whenDone },
       async (request, { user, id }) => {
         const record = userOf(user);
         if (!record.accessKeys.some((key) => key.id === id))

@@ -18,21 +18,18 @@ import {
 } from '../../../access/passwords.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect } from '../../../base/turns.ts';
-import { list } from '../../http-kit/lists.ts';
-import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import {
-  badRequest,
-  type Description,
-  type PatternLimits,
-  patternText,
-  shortText,
-  textList,
-} from '../../http-kit/values.ts';
+import { Permission, TopicPermission, User, UserLimits } from '../../../http-answers/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
+import * as f from '../../http-kit/fields.ts';
+import type { ListQuery } from '../../http-kit/lists.ts';
+import { list, listing } from '../../http-kit/lists.ts';
+import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
+import { badRequest, type Description, type PatternLimits, patternText, shortText } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
-import { limitNamed, listed, readLimit } from './limits.ts';
+import { limitBody, limitNamed, listed, readLimit } from './limits.ts';
 
 /** Includes the hash of the password, so only administrators may see it. */
-export function describeUser({ name, password, tags, limits }: UserRecord): Description {
+export function describeUser({ name, password, tags, limits }: UserRecord): User {
   return {
     name,
     password_hash: password === null ? '' : exportHash(password),
@@ -42,60 +39,64 @@ export function describeUser({ name, password, tags, limits }: UserRecord): Desc
   };
 }
 
-const plain = (record: object): Description => ({ ...record }) as Description;
+export const userBody = f.object({
+  password: f.optional(f.about(f.text, 'if it is empty, no login with a password succeeds')),
+  password_hash: f.nullish(f.about(f.text, 'in place of `password`')),
+  hashing_algorithm: f.unchecked({ type: 'string', description: 'of `password_hash`' }),
+  scram: f.optional(f.about(f.boolean, 'Kafka clients may log in by SCRAM'), false),
+  tags: f.textList,
+});
+export const permissionBody = f.object({ configure: f.pattern, write: f.pattern, read: f.pattern });
+export const topicPermissionBody = f.object({ exchange: f.shortText, write: f.pattern, read: f.pattern });
 
 /**
  * Reads the fields of a `setUser` command from a request's body, or from a user in definitions. An empty hash or password becomes null, so that no login
  * with a password succeeds.
  */
 export async function readUser(
-  given: { readonly [name: string]: unknown },
+  given: f.Output<typeof userBody>,
   what: string,
   rules: PasswordRules,
 ): Promise<{ readonly password: Password | null; readonly tags: readonly string[] }> {
-  const { password, password_hash: hash, hashing_algorithm: algorithm, scram = false, tags } = given;
-  if (typeof scram !== 'boolean') throw badRequest(`${what}.scram must be true or false`);
+  const { password, password_hash: hash, hashing_algorithm: algorithm, scram, tags } = given;
   if (scram && password === undefined) throw badRequest(`${what}.scram needs the password: its keys are made from it`);
-  if (tags === undefined) throw badRequest(`${what}: tags are missing; "" for none`);
-  const read = textList(tags, `${what}.tags`);
   if (password !== undefined && hash !== undefined)
     throw badRequest(`${what} has both password and password_hash: one of them is needed`);
   // With an empty password, logins with a password fail, as in RabbitMQ. Such a user logs in by certificate.
-  if (password === '') return { password: null, tags: read };
+  if (password === '') return { password: null, tags };
   if (password !== undefined) {
-    if (typeof password !== 'string') throw badRequest(`${what}.password must be text`);
     const refused = passwordProblem(password, rules);
     if (refused !== null) throw badRequest(`${what}.password ${refused}`);
-    return { password: await hashPassword(password, scram), tags: read };
+    return { password: await hashPassword(password, scram), tags };
   }
-  if (hash === undefined || hash === null || hash === '') return { password: null, tags: read };
-  const name = algorithm ?? (typeof hash === 'string' ? algorithmOf(hash) : defaultRabbitAlgorithm);
-  if (typeof hash !== 'string' || typeof name !== 'string') throw badRequest(`${what}.password_hash must be text`);
+  if (hash === undefined || hash === null || hash === '') return { password: null, tags };
+  const name = f.check(f.text, algorithm ?? algorithmOf(hash), `${what}.hashing_algorithm`);
   const stored = importHash(hash, name);
   const problem = hashProblem(stored, name);
   if (problem !== null) throw badRequest(`${what}: ${problem}`);
-  return { password: { hash: stored, algorithm: name, scram: null }, tags: read };
+  return { password: { hash: stored, algorithm: name, scram: null }, tags };
 }
 
-export function readPermission(given: { readonly [name: string]: unknown }, what: string, limits: PatternLimits) {
-  return {
-    configure: patternText(given.configure, `${what}.configure`, limits),
-    write: patternText(given.write, `${what}.write`, limits),
-    read: patternText(given.read, `${what}.read`, limits),
-  };
+/** Returns a permission if the patterns in it can be used. `within`: put before names in errors. */
+export function withValidPatterns<Given extends { configure?: string; write: string; read: string }>(
+  given: Given,
+  within: string,
+  limits: PatternLimits,
+): Given {
+  for (const name of ['configure', 'write', 'read'] as const)
+    if (given[name] !== undefined) patternText(given[name], `${within}${name}`, limits);
+  return given;
 }
 
 export function accessRoutes(context: Context): Route[] {
   const { admin, options, turns } = context;
   const access = () => admin.metadata.access;
-  const rows = <T extends object>(
-    records: Iterable<T>,
-    query: URLSearchParams,
-    describe: (record: T) => Description = plain,
-  ) => {
-    const nameOf = (record: T) => ('name' in record ? `${record.name}` : null);
-    return list(records, { nameOf, describe }, query, options, turns).then(ok);
-  };
+  const users = (records: Iterable<UserRecord>, query: ListQuery) =>
+    list<UserRecord, User>(records, { nameOf: ({ name }) => name, describe: describeUser }, query, options, turns).then(
+      ok,
+    );
+  const permissions = <Row extends Description>(records: Iterable<Row>, query: ListQuery) =>
+    list<Row, Row>(records, { nameOf: () => null, describe: (record) => record }, query, options, turns).then(ok);
   const user = (name: string): UserRecord => {
     const found = access().user(name);
     if (found === undefined) throw new BrokerError('not-found', `no user '${name}'`);
@@ -115,28 +116,40 @@ export function accessRoutes(context: Context): Route[] {
       throw new BrokerError('not-found', `user '${names.user}' has no topic permissions at exchange '${exchange}'`);
     return found;
   };
-  const limited = (records: Iterable<UserRecord>): Description[] =>
+  const limited = (records: Iterable<UserRecord>): UserLimits[] =>
     [...records]
       .filter(({ limits }) => Object.keys(limits).length > 0)
       .map(({ name, limits }) => ({ user: name, value: limits }));
   return [
-    route('GET', 'users', 'all users', ({ query }) => rows(access().users(), query, describeUser)),
-    route('GET', 'users/without-permissions', 'users without permissions in any virtual host', async ({ query }) => {
-      const permissions = await collect(access().permissions(), () => true, turns);
-      const permitted = new Set(permissions.map(({ user: name }) => name));
-      return rows(await collect(access().users(), ({ name }) => !permitted.has(name), turns), query, describeUser);
-    }),
-    route('POST', 'users/bulk-delete', 'deletes several users: `users`, a list of names', async (request) => {
-      const names = textList((await request.body()).users, 'users');
-      for (const { uid, name } of names.map(user))
-        await context.admin.change(request, { kind: 'deleteUser', uid }, name);
-      return done;
-    }),
-    route('GET', 'users/:user', 'one user', (_, names) => ok(describeUser(user(names.user)))),
+    route('GET', 'users', listing('all users', User), ({ query }) => users(access().users(), query)),
+    route(
+      'GET',
+      'users/without-permissions',
+      listing('users without permissions in any virtual host', User),
+      async ({ query }) => {
+        const all = await collect(access().permissions(), () => true, turns);
+        const permitted = new Set(all.map(({ user: name }) => name));
+        return users(await collect(access().users(), ({ name }) => !permitted.has(name), turns), query);
+      },
+    ),
+    route(
+      'POST',
+      'users/bulk-delete',
+      { about: 'deletes several users', body: f.object({ users: f.textList }), answers: whenDone },
+      async (request) => {
+        const names = (await request.body()).users;
+        for (const { uid, name } of names.map(user))
+          await context.admin.change(request, { kind: 'deleteUser', uid }, name);
+        return done;
+      },
+    ),
+    route('GET', 'users/:user', { about: 'one user', answers: { 200: User } }, (_, names) =>
+      ok(describeUser(user(names.user))),
+    ),
     route(
       'PUT',
       'users/:user',
-      'makes or changes a user: `password` or `password_hash` and `hashing_algorithm`, `tags`; `scram`: Kafka clients may log in by SCRAM',
+      { about: 'makes or changes a user', body: userBody, answers: whenSet },
       async (request, names) => {
         const name = shortText(names.user, 'user');
         const isNew = access().user(name) === undefined;
@@ -148,30 +161,46 @@ export function accessRoutes(context: Context): Route[] {
         return isNew ? created : done;
       },
     ),
-    route('DELETE', 'users/:user', 'deletes a user; connections of this user end', async (request, names) => {
-      const { uid, name } = user(names.user);
-      await context.admin.change(request, { kind: 'deleteUser', uid }, name);
-      return done;
-    }),
-    route('GET', 'users/:user/permissions', 'permissions of a user', (_, names) =>
-      ok([...access().permissions({ user: user(names.user).name })]),
+    route(
+      'DELETE',
+      'users/:user',
+      { about: 'deletes a user; connections of this user end', answers: whenDone },
+      async (request, names) => {
+        const { uid, name } = user(names.user);
+        await context.admin.change(request, { kind: 'deleteUser', uid }, name);
+        return done;
+      },
     ),
-    route('GET', 'users/:user/topic-permissions', 'topic permissions of a user', (_, names) =>
-      ok([...access().topicPermissions({ user: user(names.user).name })]),
+    route(
+      'GET',
+      'users/:user/permissions',
+      { about: 'permissions of a user', answers: { 200: arrayOf(Permission) } },
+      (_, names) => ok([...access().permissions({ user: user(names.user).name })]),
     ),
-    route('GET', 'permissions', 'all permissions', ({ query }) => rows(access().permissions(), query)),
-    route('GET', 'permissions/:vhost/:user', 'permissions of a user in a virtual host', (_, names) =>
-      ok(permission(names.vhost, names.user)),
+    route(
+      'GET',
+      'users/:user/topic-permissions',
+      { about: 'topic permissions of a user', answers: { 200: arrayOf(TopicPermission) } },
+      (_, names) => ok([...access().topicPermissions({ user: user(names.user).name })]),
+    ),
+    route('GET', 'permissions', listing('all permissions', Permission), ({ query }) =>
+      permissions<Permission>(access().permissions(), query),
+    ),
+    route(
+      'GET',
+      'permissions/:vhost/:user',
+      { about: 'permissions of a user in a virtual host', answers: { 200: Permission } },
+      (_, names) => ok(permission(names.vhost, names.user)),
     ),
     route(
       'PUT',
       'permissions/:vhost/:user',
-      'sets the permissions of a user in a virtual host: `configure`, `write`, `read`',
+      { about: 'sets the permissions of a user in a virtual host', body: permissionBody, answers: whenSet },
       async (request, names) => {
         const { name } = user(names.user);
         const vhost = context.admin.vhost(names.vhost);
         const isNew = access().permission(name, vhost) === undefined;
-        const patterns = readPermission(await request.body(), 'permission', options);
+        const patterns = withValidPatterns(await request.body(), '', options);
         await context.admin.change(request, { kind: 'setPermission', user: name, vhost, ...patterns });
         return isNew ? created : done;
       },
@@ -179,37 +208,37 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'permissions/:vhost/:user',
-      'takes the permissions of a user in a virtual host away',
+      { about: 'takes the permissions of a user in a virtual host away', answers: whenDone },
       async (request, names) => {
         const { user: name, vhost } = permission(names.vhost, names.user);
         await context.admin.change(request, { kind: 'clearPermission', user: name, vhost });
         return done;
       },
     ),
-    route('GET', 'topic-permissions', 'all topic permissions', ({ query }) => rows(access().topicPermissions(), query)),
-    route('GET', 'topic-permissions/:vhost/:user', 'topic permissions of a user in a virtual host', (_, names) => {
-      const found = access().topicPermissionsOf(user(names.user).name, context.admin.vhost(names.vhost));
-      // Terraform's provider fails on an empty list, so answer with an error instead.
-      if (found.length === 0)
-        throw new BrokerError('not-found', `user '${names.user}' has no topic permissions in vhost '${names.vhost}'`);
-      return ok(found);
-    }),
+    route('GET', 'topic-permissions', listing('all topic permissions', TopicPermission), ({ query }) =>
+      permissions<TopicPermission>(access().topicPermissions(), query),
+    ),
+    route(
+      'GET',
+      'topic-permissions/:vhost/:user',
+      { about: 'topic permissions of a user in a virtual host', answers: { 200: arrayOf(TopicPermission) } },
+      (_, names) => {
+        const found = access().topicPermissionsOf(user(names.user).name, context.admin.vhost(names.vhost));
+        // Terraform's provider fails on an empty list, so answer with an error instead.
+        if (found.length === 0)
+          throw new BrokerError('not-found', `user '${names.user}' has no topic permissions in vhost '${names.vhost}'`);
+        return ok(found);
+      },
+    ),
     route(
       'PUT',
       'topic-permissions/:vhost/:user',
-      'limits the routing keys of a user at a topic exchange: `exchange`, `write`, `read`',
+      { about: 'limits the routing keys of a user at a topic exchange', body: topicPermissionBody, answers: whenSet },
       async (request, names) => {
         const { name } = user(names.user);
         const vhost = context.admin.vhost(names.vhost);
-        const { exchange, write, read } = await request.body();
-        const command: AccessCommand = {
-          kind: 'setTopicPermission',
-          user: name,
-          vhost,
-          exchange: shortText(exchange, 'exchange'),
-          write: patternText(write, 'write', options),
-          read: patternText(read, 'read', options),
-        };
+        const given = withValidPatterns(await request.body(), '', options);
+        const command: AccessCommand = { kind: 'setTopicPermission', user: name, vhost, ...given };
         const isNew = !access()
           .topicPermissionsOf(name, vhost)
           .some((known) => known.exchange === command.exchange);
@@ -220,10 +249,14 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'topic-permissions/:vhost/:user',
-      'takes the topic permissions of a user in a virtual host away; `?exchange=NAME`: those at one exchange',
+      {
+        about: 'takes the topic permissions of a user in a virtual host away',
+        query: { exchange: f.optional(f.about(f.text, 'only those at this exchange')) },
+        answers: whenDone,
+      },
       async (request, names) => {
         const [{ name }, vhost] = [user(names.user), context.admin.vhost(names.vhost)];
-        const exchange = request.query.get('exchange');
+        const exchange = request.query.exchange ?? null;
         await context.admin.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
         return done;
       },
@@ -231,25 +264,32 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'GET',
       'topic-permissions/:vhost/:user/:exchange',
-      'topic permissions of a user at one exchange',
+      { about: 'topic permissions of a user at one exchange', answers: { 200: TopicPermission } },
       (_, names) => ok(topicPermission(names)),
     ),
     route(
       'DELETE',
       'topic-permissions/:vhost/:user/:exchange',
-      'takes the topic permissions of a user at one exchange away',
+      { about: 'takes the topic permissions of a user at one exchange away', answers: whenDone },
       async (request, names) => {
         const { user: name, vhost, exchange } = topicPermission(names);
         await context.admin.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
         return done;
       },
     ),
-    route('GET', 'user-limits', 'limits of all users', () => ok(limited(access().users()))),
-    route('GET', 'user-limits/:user', 'limits of a user', (_, names) => ok(limited([user(names.user)]))),
+    route('GET', 'user-limits', { about: 'limits of all users', answers: { 200: arrayOf(UserLimits) } }, () =>
+      ok(limited(access().users())),
+    ),
+    route(
+      'GET',
+      'user-limits/:user',
+      { about: 'limits of a user', answers: { 200: arrayOf(UserLimits) } },
+      (_, names) => ok(limited([user(names.user)])),
+    ),
     route(
       'PUT',
       'user-limits/:user/:limit',
-      `sets a limit of a user, ${listed(userLimits)}: \`value\`, negative for none`,
+      { about: 'sets a limit of a user', names: { limit: listed(userLimits) }, body: limitBody, answers: whenDone },
       async (request, names) => {
         const { value } = await request.body();
         const limit = readLimit(admin.metadata, userLimits, names.limit, value, 'value');
@@ -262,15 +302,20 @@ export function accessRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('DELETE', 'user-limits/:user/:limit', 'takes a limit of a user away', async (request, names) => {
-      const limit = limitNamed(userLimits, names.limit);
-      await context.admin.change(request, {
-        kind: 'setUserLimit',
-        user: user(names.user).name,
-        name: limit,
-        value: null,
-      });
-      return done;
-    }),
+    route(
+      'DELETE',
+      'user-limits/:user/:limit',
+      { about: 'takes a limit of a user away', answers: whenDone },
+      async (request, names) => {
+        const limit = limitNamed(userLimits, names.limit);
+        await context.admin.change(request, {
+          kind: 'setUserLimit',
+          user: user(names.user).name,
+          name: limit,
+          value: null,
+        });
+        return done;
+      },
+    ),
   ];
 }

@@ -4,12 +4,18 @@ import type { Audit, AuditFilter, AuditLine } from '../../../access/audit.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { readTime, timesAllowed } from '../../../base/quantities.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
+import { AuditLog } from '../../../http-answers/index.ts';
+import * as f from '../../http-kit/fields.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
+import { timeField } from './places.ts';
 
 const question = 'audit';
-const limitMax = 1_000;
+const parameters = {
+  ...{ user: f.optional(f.text), event: f.optional(f.text), vhost: f.optional(f.text), object: f.optional(f.text) },
+  ...{ since: timeField, until: timeField, limit: f.optional(f.numeric(f.wholeNumber(1, 1_000)), 100) },
+};
 
 /** Answers the questions of other nodes. `audit`: null if this node keeps no log. */
 export const answerAudits = (admin: Administration, audit: Audit | null): void =>
@@ -21,7 +27,11 @@ export function auditRoutes(context: Context): Route[] {
     route(
       'GET',
       'audit',
-      'who did what, from where, and with which result, latest first: `user`, `event`, `vhost`, `object`, `since`, `until`, `limit` choose entries',
+      {
+        about: 'who did what, from where, and with which result, latest first',
+        query: parameters,
+        answers: { 200: AuditLog },
+      },
       async ({ query }) => {
         const filter = readFilter(query);
         const { answers, missing } = await admin.ask(question, filter);
@@ -44,20 +54,18 @@ export function auditRoutes(context: Context): Route[] {
   ];
 }
 
-function readFilter(query: URLSearchParams): AuditFilter {
-  const text = (name: string) => (query.has(name) ? { [name]: query.get(name)! } : {});
-  const time = (name: string) => {
-    const value = query.get(name);
-    if (value === null) return {};
+function readFilter(query: f.Values<typeof parameters>): AuditFilter {
+  const text = (name: 'user' | 'event' | 'vhost' | 'object') =>
+    query[name] === undefined ? {} : { [name]: query[name] };
+  const time = (name: 'since' | 'until') => {
+    const value = query[name];
+    if (value === undefined) return {};
     const at = readTime(value, Date.now());
     if (typeof at !== 'number') throw badRequest(`${name} is '${value}', and ${at ?? `not ${timesAllowed}`}`);
     return { [name]: at };
   };
-  const limit = Number(query.get('limit') ?? 100);
-  if (!Number.isInteger(limit) || limit < 1 || limit > limitMax)
-    throw badRequest(`limit must be a number from 1 to ${limitMax}`);
   return {
-    limit,
+    limit: query.limit,
     ...text('user'),
     ...text('event'),
     ...text('vhost'),

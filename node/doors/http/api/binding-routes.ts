@@ -5,11 +5,13 @@ import { only, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect } from '../../../base/turns.ts';
 import { keepsGroups } from '../../../broker/names.ts';
-import { list } from '../../http-kit/lists.ts';
+import { Binding } from '../../../http-answers/index.ts';
+import type { ListQuery } from '../../http-kit/lists.ts';
+import { list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
+import { created, done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
-import { readBinding } from './declarations.ts';
+import { bindingBody, readBinding } from './declarations.ts';
 import { bindingKey, bindingKind, describeBinding } from './objects.ts';
 
 const implied = ({ vhost, name }: QueueRecord): BindingRecord => ({
@@ -44,29 +46,34 @@ export function bindingRoutes(context: Context): Route[] {
     if (name !== '') return yield* metadata.bindingsFrom(vhost, name);
     for (const queue of metadata.queues()) if (queue.vhost === vhost && !keepsGroups(queue)) yield implied(queue);
   }
-  const answer = async ({ query }: ApiRequest, bindings: Iterable<BindingRecord>): Promise<Answer> =>
+  const answer = async ({ query }: ApiRequest<ListQuery>, bindings: Iterable<BindingRecord>) =>
     ok(await list(bindings, bindingKind, query, options, turns));
   return [
-    route('GET', 'bindings', 'all bindings', (request) =>
+    route('GET', 'bindings', listing('all bindings', Binding), (request) =>
       answer(request, bindingsOf(visibleVhosts(metadata.access, request.principal))),
     ),
-    route('GET', 'bindings/:vhost', 'bindings of a virtual host', (request, { vhost }) =>
+    route('GET', 'bindings/:vhost', listing('bindings of a virtual host', Binding), (request, { vhost }) =>
       answer(request, bindingsOf(only(context.admin.vhost(vhost)))),
     ),
-    route('GET', 'queues/:vhost/:queue/bindings', 'bindings of a queue', (request, { vhost, queue }) => {
-      const record = context.queue(vhost, queue);
-      return answer(request, [implied(record), ...metadata.bindingsTo(vhost, 'queue', record.name)]);
-    }),
+    route(
+      'GET',
+      'queues/:vhost/:queue/bindings',
+      listing('bindings of a queue', Binding),
+      (request, { vhost, queue }) => {
+        const record = context.queue(vhost, queue);
+        return answer(request, [implied(record), ...metadata.bindingsTo(vhost, 'queue', record.name)]);
+      },
+    ),
     route(
       'GET',
       'exchanges/:vhost/:exchange/bindings/source',
-      'bindings from an exchange',
+      listing('bindings from an exchange', Binding),
       (request, { vhost, exchange }) => answer(request, from(vhost, exchange)),
     ),
     route(
       'GET',
       'exchanges/:vhost/:exchange/bindings/destination',
-      'bindings to an exchange',
+      listing('bindings to an exchange', Binding),
       (request, { vhost, exchange }) =>
         answer(request, metadata.bindingsTo(vhost, 'exchange', context.exchange(vhost, exchange).name)),
     ),
@@ -91,34 +98,51 @@ export function bindingRoutes(context: Context): Route[] {
         throw new BrokerError('not-found', `no binding '${names.key}' from '${names.source}' to '${names.name}'`);
       };
       return [
-        route('GET', path, `bindings between an exchange and ${article}`, async (request, names) =>
+        route('GET', path, listing(`bindings between an exchange and ${article}`, Binding), async (request, names) =>
           answer(request, await between(names)),
         ),
         route(
           'POST',
           path,
-          `binds ${article} to an exchange: \`routing_key\`, \`arguments\``,
+          {
+            about: `binds ${article} to an exchange`,
+            body: bindingBody,
+            answers: { 201: null },
+            answerHeaders: { location: 'the destination and the key of the binding' },
+          },
           async (request, { vhost, source, name }) => {
             const given = await request.body();
             const ends = { kind, name: nameOf({ vhost, source, name }) };
-            const binding = readBinding(context.exchange(vhost, source).name, ends, given, 'binding');
+            const binding = readBinding(context.exchange(vhost, source).name, ends, given);
             await context.admin.as(request, vhost, (client) =>
               client.ask((channel, reply) => channel.bind(binding, reply)),
             );
             const key = bindingKey({ vhost, ...binding });
-            return { status: 201, location: `${encodeURIComponent(ends.name)}/${encodeURIComponent(key)}` };
+            return { ...created, location: `${encodeURIComponent(ends.name)}/${encodeURIComponent(key)}` };
           },
         ),
-        route('GET', `${path}/:key`, 'one of them, by its `properties_key`', async (_, names) =>
-          ok(describeBinding(await one(names))),
+        route(
+          'GET',
+          `${path}/:key`,
+          {
+            about: `one binding between an exchange and ${article}`,
+            names: { key: 'its `properties_key`' },
+            answers: { 200: Binding },
+          },
+          async (_, names) => ok(describeBinding(await one(names))),
         ),
-        route('DELETE', `${path}/:key`, 'deletes it', async (request, names) => {
-          const binding = await one(names);
-          await context.admin.as(request, names.vhost, (client) =>
-            client.ask((channel, reply) => channel.unbind(binding, reply)),
-          );
-          return done;
-        }),
+        route(
+          'DELETE',
+          `${path}/:key`,
+          { about: `unbinds ${article} from an exchange`, answers: whenDone },
+          async (request, names) => {
+            const binding = await one(names);
+            await context.admin.as(request, names.vhost, (client) =>
+              client.ask((channel, reply) => channel.unbind(binding, reply)),
+            );
+            return done;
+          },
+        ),
       ];
     }),
   ];

@@ -1,7 +1,8 @@
 // Routes for the latest changes of users, virtual hosts, policies and so on, made through any node.
 
-import type { Change } from '../../../access/changes.ts';
-import { list } from '../../http-kit/lists.ts';
+import type { Change as ChangeRecord } from '../../../access/changes.ts';
+import { Change } from '../../../http-answers/index.ts';
+import { list, listing } from '../../http-kit/lists.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
 
@@ -17,11 +18,14 @@ export function changeRoutes(context: Context): Route[] {
     route(
       'GET',
       'changes',
-      'changes of users, virtual hosts, permissions, policies and parameters: by which user, from where and when; latest first',
+      listing(
+        'changes of users, virtual hosts, permissions, policies and parameters: by which user, from where and when; latest first',
+        Change,
+      ),
       async ({ query }) => {
         const { answers } = await admin.ask(question, null);
-        const all = answers.flatMap(({ value }) => value as readonly Change[]).sort((a, b) => b.at - a.at);
-        const describe = ({ at, user, remoteAddress, event, details }: Change) => ({
+        const all = answers.flatMap(({ value }) => value as readonly ChangeRecord[]).sort((a, b) => b.at - a.at);
+        const describe = ({ at, user, remoteAddress, event, details }: ChangeRecord): Change => ({
           time: new Date(at).toISOString(),
           event,
           user,
@@ -29,7 +33,13 @@ export function changeRoutes(context: Context): Route[] {
           details,
         });
         return ok(
-          await list(all.slice(0, shownMax), { nameOf: ({ event }) => event, describe }, query, options, turns),
+          await list<ChangeRecord, Change>(
+            all.slice(0, shownMax),
+            { nameOf: ({ event }) => event, describe },
+            query,
+            options,
+            turns,
+          ),
         );
       },
     ),

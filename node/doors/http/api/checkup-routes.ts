@@ -1,7 +1,7 @@
 // A route with facts that only the nodes themselves know: versions, clocks, disks, connections between them. For `warren doctor`.
 
-import type { MissingReason } from '../../../../cluster/index.ts';
-import { type Checkup, checkupQuestion, clockQuestion } from '../../../observe/statistics/checkup.ts';
+import { Checkup } from '../../../http-answers/index.ts';
+import { checkupQuestion, clockQuestion, type Checkup as NodeCheckup } from '../../../observe/statistics/checkup.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
 
@@ -9,12 +9,16 @@ export const checkupRoutes = (context: Context): Route[] => [
   route(
     'GET',
     'checkup',
-    'versions, clocks, connections between the nodes, and how long the disk of each takes for a durable write, which is measured',
+    {
+      about:
+        'versions, clocks, connections between the nodes, and how long the disk of each takes for a durable write, which is measured',
+      answers: { 200: Checkup },
+    },
     async () => ok(await checkUp(context)),
   ),
 ];
 
-async function checkUp(context: Context) {
+async function checkUp(context: Context): Promise<Checkup> {
   const { admin } = context;
   const { nodes } = admin.status();
   const nameOf = (number: number) => nodes.find(({ node }) => node === number)?.name ?? `${number}`;
@@ -25,7 +29,7 @@ async function checkUp(context: Context) {
   );
   const { answers, missing } = await admin.ask(checkupQuestion, null, { nodes: up.map(({ node }) => node) });
   const rows = answers.map(({ node, value }) => {
-    const { connected, syncMilliseconds: times, diskProblem, ...versions } = value as Checkup;
+    const { connected, syncMilliseconds: times, diskProblem, ...versions } = value as NodeCheckup;
     return {
       name: nameOf(node),
       ...versions,
@@ -37,10 +41,7 @@ async function checkUp(context: Context) {
       },
     };
   });
-  const silent = missing.map(({ node, reason }): { name: string; reason: MissingReason } => ({
-    name: nameOf(node),
-    reason,
-  }));
+  const silent = missing.map(({ node, reason }) => ({ name: nameOf(node), reason }));
   return { nodes: rows, missing_nodes: silent };
 }
 

@@ -5,10 +5,13 @@
 import type { Tag } from '../../../access/operations.ts';
 import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
+import { Channel, Connection, Consumer } from '../../../http-answers/index.ts';
 import { columnOf, readColumns } from '../../http-kit/columns.ts';
-import { type Kind, list } from '../../http-kit/lists.ts';
+import type * as f from '../../http-kit/fields.ts';
+import type { ListQuery } from '../../http-kit/lists.ts';
+import { type Kind, list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
+import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
 import type { Description } from '../../http-kit/values.ts';
 import {
   closeQuestion,
@@ -18,6 +21,7 @@ import {
   type Place,
   type Selection,
 } from './client-answers.ts';
+import type { ClientList, ClientRows } from './client-rows.ts';
 import type { Context } from './context.ts';
 
 const missingHeader = 'x-missing-nodes';
@@ -25,13 +29,19 @@ const reasonDefault = 'Closed via management plugin';
 
 /** The fields that lists are searched by: the name of connections and channels, the tag of consumers. */
 const names: readonly (readonly [string])[] = [['name'], ['consumer_tag']];
-const rowKind: Kind<Description> = {
-  nameOf: ({ name, consumer_tag: tag }) => `${name ?? tag}`,
-  describe: (row) => row,
-};
+const nameOfRow = ({ name, consumer_tag: tag }: Description) => `${name ?? tag}`;
 
-interface Found {
-  readonly rows: readonly Description[];
+/** A request for one of the lists. */
+type Wanted<List extends ClientList> = PageRequest & { readonly list: List };
+
+const partialList = <Row extends f.Schema>(about: string, row: Row) => ({
+  ...listing(about, row),
+  answerHeaders: { [missingHeader]: 'the nodes that did not answer, if the list is not complete' },
+});
+const closing = (about: string) => ({ about, headers: { 'x-reason': 'tells the client why' }, answers: whenDone });
+
+interface Found<Row> {
+  readonly rows: readonly Row[];
   /** The nodes that did not answer, such as `n2 (slow), n3 (older)`; empty: all nodes have answered. */
   readonly missing: string;
   /** A node that did not answer may have the wanted rows. */
@@ -39,55 +49,77 @@ interface Found {
 }
 
 export function clientRoutes(context: Context): Route[] {
-  const listed = (request: ApiRequest, wanted: PageRequest) =>
+  const listed = <List extends ClientList>(request: ApiRequest<ListQuery>, wanted: Wanted<List>) =>
     listAll(context, request, mayDoAll('monitoring', request) ? wanted : { ...wanted, user: request.principal.user });
   /** Throws if there is no such connection, or the user may not see it. */
   const connectionNamed = async (request: ApiRequest, connection: string, tag: Tag = 'monitoring') =>
     ownOr(tag, request, one(await find(context, { list: 'connections', connection }), 'connection', connection));
   return [
-    route('GET', 'connections', 'connections of all nodes', (request) => listed(request, { list: 'connections' })),
-    route('GET', 'connections/:connection', 'one connection', async (request, { connection }) =>
-      ok(await connectionNamed(request, connection)),
+    route('GET', 'connections', partialList('connections of all nodes', Connection), (request) =>
+      listed(request, { list: 'connections' }),
     ),
     route(
-      'DELETE',
+      'GET',
       'connections/:connection',
-      'closes a connection; the header `X-Reason` tells its client why',
-      async (request, { connection }) => {
-        await connectionNamed(request, connection, 'administrator');
-        return close(context, { connection }, request);
+      { about: 'one connection', answers: { 200: Connection } },
+      async (request, { connection }) => ok(await connectionNamed(request, connection)),
+    ),
+    route('DELETE', 'connections/:connection', closing('closes a connection'), async (request, { connection }) => {
+      await connectionNamed(request, connection, 'administrator');
+      return close(context, { connection }, request);
+    }),
+    route(
+      'GET',
+      'connections/username/:user',
+      partialList('connections of a user', Connection),
+      (request, { user }) => {
+        ownOr('monitoring', request, { user });
+        return listed(request, { list: 'connections', user });
       },
     ),
-    route('GET', 'connections/username/:user', 'connections of a user', (request, { user }) => {
-      ownOr('monitoring', request, { user });
-      return listed(request, { list: 'connections', user });
-    }),
-    route('DELETE', 'connections/username/:user', 'closes all connections of a user, likewise', (request, { user }) => {
+    route('DELETE', 'connections/username/:user', closing('closes all connections of a user'), (request, { user }) => {
       ownOr('administrator', request, { user });
       return close(context, { user }, request);
     }),
-    route('GET', 'connections/:connection/channels', 'channels of a connection', async (request, { connection }) => {
-      await connectionNamed(request, connection);
-      return listed(request, { list: 'channels', connection });
-    }),
-    route('GET', 'vhosts/:vhost/connections', 'connections to a virtual host', (request, { vhost }) =>
-      listed(request, { list: 'connections', vhost: context.admin.vhost(vhost) }),
+    route(
+      'GET',
+      'connections/:connection/channels',
+      partialList('channels of a connection', Channel),
+      async (request, { connection }) => {
+        await connectionNamed(request, connection);
+        return listed(request, { list: 'channels', connection });
+      },
     ),
-    route('GET', 'channels', 'channels of all connections', (request) => listed(request, { list: 'channels' })),
-    route('GET', 'channels/:channel', 'one channel, with its consumers', async (request, { channel }) => {
-      const connection = channel.replace(/ \(\d+\)$/, '');
-      const found = await find(context, { list: 'channels', connection });
-      const rows = found.rows.filter(({ name }) => name === channel);
-      const row = ownOr('monitoring', request, one({ ...found, rows }, 'channel', channel));
-      const consumers = await find(context, { list: 'consumers', connection });
-      const its = consumers.rows.filter((consumer) => (consumer.channel_details as Description).name === channel);
-      return ok({ ...row, consumer_details: its });
-    }),
-    route('GET', 'vhosts/:vhost/channels', 'channels of a virtual host', (request, { vhost }) =>
+    route(
+      'GET',
+      'vhosts/:vhost/connections',
+      partialList('connections to a virtual host', Connection),
+      (request, { vhost }) => listed(request, { list: 'connections', vhost: context.admin.vhost(vhost) }),
+    ),
+    route('GET', 'channels', partialList('channels of all connections', Channel), (request) =>
+      listed(request, { list: 'channels' }),
+    ),
+    route(
+      'GET',
+      'channels/:channel',
+      { about: 'one channel, with its consumers', answers: { 200: Channel } },
+      async (request, { channel }) => {
+        const connection = channel.replace(/ \(\d+\)$/, '');
+        const found = await find(context, { list: 'channels', connection });
+        const rows = found.rows.filter(({ name }) => name === channel);
+        const row = ownOr('monitoring', request, one({ ...found, rows }, 'channel', channel));
+        const consumers = await find(context, { list: 'consumers', connection });
+        const its = consumers.rows.filter((consumer) => consumer.channel_details.name === channel);
+        return ok({ ...row, consumer_details: its });
+      },
+    ),
+    route('GET', 'vhosts/:vhost/channels', partialList('channels of a virtual host', Channel), (request, { vhost }) =>
       listed(request, { list: 'channels', vhost: context.admin.vhost(vhost) }),
     ),
-    route('GET', 'consumers', 'consumers of all queues', (request) => listed(request, { list: 'consumers' })),
-    route('GET', 'consumers/:vhost', 'consumers of a virtual host', (request, { vhost }) =>
+    route('GET', 'consumers', partialList('consumers of all queues', Consumer), (request) =>
+      listed(request, { list: 'consumers' }),
+    ),
+    route('GET', 'consumers/:vhost', partialList('consumers of a virtual host', Consumer), (request, { vhost }) =>
       listed(request, { list: 'consumers', vhost: context.admin.vhost(vhost) }),
     ),
   ];
@@ -97,45 +129,50 @@ export function clientRoutes(context: Context): Route[] {
 const mayDoAll = (tag: Tag, { principal }: ApiRequest): boolean => principal.uid === null || hasTag(principal, tag);
 
 /** Throws unless the row belongs to the user, or the user has this tag. */
-function ownOr(tag: Tag, request: ApiRequest, row: Description): Description {
+function ownOr<Row extends { readonly user: string }>(tag: Tag, request: ApiRequest, row: Row): Row {
   const { user } = request.principal;
   if (row.user === user || mayDoAll(tag, request)) return row;
   throw new BrokerError('not-authorised', `user '${user}' needs the tag ${tag} for connections of other users`);
 }
 
-async function listAll(context: Context, { query }: ApiRequest, wanted: PageRequest): Promise<Answer> {
+async function listAll<List extends ClientList>(
+  context: Context,
+  { query }: ApiRequest<ListQuery>,
+  wanted: Wanted<List>,
+) {
   const { options, turns } = context;
-  const columns = readColumns(query.get('columns'), options.columnsMax);
-  const sort = query.get('sort') ?? '';
+  const columns = readColumns(query.columns ?? null, options.columnsMax);
+  const { sort = '' } = query;
   // Requests only the needed fields from other nodes: lists may be long.
   const fields =
     columns === null ? {} : { fields: [...new Set([...columns, columnOf(sort), ...names].map(([first]) => first!))] };
-  const { rows, missing } = await find(context, { ...wanted, ...fields });
-  const body = await list(rows, rowKind, query, options, turns);
+  const { rows, missing } = await find<List>(context, { ...wanted, ...fields });
+  const kind: Kind<ClientRows[List], ClientRows[List]> = { nameOf: nameOfRow, describe: (row) => row };
+  const body = await list(rows, kind, query, options, turns);
   return missing === '' ? ok(body) : { ...ok(body), headers: { [missingHeader]: missing } };
 }
 
 /** Finds the consumers of a queue on all nodes that answer. */
-export const consumersOf = async (context: Context, vhost: string, queue: string): Promise<readonly Description[]> =>
+export const consumersOf = async (context: Context, vhost: string, queue: string): Promise<readonly Consumer[]> =>
   (await find(context, { list: 'consumers', vhost, queue })).rows;
 
 /** An older node answers with all its consumers in the virtual host. */
-export const consumersOfTopic = async (
-  context: Context,
-  vhost: string,
-  topic: string,
-): Promise<readonly Description[]> => (await find(context, { list: 'consumers', vhost, topic })).rows;
+export const consumersOfTopic = async (context: Context, vhost: string, topic: string): Promise<readonly Consumer[]> =>
+  (await find(context, { list: 'consumers', vhost, topic })).rows;
 
 /** Returns the rows of all nodes, by node and then in the order in which clients connected. */
-async function find({ admin, turns }: Context, wanted: PageRequest): Promise<Found> {
+async function find<List extends ClientList>(
+  { admin, turns }: Context,
+  wanted: Wanted<List>,
+): Promise<Found<ClientRows[List]>> {
   const first = await admin.ask(listQuestion, wanted);
   const missing = [...first.missing];
   const lists = await Promise.all(
     first.answers.map(async ({ node, value }) => {
-      const rows: Description[] = [];
+      const rows: ClientRows[List][] = [];
       const take = (page: unknown): Place | undefined => {
         const { rows: some, next } = page as Page;
-        for (const row of some) rows.push(row);
+        for (const row of some) rows.push(row as ClientRows[List]);
         return next;
       };
       for (let after = take(value); after !== undefined; ) {
@@ -153,7 +190,7 @@ async function find({ admin, turns }: Context, wanted: PageRequest): Promise<Fou
 function describeMissing(
   nodes: readonly { readonly node: number; readonly name: string }[],
   missing: readonly { readonly node: number; readonly reason: string }[],
-): Pick<Found, 'missing' | 'isPartial'> {
+): Pick<Found<never>, 'missing' | 'isPartial'> {
   const nameOf = (number: number) => nodes.find(({ node }) => node === number)?.name ?? `node ${number}`;
   return {
     missing: missing.map(({ node, reason }) => `${nameOf(node)} (${reason})`).join(', '),
@@ -163,7 +200,7 @@ function describeMissing(
 }
 
 /** Returns the row that was found. Throws if there is none. */
-function one({ rows, missing, isPartial }: Found, what: string, name: string): Description {
+function one<Row>({ rows, missing, isPartial }: Found<Row>, what: string, name: string): Row {
   const [found] = rows;
   if (found !== undefined) return found;
   const rest = missing === '' ? '' : `; without an answer from ${missing}`;
@@ -171,7 +208,7 @@ function one({ rows, missing, isPartial }: Found, what: string, name: string): D
 }
 
 /** Clients that disconnected in between count as closed. */
-async function close({ admin }: Context, selection: Selection, request: ApiRequest): Promise<Answer> {
+async function close({ admin }: Context, selection: Selection, request: ApiRequest) {
   const reason = request.header('x-reason') ?? reasonDefault;
   const { missing } = await admin.ask(closeQuestion, { ...selection, reason });
   const open = describeMissing(admin.status().nodes, missing);

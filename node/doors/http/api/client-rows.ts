@@ -1,5 +1,6 @@
 // Describes this node's connections, channels and consumers in RabbitMQ's words. Pure. Unknown figures are left out.
 
+import type { Channel, Connection, Consumer } from '../../../http-answers/index.ts';
 import { directReplyTo } from '../../../message/properties.ts';
 import { argumentsAsJson, type Description } from '../../http-kit/values.ts';
 import type { ClientFacts } from '../../listener/client-socket.ts';
@@ -17,6 +18,12 @@ export interface RowContext {
 
 export const clientLists = ['connections', 'channels', 'consumers'] as const;
 export type ClientList = (typeof clientLists)[number];
+/** The rows of each list. */
+export interface ClientRows {
+  readonly connections: Connection;
+  readonly channels: Channel;
+  readonly consumers: Consumer;
+}
 
 const noTls = { ssl_protocol: null, ssl_key_exchange: null, ssl_cipher: null, ssl_hash: null };
 /** For clients with a certificate only its subject is known. */
@@ -37,7 +44,7 @@ export function* rowsOf(list: ClientList, client: ClientFacts, context: RowConte
   }
 }
 
-function connectionRow(client: ClientFacts, { node, hasAlarm }: RowContext): Description {
+function connectionRow(client: ClientFacts, { node, hasAlarm }: RowContext): Connection {
   const { clientProperties, hasTls, isHeld } = client;
   const [host, port] = hostAndPort(client.localAddress);
   const [peerHost, peerPort] = hostAndPort(client.remoteAddress);
@@ -72,7 +79,7 @@ function connectionRow(client: ClientFacts, { node, hasAlarm }: RowContext): Des
   };
 }
 
-function channelRow(client: ClientFacts, channel: ChannelFacts, { node }: RowContext): Description {
+function channelRow(client: ClientFacts, channel: ChannelFacts, { node }: RowContext): Channel {
   const connection = connectionName(client);
   const [peerHost, peerPort] = hostAndPort(client.remoteAddress);
   return {
@@ -96,7 +103,7 @@ function channelRow(client: ClientFacts, channel: ChannelFacts, { node }: RowCon
   };
 }
 
-function* consumerRows(client: ClientFacts, channel: ChannelFacts, context: RowContext): Generator<Description> {
+function* consumerRows(client: ClientFacts, channel: ChannelFacts, context: RowContext): Generator<Consumer> {
   const connection = connectionName(client);
   const [peerHost, peerPort] = hostAndPort(client.remoteAddress);
   const details = {
@@ -128,9 +135,9 @@ function consumerRow(
     ackRate,
     acknowledgedTo,
   }: ConsumerFacts,
-  details: Description,
+  details: Consumer['channel_details'],
   { isActive }: RowContext,
-): Description {
+): Consumer {
   const active = isActive(vhost, queue, number);
   return {
     consumer_tag: tag,
@@ -149,11 +156,11 @@ function consumerRow(
 }
 
 /** The connection name that the client has set. */
-const ownName = ({ clientProperties: { connection_name: name } }: ClientFacts): Description =>
+const ownName = ({ clientProperties: { connection_name: name } }: ClientFacts) =>
   typeof name === 'string' ? { user_provided_name: name } : {};
 
-const known = (fields: Description): Description =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+const known = <Fields extends Description>(fields: Fields) =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<Fields>;
 
 /** Splits `address:port`. An IPv6 address loses its brackets. */
 function hostAndPort(address: string): readonly [host: string, port: number] {

@@ -5,18 +5,34 @@ import { only, visibleOf } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { GroupOutcome } from '../../../broker/consumer-groups/api.ts';
 import { behind, type GroupLag, lagMaxOf, lagOf } from '../../../broker/consumer-groups/lags.ts';
-import type { GroupQuestions, ListedGroup } from '../../../broker/consumer-groups/questions.ts';
+import type { GroupQuestions, ListedGroup as GroupRecord } from '../../../broker/consumer-groups/questions.ts';
 import type { BrokerTopics, Topic, TopicPartition } from '../../../broker/topics/api.ts';
-import { type Kind, list } from '../../http-kit/lists.ts';
+import { Group, ListedGroup, MovedOffset } from '../../../http-answers/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
+import * as f from '../../http-kit/fields.ts';
+import type { ListQuery } from '../../http-kit/lists.ts';
+import { type Kind, list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
+import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
+import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { checkOffset, readPlace } from './places.ts';
 
+const moveBody = f.exactObject({
+  to: f.unchecked({
+    type: ['string', 'integer'],
+    description: '`earliest`, `latest`, an offset, [a time or an age](operate.md#times-ages-and-sizes)',
+  }),
+  topic: f.optional(f.about(f.text, 'only in this topic')),
+  partition: f.optional(f.about(f.wholeNumber(), 'only in this partition of `topic`')),
+  protocol: f.optional(f.about(f.oneOf('kafka', 'amqp'), 'if a group and a reader share the name')),
+  dry_run: f.optional(f.about(f.boolean, 'changes nothing'), false),
+});
+type MoveRequest = ApiRequest<unknown, f.Output<typeof moveBody>>;
+
 export function groupRoutes(context: Context): Route[] {
   const { groups } = context.admin;
-  const listed = async (request: ApiRequest, isWanted: (vhost: string) => boolean): Promise<Answer> => {
+  const listed = async (request: ApiRequest<ListQuery>, isWanted: (vhost: string) => boolean) => {
     const { groups: all } = await groups.list(context.options.snapshotMilliseconds);
     const visible = [...visibleOf(all, context.admin.metadata.access, request.principal)];
     const wanted = visible.filter(({ vhost }) => isWanted(vhost));
@@ -26,28 +42,38 @@ export function groupRoutes(context: Context): Route[] {
     route(
       'GET',
       'consumer-groups',
-      "consumer groups of [Kafka's clients](kafka.md#consumer-groups), and named readers of streams: members, topics, and how many records they are behind",
+      listing(
+        "consumer groups of [Kafka's clients](kafka.md#consumer-groups), and named readers of streams: members, topics, and how many records they are behind",
+        ListedGroup,
+      ),
       (request) => listed(request, () => true),
     ),
-    route('GET', 'consumer-groups/:vhost', 'those of one virtual host', (request, { vhost }) =>
-      listed(request, only(context.admin.vhost(vhost))),
+    route(
+      'GET',
+      'consumer-groups/:vhost',
+      listing('consumer groups and named readers of a virtual host', ListedGroup),
+      (request, { vhost }) => listed(request, only(context.admin.vhost(vhost))),
     ),
     route(
       'GET',
       'consumer-groups/:vhost/:group',
-      'one group: its members, and its place in each partition',
+      { about: 'one group: its members, and its place in each partition', answers: { 200: Group } },
       async (_, { vhost, group }) => ok(describeGroup(await find(groups, context.admin.vhost(vhost), group))),
     ),
     route(
       'POST',
       'consumer-groups/:vhost/:group/offsets',
-      'moves a group without members, or a named reader: `to` is `earliest`, `latest`, an offset, [a time or an age](operate.md#times-ages-and-sizes); `topic` and `partition` choose a part; `protocol`, if a group and a reader share the name; `dry_run: true` changes nothing. Answers with the old and new offsets',
+      {
+        about: 'moves a group without members, or a named reader; answers with the old and new offsets',
+        body: moveBody,
+        answers: { 200: arrayOf(MovedOffset) },
+      },
       async (request, { vhost, group }) => ok(await moveGroup(context, groups, request, vhost, group)),
     ),
     route(
       'DELETE',
       'consumer-groups/:vhost/:group',
-      'deletes a group without members, and its offsets',
+      { about: 'deletes a group without members, and its offsets', answers: whenDone },
       (request, names) =>
         context.admin.as(request, names.vhost, async ({ topics }) => {
           const refused = topics.groupRefusal(names.group);
@@ -60,7 +86,7 @@ export function groupRoutes(context: Context): Route[] {
   ];
 }
 
-const listKind: Kind<ListedGroup> = {
+const listKind: Kind<GroupRecord, ListedGroup> = {
   nameOf: ({ name }) => name,
   describe: ({ vhost, name, protocol, state, members, topics, partitions, lag, lagMax = lag }) => ({
     ...{ vhost, name, protocol, state, members, topics, partitions, lag, lag_max: lagMax },
@@ -79,7 +105,7 @@ const noAnswer = (name: string) =>
 const noGroup = (name: string, vhost: string) =>
   new BrokerError('not-found', `no consumer group '${name}' in vhost '${vhost}'`);
 
-function describeGroup(group: GroupLag): Description {
+function describeGroup(group: GroupLag): Group {
   const { vhost, name, protocol, live, partitions } = group;
   const readers = new Map<string, string>();
   for (const { id, partitions: read } of live?.members ?? [])
@@ -149,21 +175,6 @@ function readTarget(given: unknown): Target {
   return readPlace(text, what, 'earliest, latest');
 }
 
-async function readMove(request: ApiRequest) {
-  const { to, topic, partition, protocol, dry_run: isTrial = false, ...others } = await request.body();
-  const unknown = Object.keys(others)[0];
-  if (unknown !== undefined)
-    throw badRequest(`there is no field ${unknown}: to, topic, partition, protocol and dry_run are possible`);
-  const target = readTarget(to);
-  if (topic !== undefined && typeof topic !== 'string') throw badRequest('topic must be the name of a topic');
-  if (partition !== undefined && (topic === undefined || !Number.isInteger(partition)))
-    throw badRequest('partition must be a whole number, beside topic');
-  if (protocol !== undefined && protocol !== 'kafka' && protocol !== 'amqp')
-    throw badRequest('protocol must be kafka for a consumer group, or amqp for a named reader');
-  if (typeof isTrial !== 'boolean') throw badRequest('dry_run must be true or false');
-  return { target, topic, partition: partition as number | undefined, protocol, isTrial };
-}
-
 /** A partition in which a group or a reader is moved. `before`: null if it has no offset there. */
 interface Part {
   readonly topic: string;
@@ -174,11 +185,14 @@ interface Part {
 async function moveGroup(
   context: Context,
   groups: GroupQuestions,
-  request: ApiRequest,
+  request: MoveRequest,
   vhost: string,
   name: string,
-): Promise<readonly Description[]> {
-  const { target, topic, partition, protocol, isTrial } = await readMove(request);
+): Promise<readonly MovedOffset[]> {
+  const { to, topic, partition, protocol, dry_run: isTrial } = await request.body();
+  const target = readTarget(to);
+  if (partition !== undefined && topic === undefined)
+    throw badRequest('partition must be a whole number, beside topic');
   return context.admin.as(request, vhost, async ({ topics }) => {
     const refused = topics.groupRefusal(name);
     if (refused !== null) throw refused;

@@ -8,13 +8,17 @@ import { type Arguments, lastDeathOf, type QueueRecord, redrivePerSecondMax } fr
 import { visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Peeked } from '../../../broker/api.ts';
+import { DeadLetters, Moved, Redrive } from '../../../http-answers/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
 import { readStored } from '../../../message/stored.ts';
 import type { StoredMessage } from '../../../message/types.ts';
+import * as f from '../../http-kit/fields.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import { asNumber, asText, badRequest, propertiesAsJson } from '../../http-kit/values.ts';
+import { created, done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
+import { asNumber, asText, badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { describeRedrive } from './objects.ts';
+import { propertiesAsJson } from './properties.ts';
 
 /** Dead letters are read from at most this many queues, the fullest ones. */
 const queuesMax = 50;
@@ -34,40 +38,43 @@ interface Death {
   readonly time: number;
 }
 
-interface Group {
-  readonly vhost: string;
-  /** The queue that holds the dead letters. */
-  readonly queue: string;
-  readonly from_queue: string;
-  readonly reason: string;
-  readonly exchange: string;
-  readonly routing_key: string;
-  /** Number among the messages that were read. */
-  messages: number;
-  /** When the first of these messages died, in milliseconds since 1970. */
-  first: number;
-  /** When the last of these messages died, in milliseconds since 1970. */
-  last: number;
-  readonly looked_at: number;
-  readonly queue_messages: number;
-}
+/** The counts of a group grow while its messages are read. */
+type Group = { -readonly [Name in keyof DeadLetters]: NonNullable<DeadLetters[Name]> };
+
+const moveBody = f.object({
+  count: f.optional(f.wholeNumber(1, movedMax), 1),
+  to: f.unchecked({ type: 'string', description: 'a queue; without it, dead letters go back to where they died' }),
+  from_queue: f.unchecked({ type: 'string', description: 'only those that died in this queue' }),
+  reason: f.unchecked({ type: 'string', description: 'only those that died for this reason' }),
+});
+
+const redriveBody = f.object({
+  to: f.nullish(f.about(f.nonEmpty('must be the name of a queue'), 'a queue for all of them')),
+  per_second: f.optional(f.wholeNumber(1, redrivePerSecondMax), usualPace),
+});
 
 export function deadLetterRoutes(context: Context): Route[] {
   return [
     route(
       'GET',
       'dead-letters',
-      `dead letters by queue and reason, counted from the first ${messagesMax} messages of each queue where they wait`,
+      {
+        about: `dead letters by queue and reason, counted from the first ${messagesMax} messages of each queue where they wait`,
+        answers: { 200: arrayOf(DeadLetters) },
+      },
       async (request) => ok(await groupsOf(context, request)),
     ),
     route(
       'POST',
       'queues/:vhost/:queue/move',
-      'moves messages to the queue `to`, or dead letters back to where they died; `count`, and only those with this `from_queue` and `reason`. Each is in one queue, even if nodes die meanwhile, [with two exceptions](queues.md#dead-letters)',
+      {
+        about:
+          'moves messages. Each is in one queue, even if nodes die meanwhile, [with two exceptions](queues.md#dead-letters)',
+        body: moveBody,
+        answers: { 200: Moved },
+      },
       async (request, { vhost, queue }) => {
-        const { count = 1, to, from_queue: from, reason } = await request.body();
-        if (!Number.isInteger(count) || (count as number) < 1 || (count as number) > movedMax)
-          throw badRequest(`count must be a whole number from 1 to ${movedMax}`);
+        const { count, to, from_queue: from, reason } = await request.body();
         const { name } = context.queue(vhost, queue);
         if (to !== undefined) context.queue(vhost, asText(to));
         if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
@@ -80,39 +87,46 @@ export function deadLetterRoutes(context: Context): Route[] {
           const target = to === undefined ? origin : asText(to);
           return target === name ? null : target;
         };
-        const moved = await context.admin.as(request, vhost, (client) => client.move(name, count as number, targetOf));
+        const moved = await context.admin.as(request, vhost, (client) => client.move(name, count, targetOf));
         return ok({ moved });
       },
     ),
     route(
       'POST',
       'queues/:vhost/:queue/redrive',
-      'moves all messages back to the queues that they died in, or to the queue `to`, at most `per_second` (10,000). The cluster goes on with it by itself, and each message arrives once',
+      {
+        about:
+          'moves all messages back to the queues that they died in. The cluster goes on with it by itself, and each message arrives once',
+        body: redriveBody,
+        answers: { 201: null },
+      },
       async (request, { vhost, queue }) => {
-        const { to = null, per_second: perSecond = usualPace } = await request.body();
-        if (to !== null && (typeof to !== 'string' || to === '')) throw badRequest('to must be the name of a queue');
-        if (!Number.isInteger(perSecond) || (perSecond as number) < 1 || (perSecond as number) > redrivePerSecondMax)
-          throw badRequest(`per_second must be a whole number from 1 to ${redrivePerSecondMax}`);
+        const { to = null, per_second: perSecond } = await request.body();
         const { name } = context.queue(vhost, queue);
         await context.admin.as(request, vhost, (client) =>
-          client.ask<void>((channel, reply) => channel.redriveQueue(name, to, perSecond as number, reply)),
+          client.ask<void>((channel, reply) => channel.redriveQueue(name, to, perSecond, reply)),
         );
         return created;
       },
     ),
-    route('GET', 'queues/:vhost/:queue/redrive', 'how far the redrive is', async (request, { vhost, queue }) => {
-      const record = context.queue(vhost, queue);
-      if (!visibleVhosts(context.admin.metadata.access, request.principal)(vhost))
-        throw new BrokerError('not-authorised', `vhost '${vhost}' is not yours`);
-      const status = await context.admin.queueStatus(record);
-      if (status === undefined) throw new BrokerError('unavailable', `the shard of queue '${queue}' does not answer`);
-      if (status.redrive === undefined) throw new BrokerError('not-found', `queue '${queue}' had no redrive`);
-      return ok(describeRedrive(status.redrive));
-    }),
+    route(
+      'GET',
+      'queues/:vhost/:queue/redrive',
+      { about: 'how far the redrive is', answers: { 200: Redrive } },
+      async (request, { vhost, queue }) => {
+        const record = context.queue(vhost, queue);
+        if (!visibleVhosts(context.admin.metadata.access, request.principal)(vhost))
+          throw new BrokerError('not-authorised', `vhost '${vhost}' is not yours`);
+        const status = await context.admin.queueStatus(record);
+        if (status === undefined) throw new BrokerError('unavailable', `the shard of queue '${queue}' does not answer`);
+        if (status.redrive === undefined) throw new BrokerError('not-found', `queue '${queue}' had no redrive`);
+        return ok(describeRedrive(status.redrive));
+      },
+    ),
     route(
       'DELETE',
       'queues/:vhost/:queue/redrive',
-      'cancels the redrive. Messages that have left arrive all the same',
+      { about: 'cancels the redrive. Messages that have left arrive all the same', answers: whenDone },
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
         await context.admin.as(request, vhost, (client) =>

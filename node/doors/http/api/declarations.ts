@@ -2,55 +2,53 @@
 
 import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../../broker/api.ts';
 import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../../broker/names.ts';
+import * as f from '../../http-kit/fields.ts';
 import { badRequest, readArguments, shortText, Unsupported } from '../../http-kit/values.ts';
+import { listed } from './limits.ts';
 
 export type Given = { readonly [name: string]: unknown };
 
-/** An omitted flag is false, as in RabbitMQ. Some tools write flags as text. Any other value might mean true, so it is refused. */
-export function flagOf(value: unknown, what: string): boolean {
-  if (value === true || value === 'true') return true;
-  if (value === undefined || value === null || value === false || value === 'false') return false;
-  throw badRequest(`${what} must be true or false`);
-}
+export const queueBody = f.object({ durable: f.flag, auto_delete: f.flag, arguments: f.table });
+export const exchangeBody = f.object({
+  type: f.nullish(f.about(f.text, listed(exchangeTypes)), 'direct'),
+  ...{ durable: f.flag, auto_delete: f.flag, internal: f.flag, arguments: f.table },
+});
+export const bindingBody = f.object({ routing_key: f.nullish(f.shortText, ''), arguments: f.table });
 
-export function readQueue(name: unknown, given: Given, what: string): QueueDeclaration {
+/** `within`: put before names in errors. */
+export function readQueue(name: unknown, given: f.Output<typeof queueBody>, within = ''): QueueDeclaration {
   const declaration = {
-    name: withoutLineBreaks(shortText(name, `${what}.name`)),
-    durable: flagOf(given.durable, `${what}.durable`),
+    name: withoutLineBreaks(shortText(name, `${within}name`)),
+    durable: given.durable,
     exclusive: false,
-    autoDelete: flagOf(given.auto_delete, `${what}.auto_delete`),
-    arguments: readArguments(given.arguments, `${what}.arguments`),
+    autoDelete: given.auto_delete,
+    arguments: readArguments(given.arguments, `${within}arguments`),
   };
-  if (declaration.name === '') throw badRequest(`${what}.name is empty`);
+  if (declaration.name === '') throw badRequest(`${within}name is empty`);
   return declaration;
 }
 
-export function readExchange(name: unknown, given: Given, what: string): ExchangeDeclaration {
-  const type = given.type ?? 'direct';
-  if (typeof type !== 'string') throw badRequest(`${what}.type must be text`);
+export function readExchange(name: unknown, given: f.Output<typeof exchangeBody>, within = ''): ExchangeDeclaration {
+  const { type, durable, auto_delete: autoDelete, internal } = given;
   if (!isExchangeType(type))
     throw new Unsupported(`unknown exchange type '${type}': it must be one of ${exchangeTypes.join(', ')}`);
   return {
-    name: withoutLineBreaks(shortText(name, `${what}.name`)),
-    type,
-    durable: flagOf(given.durable, `${what}.durable`),
-    autoDelete: flagOf(given.auto_delete, `${what}.auto_delete`),
-    internal: flagOf(given.internal, `${what}.internal`),
-    arguments: readArguments(given.arguments, `${what}.arguments`),
+    name: withoutLineBreaks(shortText(name, `${within}name`)),
+    ...{ type, durable, autoDelete, internal },
+    arguments: readArguments(given.arguments, `${within}arguments`),
   };
 }
 
-/** `given`: the binding's routing key and arguments. */
 export function readBinding(
   source: unknown,
   { kind, name }: { readonly kind: 'queue' | 'exchange'; readonly name: unknown },
-  given: Given,
-  what: string,
+  given: f.Output<typeof bindingBody>,
+  within = '',
 ): Binding {
   return {
-    source: withoutLineBreaks(shortText(source, `${what}.source`)),
-    destination: { kind, name: withoutLineBreaks(shortText(name, `${what}.destination`)) },
-    routingKey: shortText(given.routing_key ?? '', `${what}.routing_key`),
-    arguments: readArguments(given.arguments, `${what}.arguments`),
+    source: withoutLineBreaks(shortText(source, `${within}source`)),
+    destination: { kind, name: withoutLineBreaks(shortText(name, `${within}destination`)) },
+    routingKey: given.routing_key,
+    arguments: readArguments(given.arguments, `${within}arguments`),
   };
 }

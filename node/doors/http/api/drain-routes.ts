@@ -1,6 +1,7 @@
 // Routes for the maintenance of a node (`broker/admin/drain.ts`).
 
 import { BrokerError } from '../../../base/errors.ts';
+import { Drain } from '../../../http-answers/index.ts';
 import { statusByNode } from '../../../observe/statistics/nodes.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
@@ -15,16 +16,25 @@ export function drainRoutes(context: Context): Route[] {
     route(
       'GET',
       'nodes/:node/drain',
-      'whether a node is drained, and whether it can be stopped: `safe`, `reasons`',
+      { about: 'whether a node is drained, and whether it can be stopped', answers: { 200: Drain } },
       answer(null),
     ),
     route(
       'PUT',
       'nodes/:node/drain',
-      'drains a node for its maintenance: it hands what it leads to others, and takes nothing back until it is restarted or the drain ends',
+      {
+        about:
+          'drains a node for its maintenance: it hands what it leads to others, and takes nothing back until it is restarted or the drain ends',
+        answers: { 200: Drain },
+      },
       answer(true),
     ),
-    route('DELETE', 'nodes/:node/drain', 'ends the drain: the node leads its share again', answer(false)),
+    route(
+      'DELETE',
+      'nodes/:node/drain',
+      { about: 'ends the drain: the node leads its share again', answers: { 200: Drain } },
+      answer(false),
+    ),
   ];
 }
 

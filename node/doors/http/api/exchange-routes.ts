@@ -5,25 +5,38 @@ import { only, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { settleInTurns } from '../../../base/turns.ts';
 import { alarmed } from '../../../broker/unavailable.ts';
+import { Destinations, Exchange, Routed, RoutedBatch } from '../../../http-answers/index.ts';
+import { anyOf } from '../../../http-answers/parts.ts';
 import type { OutgoingMessage } from '../../../message/outgoing.ts';
-import { list } from '../../http-kit/lists.ts';
+import * as f from '../../http-kit/fields.ts';
+import { list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, created, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import {
-  badRequest,
-  checkHeaders,
-  isObject,
-  readArguments,
-  readBase64,
-  readMessageProperties,
-  shortText,
-} from '../../http-kit/values.ts';
+import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
+import { badRequest, readArguments, readBase64 } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
-import { readExchange } from './declarations.ts';
+import { exchangeBody, readExchange } from './declarations.ts';
 import { exchangeKind } from './objects.ts';
+import { checkHeaders, propertiesField, readProperties } from './properties.ts';
 
 /** Maximum of messages in one request. */
 const messagesMax = 1_000;
+
+const outgoing = {
+  routing_key: f.shortText,
+  properties: propertiesField,
+  payload: f.text,
+  payload_encoding: f.optional(f.oneOf('string', 'base64'), 'string'),
+};
+const oneMessage = f.object(outgoing);
+const publishBody = f.aloneWith(
+  'messages',
+  f.object({
+    ...outgoing,
+    routing_key: f.optional(outgoing.routing_key),
+    payload: f.optional(outgoing.payload),
+    messages: f.optional(f.about(f.list(oneMessage, 0, messagesMax, 'objects'), 'several in order, in place of one')),
+  }),
+);
 
 export function exchangeRoutes(context: Context): Route[] {
   const { admin, options, statistics, turns } = context;
@@ -33,7 +46,7 @@ export function exchangeRoutes(context: Context): Route[] {
     for (const exchange of metadata.exchanges()) if (exchange.name !== '' && isWanted(exchange.vhost)) yield exchange;
   }
   return [
-    route('GET', 'exchanges', 'all exchanges', async ({ query, principal }) =>
+    route('GET', 'exchanges', listing('all exchanges', Exchange), async ({ query, principal }) =>
       ok(
         await list(
           exchangesOf(visibleVhosts(metadata.access, principal)),
@@ -44,7 +57,7 @@ export function exchangeRoutes(context: Context): Route[] {
         ),
       ),
     ),
-    route('GET', 'exchanges/:vhost', 'exchanges of a virtual host', async ({ query }, { vhost }) =>
+    route('GET', 'exchanges/:vhost', listing('exchanges of a virtual host', Exchange), async ({ query }, { vhost }) =>
       ok(
         await list(
           exchangesOf(only(context.admin.vhost(vhost))),
@@ -55,16 +68,21 @@ export function exchangeRoutes(context: Context): Route[] {
         ),
       ),
     ),
-    route('GET', 'exchanges/:vhost/:exchange', 'one exchange', async (_, { vhost, exchange }) => {
-      const [description] = await exchangeKind(admin, statistics).more!.describe([context.exchange(vhost, exchange)]);
-      return ok(description);
-    }),
+    route(
+      'GET',
+      'exchanges/:vhost/:exchange',
+      { about: 'one exchange', answers: { 200: Exchange } },
+      async (_, { vhost, exchange }) => {
+        const [description] = await exchangeKind(admin, statistics).more!.describe([context.exchange(vhost, exchange)]);
+        return ok(description!);
+      },
+    ),
     route(
       'PUT',
       'exchanges/:vhost/:exchange',
-      'declares an exchange: `type`, `durable`, `auto_delete`, `internal`, `arguments`',
+      { about: 'declares an exchange', body: exchangeBody, answers: whenSet },
       async (request, { vhost, exchange }) => {
-        const wanted = readExchange(context.exchangeName(exchange), await request.body(), 'exchange');
+        const wanted = readExchange(context.exchangeName(exchange), await request.body());
         const isNew = metadata.exchange(vhost, wanted.name) === undefined;
         await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.declareExchange(wanted, reply)),
@@ -75,10 +93,14 @@ export function exchangeRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'exchanges/:vhost/:exchange',
-      'deletes an exchange; `?if-unused=true`: only without bindings',
+      {
+        about: 'deletes an exchange',
+        query: { 'if-unused': f.about(f.queryFlag, 'only without bindings') },
+        answers: whenDone,
+      },
       async (request, { vhost, exchange }) => {
         const { name } = context.exchange(vhost, exchange);
-        const ifUnused = request.query.get('if-unused') === 'true';
+        const ifUnused = request.query['if-unused'];
         await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.deleteExchange(name, ifUnused, reply)),
         );
@@ -88,11 +110,18 @@ export function exchangeRoutes(context: Context): Route[] {
     route(
       'GET',
       'exchanges/:vhost/:exchange/destinations',
-      'the queues that a message would reach, by `routing_key` and, for exchanges that look at them, `headers` as JSON; publishes nothing',
+      {
+        about: 'the queues that a message would reach; publishes nothing',
+        query: {
+          routing_key: f.optional(f.shortText, ''),
+          headers: f.optional(f.about(f.text, 'as JSON, for exchanges that look at them'), '{}'),
+        },
+        answers: { 200: Destinations },
+      },
       ({ query }, { vhost, exchange }) => {
         const { name } = context.exchange(vhost, exchange);
-        const key = shortText(query.get('routing_key') ?? '', 'routing_key');
-        const headers = readArguments(parseJson(query.get('headers') ?? '{}'), 'headers');
+        const key = query.routing_key;
+        const headers = readArguments(parseJson(query.headers), 'headers');
         const found = metadata.route(vhost, name, key, () => headers)?.shards.flatMap((shard) => shard.queues) ?? [];
         const queues = found.flatMap((uid) => metadata.queueByUid(uid)?.name ?? []);
         return ok({ routed: queues.length > 0, queues: queues.sort() });
@@ -101,7 +130,7 @@ export function exchangeRoutes(context: Context): Route[] {
     route(
       'POST',
       'exchanges/:vhost/:exchange/publish',
-      'publishes a message: `routing_key`, `properties`, `payload`, `payload_encoding` (`string` or `base64`); or several in order: `messages`',
+      { about: 'publishes a message', body: publishBody, answers: { 200: anyOf(Routed, RoutedBatch) } },
       (request, { vhost, exchange }) => publish(context, request, vhost, context.exchange(vhost, exchange).name),
     ),
   ];
@@ -116,7 +145,12 @@ function parseJson(text: string): unknown {
 }
 
 /** Answers when the messages are on a majority's disks. */
-async function publish(context: Context, request: ApiRequest, vhost: string, exchange: string): Promise<Answer> {
+async function publish(
+  context: Context,
+  request: ApiRequest<unknown, f.Output<typeof publishBody>>,
+  vhost: string,
+  exchange: string,
+) {
   const body = await request.body();
   const { messages } = body;
   const {
@@ -125,12 +159,10 @@ async function publish(context: Context, request: ApiRequest, vhost: string, exc
     turns,
   } = context;
   if (messages === undefined) {
-    const message = readMessage(body, exchange, options.headerValuesMax);
+    const message = readMessage(f.check(oneMessage, body), exchange, options.headerValuesMax);
     if (alarm !== null) throw alarmed(alarm);
     return ok({ routed: await context.admin.as(request, vhost, (client) => client.publish(message)) });
   }
-  if (!Array.isArray(messages) || messages.length > messagesMax || !messages.every(isObject))
-    throw badRequest(`messages must be a list of at most ${messagesMax} objects`);
   const all = messages.map((message, at) =>
     readMessage(message, exchange, options.headerValuesMax, `messages[${at}].`),
   );
@@ -144,17 +176,13 @@ async function publish(context: Context, request: ApiRequest, vhost: string, exc
 
 /** Reads a message to publish. `what`: put before names in errors. */
 function readMessage(
-  given: { readonly [name: string]: unknown },
+  given: f.Output<typeof oneMessage>,
   exchange: string,
   headerValuesMax: number,
   what = '',
 ): OutgoingMessage {
-  const { routing_key: key, properties, payload, payload_encoding: encoding = 'string' } = given;
-  const routingKey = shortText(key, `${what}routing_key`);
-  if (typeof payload !== 'string') throw badRequest(`${what}payload must be text`);
-  if (encoding !== 'string' && encoding !== 'base64')
-    throw badRequest(`${what}payload_encoding must be string or base64`);
-  const fields = readMessageProperties(properties);
+  const { routing_key: routingKey, properties, payload, payload_encoding: encoding } = given;
+  const fields = readProperties(properties, `${what}properties`);
   checkHeaders(fields, headerValuesMax);
   const body = encoding === 'string' ? Buffer.from(payload) : readBase64(payload, `${what}payload`);
   return { exchange, routingKey, mandatory: true, properties: fields, body };

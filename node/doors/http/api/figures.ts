@@ -2,6 +2,7 @@
 // Unknown figures are left out: a sum without the answer of a running node is shown only if it is not 0.
 
 import { exchangeCounts, queueCounts } from '../../../broker/tallies.ts';
+import type { Counts, Details, QueueTotals } from '../../../http-answers/index.ts';
 import type { ClusterStatistics, Figures } from '../../../observe/statistics/cluster-statistics.ts';
 import {
   type Counted,
@@ -22,25 +23,35 @@ import {
   timesOf,
 } from '../../../observe/statistics/series.ts';
 import type { Column } from '../../http-kit/columns.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
+import * as f from '../../http-kit/fields.ts';
+import { badRequest } from '../../http-kit/values.ts';
 
 const ageMax = 3600;
 
+const ageField = (of: string) =>
+  f.unchecked({ type: 'number', description: `adds samples of ${of}, for so many seconds` });
+const incrementField = f.unchecked({ type: 'number', description: 'seconds between these' });
+export const rangeQuery = {
+  ...{ lengths_age: ageField('queued messages'), lengths_incr: incrementField },
+  ...{ msg_rates_age: ageField('rates'), msg_rates_incr: incrementField },
+};
+export type RangeQuery = f.Values<typeof rangeQuery>;
+
 /** Reads which past samples a request wants, such as `lengths_age=600&lengths_incr=5`; null: none. */
-export function rangeOf(query: URLSearchParams, kind: 'lengths' | 'msg_rates'): Range | null {
-  const [age, increment] = [query.get(`${kind}_age`), query.get(`${kind}_incr`)];
-  if (age === null || increment === null) return null;
+export function rangeOf(query: RangeQuery, kind: 'lengths' | 'msg_rates'): Range | null {
+  const [age, increment] = [query[`${kind}_age`], query[`${kind}_incr`]];
+  if (age === undefined || increment === undefined) return null;
   const range = { age: Number(age), increment: Number(increment) };
   if (!(range.age > 0) || !(range.increment > 0))
     throw badRequest(`${kind}_age and ${kind}_incr must be numbers of seconds greater than 0`);
   return { age: Math.min(ageMax, range.age), increment: range.increment };
 }
 
-type Entry = readonly [name: string, count: number, details: object | null];
+type Entry = readonly [name: string, count: number, details: Details | null];
 
 /** Lists call this for each queue: `Object.fromEntries` would take three times as long. */
-function shown(entries: readonly Entry[], isComplete: boolean): Description {
-  const fields: Record<string, unknown> = {};
+function shown(entries: readonly Entry[], isComplete: boolean): Counts {
+  const fields: Record<string, number | Details> = {};
   for (const [name, count, details] of entries) {
     if (count === 0 && !isComplete) continue;
     fields[name] = count;
@@ -88,7 +99,7 @@ export function queueTotals(
   statistics: ClusterStatistics,
   shards: number,
   range: Range | null,
-): Description {
+): QueueTotals {
   if (!hasAllShards) return {};
   const samples = [...nodes.keys()].map((node) => statistics.samplesOf(node));
   const times = timesOf(samples, range);
@@ -118,7 +129,7 @@ const rounded = (rate: number): number => Math.round(rate * 100) / 100;
 const deliveredAt = deliveryNames.map((name) => queueCounts.indexOf(name));
 const deliveriesIn = (numbers: readonly number[]) => deliveredAt.reduce((sum, at) => sum + numbers[at]!, 0);
 
-export const queueStats = (counted: Counted, isComplete: boolean): Description =>
+export const queueStats = (counted: Counted, isComplete: boolean): Counts =>
   shown(
     [
       ...withRates(queueCounts, counted),
@@ -127,11 +138,11 @@ export const queueStats = (counted: Counted, isComplete: boolean): Description =
     isComplete,
   );
 
-export const exchangeStats = (counted: Counted, isComplete: boolean): Description =>
+export const exchangeStats = (counted: Counted, isComplete: boolean): Counts =>
   shown(withRates(exchangeCounts, counted), isComplete);
 
 /** The figures of a queue that come with its current counts. */
-export function depthFields(depth: Depth | undefined, now: number): Description {
+export function depthFields(depth: Depth | undefined, now: number) {
   const { readyRate = 0, unacknowledgedRate = 0, delayedRate = 0, oldest = 0 } = depth ?? {};
   return {
     messages_details: { rate: rounded(readyRate + unacknowledgedRate + delayedRate) },
@@ -149,7 +160,7 @@ export function queueHistory(
   nodes: readonly (readonly HistoryRow[])[],
   lengths: Range | null,
   rates: Range | null,
-): { readonly lengths: Description; readonly message_stats: Description } {
+): { readonly lengths: QueueTotals; readonly message_stats: Counts } {
   const readyAt = 1 + queueCounts.length;
   const sumsAt = (read: (row: HistoryRow) => number): Point[] => {
     const samples = nodes.map((rows) => rows.map((row) => ({ time: row[0]!, value: read(row) })));
@@ -166,7 +177,7 @@ export function queueHistory(
       .flatMap((rows) => rows.filter((row) => row[readyAt]! >= 0).map((row): Point => [row[0]!, read(row)]))
       .sort(([a], [b]) => a - b)
       .filter(([time], at, all) => all[at - 1]?.[0] !== time);
-  const entries = (names: readonly (readonly [string, Point[]])[], range: Range | null): Description =>
+  const entries = (names: readonly (readonly [string, Point[]])[], range: Range | null): Counts =>
     Object.fromEntries(
       names.flatMap(([name, points]) => {
         const details = range === null ? null : detailsOf(points, range);

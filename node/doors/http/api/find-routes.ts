@@ -5,17 +5,39 @@
 import { readTime, timesAllowed } from '../../../base/quantities.ts';
 import type { StoredMessage } from '../../../broker/api.ts';
 import type { Criteria, Match, MessageId, Position, SearchResult } from '../../../broker/search/api.ts';
+import { type FoundMessage, Replayed, SearchStep } from '../../../http-answers/index.ts';
+import * as f from '../../http-kit/fields.ts';
+import { listQuery } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, ok, type Route, route } from '../../http-kit/routes.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
+import type { Unwritten } from '../../http-kit/routes.ts';
+import { ok, type Route, route } from '../../http-kit/routes.ts';
+import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { originOf } from './dead-letter-routes.ts';
-import { describeMessage, readExtent } from './message-rows.ts';
+import { describeMessage, extentFields, readExtent } from './message-rows.ts';
+import { timeField } from './places.ts';
 
 /** The search for bytes takes linear time up to this length. */
 const textBytesMax = 250;
 const replayedMax = 1000;
-const parameters = ['text', 'key', 'header', 'since', 'until', 'cursor', 'count', 'truncate', 'encoding', 'columns'];
+const searchQuery = {
+  text: f.optional(f.about(f.text, 'a part of the payload')),
+  key: f.optional(f.text),
+  header: f.optional(f.about(f.text, '`NAME` or `NAME=VALUE`')),
+  since: timeField,
+  until: timeField,
+  cursor: f.optional(f.about(f.text, 'that of the step before')),
+  ...extentFields(20),
+  columns: listQuery.columns,
+};
+type SearchQuery = f.Values<typeof searchQuery>;
+const searching = (about: string) => ({ about, query: searchQuery, isQueryExact: true, answers: { 200: SearchStep } });
+
+const matchId = f.matching(/^\d{1,15}-\d{1,15}-\d{1,5}$/, 'must be the id of a match, such as "12-345-0"');
+const replayBody = f.exactObject({
+  ids: f.list(matchId, 1, replayedMax, 'ids from a search'),
+  to: f.nullish(f.about(f.text, 'a queue for all of them')),
+});
 
 /** Where a search begins. The order of the fields is that of a cursor. */
 const start: Position = {
@@ -25,25 +47,27 @@ const start: Position = {
 const fields = Object.keys(start) as (keyof Position)[];
 
 export function findRoutes(context: Context): Route[] {
-  const takes =
-    '`text`, `key`, `header`, `since`, `until`, `count`, `truncate`, `encoding`, and the `cursor` of the step before';
   return [
     route(
       'GET',
       'queues/:vhost/:queue/find',
-      `one step of a [search](queues.md#find-a-message) in a queue or stream: ${takes}`,
+      searching('one step of a [search](queues.md#find-a-message) in a queue or stream'),
       (request, { vhost, queue }) => find(context, request, vhost, 'queue', queue),
     ),
     route(
       'GET',
       'topics/:vhost/:topic/find',
-      `one step of a search in all partitions of a topic: ${takes}`,
+      searching('one step of a search in all partitions of a topic'),
       (request, { vhost, topic }) => find(context, request, vhost, 'topic', topic),
     ),
     route(
       'POST',
       'queues/:vhost/:queue/replay',
-      'moves the messages with these `ids` of a [search](queues.md#find-a-message) back to where they died, or to the queue `to`',
+      {
+        about: 'moves messages of a [search](queues.md#find-a-message) back to where they died',
+        body: replayBody,
+        answers: { 200: Replayed },
+      },
       (request, { vhost, queue }) => replay(context, request, vhost, queue),
     ),
   ];
@@ -51,24 +75,18 @@ export function findRoutes(context: Context): Route[] {
 
 async function find(
   context: Context,
-  request: ApiRequest,
+  request: ApiRequest<SearchQuery>,
   vhost: string,
   kind: 'queue' | 'topic',
   name: string,
-): Promise<Answer> {
+) {
   const { query } = request;
   const { options, turns } = context;
-  const unknown = [...query.keys()].find((key) => !parameters.includes(key));
-  if (unknown !== undefined)
-    throw badRequest(`there is no parameter ${unknown}: ${parameters.join(', ')} are possible`);
-  const repeated = parameters.find((key) => query.getAll(key).length > 1);
-  if (repeated !== undefined) throw badRequest(`${repeated} is given more than once: a search takes one`);
-  const encoding = query.get('encoding') ?? 'auto';
-  const { count, shownBytes } = readExtent(query.get('count') ?? 20, encoding, query.get('truncate'));
-  const cursor = query.get('cursor');
+  const extent = readExtent(query);
+  const { cursor } = query;
   const { from, ...times } = cursor ? readCursor(cursor) : { from: start, ...readTimes(query) };
   const wanted = {
-    ...{ kind, name, from, count, turns, criteria: { ...readContent(query), ...times } },
+    ...{ kind, name, from, count: extent.count, turns, criteria: { ...readContent(query), ...times } },
     bytesMax: options.findBytesMax,
     messagesMax: options.findMessagesMax,
     milliseconds: options.findMilliseconds,
@@ -77,10 +95,10 @@ async function find(
   const { matches, position, isDone } = await context.admin.as(request, vhost, (client) =>
     client.ask<SearchResult>((channel, reply) => channel.search(wanted, reply)),
   );
-  const described: Description[] = [];
+  const described: Unwritten<FoundMessage>[] = [];
   for (const match of matches) {
     if (turns.isOver) await turns.next();
-    described.push({ ...placeOf(match), time: match.time, ...describeMessage(match, encoding === 'auto', shownBytes) });
+    described.push({ ...placeOf(match), time: match.time, ...describeMessage(match, extent) });
   }
   const { passed, total, leased, delayed, unreadable } = position;
   return ok({
@@ -93,11 +111,10 @@ async function find(
 }
 
 const idText = ({ uid, index, ordinal }: MessageId): string => `${uid}-${index}-${ordinal}`;
-const placeOf = ({ where }: Match): Description => ('uid' in where ? { id: idText(where) } : where);
+const placeOf = ({ where }: Match) => ('uid' in where ? { id: idText(where) } : where);
 
-function readContent(query: URLSearchParams): Pick<Criteria, 'text' | 'key' | 'header'> {
-  const [text, key, header] = [query.get('text'), query.get('key'), query.get('header')];
-  if (text !== null && Buffer.byteLength(text) > textBytesMax)
+function readContent({ text = '', key, header }: SearchQuery): Pick<Criteria, 'text' | 'key' | 'header'> {
+  if (Buffer.byteLength(text) > textBytesMax)
     throw badRequest(`text has more than ${textBytesMax} bytes: search for a part of it`);
   const [name = '', ...value] = header?.split('=') ?? [];
   if (header && name === '') throw badRequest(`header is '${header}', and not NAME or NAME=VALUE`);
@@ -108,9 +125,9 @@ function readContent(query: URLSearchParams): Pick<Criteria, 'text' | 'key' | 'h
   };
 }
 
-function readTimes(query: URLSearchParams): Pick<Criteria, 'since' | 'until'> {
-  const [since = null, until = null] = ['since', 'until'].map((name) => {
-    const text = query.get(name);
+function readTimes(query: SearchQuery): Pick<Criteria, 'since' | 'until'> {
+  const [since = null, until = null] = (['since', 'until'] as const).map((name) => {
+    const text = query[name];
     if (!text) return null;
     const time = readTime(text, Date.now());
     if (typeof time !== 'number') throw badRequest(`${name} is '${text}', and ${time ?? `not ${timesAllowed}`}`);
@@ -131,19 +148,18 @@ function readCursor(cursor: string): Pick<Criteria, 'since' | 'until'> & { reado
   return { from, since, until };
 }
 
-function readId(text: unknown): MessageId {
-  const found = typeof text === 'string' ? /^(\d{1,15})-(\d{1,15})-(\d{1,5})$/.exec(text) : null;
-  if (found === null) throw badRequest('each of ids must be the id of a match, such as "12-345-0"');
-  return { uid: Number(found[1]), index: Number(found[2]), ordinal: Number(found[3]) };
+function readId(text: string): MessageId {
+  const [uid = 0, index = 0, ordinal = 0] = text.split('-').map(Number);
+  return { uid, index, ordinal };
 }
 
-async function replay(context: Context, request: ApiRequest, vhost: string, path: string): Promise<Answer> {
-  const { ids: given, to = null, ...others } = await request.body();
-  const unknown = Object.keys(others)[0];
-  if (unknown !== undefined) throw badRequest(`there is no field ${unknown}: ids and to are possible`);
-  if (!Array.isArray(given) || given.length === 0 || given.length > replayedMax)
-    throw badRequest(`ids must be a list of 1 to ${replayedMax} ids from a search`);
-  if (to !== null && typeof to !== 'string') throw badRequest('to must be the name of a queue');
+async function replay(
+  context: Context,
+  request: ApiRequest<unknown, f.Output<typeof replayBody>>,
+  vhost: string,
+  path: string,
+) {
+  const { ids: given, to = null } = await request.body();
   const ids = [...new Map(given.map(readId).map((id) => [idText(id), id])).values()];
   const { name } = context.queue(vhost, path);
   if (to !== null) context.queue(vhost, to);

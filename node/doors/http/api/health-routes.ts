@@ -3,71 +3,83 @@
 // An answer that says "failed" has the findings of the node, as GET /health and GET /api/findings have them.
 
 import { BrokerError } from '../../../base/errors.ts';
+import { HealthCheck, Problem } from '../../../http-answers/index.ts';
+import { anyOf } from '../../../http-answers/parts.ts';
 import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.ts';
-import { type Answer, ok, type Route, route } from '../../http-kit/routes.ts';
+import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
 import { checkHealth, inService, queuesWithoutLeader, untilExpiry } from './health.ts';
 
 const leaderless = 'health/checks/quorum-queues-without-elected-leaders';
 
+const checking = (about: string) => ({ about, answers: { 200: HealthCheck, 503: anyOf(HealthCheck, Problem) } });
+
 export function healthRoutes(context: Context): Route[] {
   const { admin, statistics } = context;
-  const answer = (reason: string | null, status = 503): Answer =>
+  const answer = (reason: string | null, status: 200 | 503 = 503): { status: 200 | 503; body: HealthCheck } =>
     reason === null
       ? ok({ status: 'ok' })
       : { status, body: { status: 'failed', reason, findings: statistics.own.findings() } };
-  const withoutLeader = async (vhost: string | null, pattern: string): Promise<Answer> => {
+  const withoutLeader = async (vhost: string | null, pattern: string) => {
     const queues = await queuesWithoutLeader(context, vhost, pattern);
     const failed = answer(queues.length === 0 ? null : `${queues.length} queues have no leader`);
-    return queues.length === 0 ? failed : { ...failed, body: { ...(failed.body as object), queues } };
+    return queues.length === 0 ? failed : { ...failed, body: { ...failed.body, queues } };
   };
   // The older checks report a failure only in the body, with status 200.
   const older = () => answer(inService(admin) ?? admin.alarm, 200);
   return [
-    route('GET', 'aliveness-test/:vhost', '200 if clients are served, else 503', (_, { vhost }) => {
+    route('GET', 'aliveness-test/:vhost', checking('200 if clients are served, else 503'), (_, { vhost }) => {
       context.admin.vhost(vhost);
       return answer(inService(admin));
     }),
-    route('GET', 'healthchecks/node', '`status` is `ok`, or `failed` with the reason', older),
-    route('GET', 'healthchecks/node/:node', 'the same of one node', async (_, { node }) => {
-      const status = admin.status();
-      const { nodes, name: self } = statusByNode(status);
-      const found = nodes.find(({ name }) => name === node) ?? nodes.find(({ name }) => `rabbit@${name}` === node);
-      if (found === undefined) throw new BrokerError('not-found', `no node '${node}'`);
-      if (found.name === self) return older();
-      const figures = figuresByNode(status, await statistics.figures()).get(found.node);
-      if (figures === undefined) return answer(`${found.name} does not answer`, 200);
-      const worst = figures.findings.find(({ severity }) => severity === 'critical');
-      return worst === undefined
-        ? ok({ status: 'ok' })
-        : ok({ status: 'failed', reason: worst.text, findings: figures.findings });
-    }),
+    route('GET', 'healthchecks/node', checking('`status` is `ok`, or `failed` with the reason'), older),
+    route(
+      'GET',
+      'healthchecks/node/:node',
+      checking('whether one node is `ok`, or has `failed`'),
+      async (_, { node }) => {
+        const status = admin.status();
+        const { nodes, name: self } = statusByNode(status);
+        const found = nodes.find(({ name }) => name === node) ?? nodes.find(({ name }) => `rabbit@${name}` === node);
+        if (found === undefined) throw new BrokerError('not-found', `no node '${node}'`);
+        if (found.name === self) return older();
+        const figures = figuresByNode(status, await statistics.figures()).get(found.node);
+        if (figures === undefined) return answer(`${found.name} does not answer`, 200);
+        const worst = figures.findings.find(({ severity }) => severity === 'critical');
+        return worst === undefined
+          ? ok({ status: 'ok' })
+          : ok({ status: 'failed', reason: worst.text, findings: figures.findings });
+      },
+    ),
     route(
       'GET',
       'health/checks/:check',
-      'a health check of RabbitMQ by its name: 200, or 503 with the reason and the findings of the node',
+      checking('a health check of RabbitMQ by its name: 200, or 503 with the reason and the findings of the node'),
       (_, { check }) => answer(checkHealth(context, [check])),
     ),
     route(
       'GET',
       'health/checks/:check/:about',
-      'the same with an argument, such as a port or a protocol',
+      checking('a health check with an argument, such as a port or a protocol'),
       (_, { check, about }) => answer(checkHealth(context, [check, about])),
     ),
     route(
       'GET',
       'health/checks/certificate-expiration/:within/:unit',
-      "503 if the node's TLS certificate expires within so many `days`, `weeks`, `months` or `years`",
+      checking("503 if the node's TLS certificate expires within so many `days`, `weeks`, `months` or `years`"),
       (_, { within, unit }) => answer(untilExpiry(statistics.own.certificateEnds, within, unit)),
     ),
     route(
       'GET',
       `${leaderless}/all-vhosts/pattern/:pattern`,
-      '503 with a list if queues whose names match have no leader',
+      checking('503 with a list if queues whose names match have no leader'),
       (_, { pattern }) => withoutLeader(null, pattern),
     ),
-    route('GET', `${leaderless}/vhost/:vhost/pattern/:pattern`, 'the same in one virtual host', (_, names) =>
-      withoutLeader(context.admin.vhost(names.vhost), names.pattern),
+    route(
+      'GET',
+      `${leaderless}/vhost/:vhost/pattern/:pattern`,
+      checking('503 with a list if such queues of a virtual host have no leader'),
+      (_, names) => withoutLeader(context.admin.vhost(names.vhost), names.pattern),
     ),
   ];
 }

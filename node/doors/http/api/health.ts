@@ -94,7 +94,7 @@ export async function queuesWithoutLeader({ admin, turns }: Context, vhost: stri
     (queue) => queue.home === null && !led.has(queue.shard) && (vhost === null || queue.vhost === vhost),
     turns,
   );
-  const query = new URLSearchParams({ name: pattern, use_regex: 'true' });
+  const query = { name: pattern, use_regex: true };
   const found = await named(queues, { nameOf: ({ name }) => name }, query, turns);
   return found.slice(0, queuesMax).map(({ name, vhost: virtual_host }) => ({ name, virtual_host, type: 'quorum' }));
 }

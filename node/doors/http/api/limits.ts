@@ -1,7 +1,11 @@
 // Reads the limits of users and virtual hosts from requests and definitions.
 
 import { isInForce, type MetadataView, notYetInForce, rateLimits } from '../../../../cluster/index.ts';
-import { badRequest, isNothing, isObject, wholeNumber } from '../../http-kit/values.ts';
+import * as f from '../../http-kit/fields.ts';
+import { badRequest } from '../../http-kit/values.ts';
+
+const limitValue = f.about(f.wholeNumber(), 'negative for none');
+export const limitBody = f.object({ value: limitValue });
 
 export function limitNamed<Name extends string>(known: readonly Name[], name: string): Name {
   const found = known.find((candidate) => candidate === name);
@@ -21,11 +25,10 @@ export function readLimit<Name extends string>(
   metadata: MetadataView,
   known: readonly Name[],
   given: string,
-  number: unknown,
+  value: number,
   what: string,
 ): { readonly name: Name; readonly value: number } {
   const name = limitNamed(known, given);
-  const value = wholeNumber(number, what);
   if (!rateLimits.some((rate) => rate === name)) return { name, value };
   if (!isInForce('rateLimits', metadata.machineVersion))
     throw badRequest(notYetInForce('rateLimits', `the limit ${name}`, metadata));
@@ -40,7 +43,7 @@ export function readLimits<Name extends string>(
   given: unknown,
   what: string,
 ): { readonly name: Name; readonly value: number }[] {
-  if (isNothing(given)) return [];
-  if (!isObject(given)) throw badRequest(`${what} must be an object`);
-  return Object.entries(given).map(([name, value]) => readLimit(metadata, known, name, value, `${what}.${name}`));
+  return Object.entries(f.check(f.table, given, what) ?? {}).map(([name, value]) =>
+    readLimit(metadata, known, name, f.check(limitValue, value, `${what}.${name}`), `${what}.${name}`),
+  );
 }

@@ -1,28 +1,39 @@
 // Messages in answers, and how many of them a request wants. Pure.
 
 import type { Got, LeasedMessage, Peeked } from '../../../broker/api.ts';
+import type { Message } from '../../../http-answers/index.ts';
 import { readStored } from '../../../message/stored.ts';
+import * as f from '../../http-kit/fields.ts';
 import { textOfBytes } from '../../http-kit/long-text.ts';
-import { asNumber, badRequest, type Description, propertiesAsJson } from '../../http-kit/values.ts';
+import type { Unwritten } from '../../http-kit/routes.ts';
+import { propertiesAsJson } from './properties.ts';
 
-const getMax = 1000;
+/** How many messages a request wants, and how much of each payload. `usualCount`: if it does not say. */
+export const extentFields = (usualCount: number) => ({
+  count: f.optional(f.numeric(f.wholeNumber(1, 1000)), usualCount),
+  encoding: f.optional(f.oneOf('auto', 'base64'), 'auto'),
+  truncate: f.nullish(
+    f.about(f.numeric(f.number(0, Number.POSITIVE_INFINITY, 'must be a number of bytes')), 'bytes of each payload'),
+  ),
+});
 
-/** Reads how many messages a request wants, and how much of each payload: all of it, unless the request says otherwise. */
-export function readExtent(count: unknown, encoding: unknown, truncate: unknown) {
-  const messages = asNumber(count);
-  if (!Number.isInteger(messages) || messages < 1 || messages > getMax)
-    throw badRequest(`count must be a whole number from 1 to ${getMax}`);
-  if (encoding !== 'auto' && encoding !== 'base64') throw badRequest('encoding must be auto or base64');
-  const shownBytes = asNumber(truncate ?? Number.POSITIVE_INFINITY);
-  if (!(shownBytes >= 0)) throw badRequest('truncate must be a number of bytes');
-  return { count: messages, shownBytes };
+export interface Extent {
+  readonly count: number;
+  /** False: every payload is shown in base64. */
+  readonly mayBeText: boolean;
+  readonly shownBytes: number;
 }
+
+export const readExtent = ({ count, encoding, truncate }: f.Values<ReturnType<typeof extentFields>>): Extent => ({
+  count,
+  mayBeText: encoding === 'auto',
+  shownBytes: truncate ?? Number.POSITIVE_INFINITY,
+});
 
 export function describeMessage(
   got: Got | Peeked | LeasedMessage,
-  mayBeText: boolean,
-  shownBytes: number,
-): Description {
+  { mayBeText, shownBytes }: Omit<Extent, 'count'>,
+): Unwritten<Omit<Message, 'offset' | 'time'>> {
   const { exchange, routingKey, properties, body } = readStored(got.message);
   const { text, isBase64 } = textOfBytes(body.subarray(0, shownBytes), mayBeText);
   return {

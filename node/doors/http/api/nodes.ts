@@ -2,13 +2,13 @@
 
 import type { ClusterStatus } from '../../../../cluster/index.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
+import type { ClusterNode, Listener, NodeMemory } from '../../../http-answers/index.ts';
 import type { Figures } from '../../../observe/statistics/cluster-statistics.ts';
 import type { Endpoint } from '../../../observe/statistics/connections.ts';
 import type { NodeFigures } from '../../../observe/statistics/counts.ts';
 import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.ts';
 import { releasesOf } from '../../../observe/statistics/releases.ts';
 import type { Kind } from '../../http-kit/lists.ts';
-import type { Description } from '../../http-kit/values.ts';
 
 /** RabbitMQ's name for this level of detail: rates of queues and exchanges, not of single channels. */
 export const ratesMode = 'basic';
@@ -20,10 +20,9 @@ const builtIn = [
   'rabbitmq_prometheus',
 ];
 
-/** The kind of records that are descriptions already. */
-export const describedKind: Kind<Description> = { nameOf: ({ name }) => `${name}`, describe: (row) => row };
+export const nodeKind: Kind<ClusterNode, ClusterNode> = { nameOf: ({ name }) => name, describe: (row) => row };
 
-export function describeNodes(admin: Administration, figures: Figures): Description[] {
+export function describeNodes(admin: Administration, figures: Figures): ClusterNode[] {
   const status = admin.status();
   const nodes = figuresByNode(status, figures);
   const releases = releasesOf(figures);
@@ -53,7 +52,7 @@ const isDrained = (figures: NodeFigures | undefined): boolean =>
 /** RabbitMQ's names of the protocols with TLS. */
 const secureNames: Readonly<Record<string, string>> = { amqp: 'amqp/ssl', http: 'https' };
 
-export const describeListener = (node: string, { protocol, host, port, hasTls }: Endpoint) => ({
+export const describeListener = (node: string, { protocol, host, port, hasTls }: Endpoint): Listener => ({
   node,
   protocol: hasTls ? (secureNames[protocol] ?? `${protocol}/ssl`) : protocol,
   ip_address: host,
@@ -82,7 +81,7 @@ const absentKinds = [
 ];
 
 /** Describes the memory with every kind that RabbitMQ has, because tools need them. The heap is `other_proc`, buffers outside of it are `binary`. */
-export function describeMemory({ resources, memory }: NodeFigures): Description {
+export function describeMemory({ resources, memory }: NodeFigures): NodeMemory['memory'] {
   const rss = resources.mem_used;
   // A node of an earlier release reports only the sum.
   const { heapUsed, heapTotal, external } = memory ?? { heapUsed: rss, heapTotal: rss, external: 0 };

@@ -9,19 +9,21 @@ import {
   type ExchangeRecord,
   isStream,
   type JsonObject,
+  type Retention as Limits,
   type MetadataView,
   type QueueRecord,
   type QueueStatus,
   type RedriveStatus,
-  type Retention,
 } from '../../../../cluster/index.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { type QueueArgument, queueArguments } from '../../../broker/topology/queue-arguments.ts';
+import type { Binding, Exchange, Queue, Redrive, Retention } from '../../../http-answers/index.ts';
 import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
 import { type Depth, messagesIn } from '../../../observe/statistics/counts.ts';
 import type { Kind } from '../../http-kit/lists.ts';
-import { argumentsAsJson, type Description, encodeName } from '../../http-kit/values.ts';
+import { argumentsAsJson, encodeName } from '../../http-kit/values.ts';
 import { countedColumn, depthFields, exchangeStats, queueStats } from './figures.ts';
+import type { QueueState } from './stream-rows.ts';
 import { describeStream } from './stream-rows.ts';
 
 /** Fields that only a queue's shard knows, here or on other nodes, and the place of that shard. */
@@ -53,7 +55,7 @@ const statusFields: ReadonlySet<string> = new Set([
 ]);
 
 /** Create one for each request: it looks up the places of shards once. */
-export function queueKind(admin: Administration, statistics: ClusterStatistics): Kind<QueueRecord> {
+export function queueKind(admin: Administration, statistics: ClusterStatistics): Kind<QueueRecord, Queue> {
   let placeOf: ReturnType<typeof placesIn> | null = null;
   const describe = (queue: QueueRecord) => describeDeclared(admin, queue);
   return {
@@ -113,7 +115,7 @@ const depthColumns: Readonly<Record<string, (depth: Depth) => number>> = {
   oldest_message_seconds: ({ oldest }) => (oldest === 0 ? 0 : Number.MAX_SAFE_INTEGER - oldest),
 };
 
-function describeDeclared({ metadata }: Administration, queue: QueueRecord): Description {
+function describeDeclared({ metadata }: Administration, queue: QueueRecord) {
   const terms = metadata.effectiveArguments(queue.uid) ?? queue.arguments;
   const { definition, ...policies } = metadata.policies.appliedToQueue(queue.uid);
   const inForce = isStream(metadata, queue.shard) ? ofStreams(definition) : definition;
@@ -122,14 +124,17 @@ function describeDeclared({ metadata }: Administration, queue: QueueRecord): Des
     arguments: shownArguments(queue),
     vhost: queue.vhost,
     exclusive: queue.exclusive !== null,
-    type: terms['x-queue-type'] ?? 'classic',
+    type: (terms['x-queue-type'] as string | undefined) ?? 'classic',
     ...policiesOf({ ...policies, definition: inForce }),
     ...describeTopic(metadata, queue),
   };
 }
 
 /** For a stream: its topic, and the limits that apply, which settings and policies can have changed. */
-function describeTopic({ topics }: MetadataView, { uid, name }: QueueRecord): Description {
+function describeTopic(
+  { topics }: MetadataView,
+  { uid, name }: QueueRecord,
+): Pick<Queue, 'topic' | 'partition' | 'retention'> {
   const retention = topics.retention(uid);
   if (retention === undefined) return {};
   const { topic, number } = topics.partitionOf(uid) ?? { topic: name, number: 0 };
@@ -137,7 +142,7 @@ function describeTopic({ topics }: MetadataView, { uid, name }: QueueRecord): De
 }
 
 /** Null: no limit. */
-export const describeRetention = ({ age, bytes, compaction }: Retention): Description => ({
+export const describeRetention = ({ age, bytes, compaction }: Limits): Retention => ({
   milliseconds: Number.isFinite(age) ? age : null,
   bytes: Number.isFinite(bytes) ? bytes : null,
   compacted: compaction !== null,
@@ -151,13 +156,13 @@ function ofStreams(definition: JsonObject): JsonObject {
 }
 
 /** Null without a policy, as in RabbitMQ. */
-const policiesOf = ({ policy, operatorPolicy, definition }: AppliedPolicies): Description => ({
+const policiesOf = ({ policy, operatorPolicy, definition }: AppliedPolicies) => ({
   policy,
   operator_policy: operatorPolicy,
   effective_policy_definition: definition,
 });
 
-function describeStatus(status: QueueStatus | undefined) {
+function describeStatus(status: QueueStatus | undefined): QueueState {
   if (status === undefined) return { state: 'down' };
   const { ready, unsettled, returning, delayed = 0, departing = 0, consumers, bytes, redrive } = status;
   return {
@@ -182,7 +187,7 @@ export const describeRedrive = ({
   moved,
   departing = 0,
   startedAt,
-}: RedriveStatus): Description => ({
+}: RedriveStatus): Redrive => ({
   to,
   per_second: perSecond,
   state,
@@ -193,14 +198,17 @@ export const describeRedrive = ({
 });
 
 /** Returns the nodes of a queue: one node, or those with a replica of its shard. */
-function placesIn({ nodes, placements }: ClusterStatus): (queue: QueueRecord) => Description {
+function placesIn({
+  nodes,
+  placements,
+}: ClusterStatus): (queue: QueueRecord) => Pick<Queue, 'node' | 'leader' | 'members' | 'online'> {
   const names = new Map(nodes.map(({ node, name }) => [node, name]));
   const isUp = new Set(nodes.filter(({ up }) => up).map(({ node }) => node));
   const places = new Map(
     placements.map(({ group, voters, leader: number }) => {
       const leader = names.get(number) ?? null;
-      const members = voters.map((node) => names.get(node));
-      const online = voters.filter((node) => isUp.has(node)).map((node) => names.get(node));
+      const members = voters.map((node) => names.get(node)!);
+      const online = voters.filter((node) => isUp.has(node)).map((node) => names.get(node)!);
       // Tools take `node` for a text, if it is there.
       return [group, { ...(leader === null ? {} : { node: leader }), leader, members, online }];
     }),
@@ -212,21 +220,16 @@ const shownArguments = ({ arguments: declared }: { readonly arguments: Arguments
   argumentsAsJson(declared, 'shown');
 
 /** The queue's definition as declared. */
-export function queueDefinition({ name, durable, autoDelete, arguments: declared }: QueueRecord): Description {
+export function queueDefinition({ name, durable, autoDelete, arguments: declared }: QueueRecord) {
   return { name, durable, auto_delete: autoDelete, arguments: argumentsAsJson(declared) };
 }
 
-export function exchangeDefinition(exchange: ExchangeRecord): Description {
+export function exchangeDefinition(exchange: ExchangeRecord) {
   const { name, type, durable, autoDelete, internal, arguments: declared } = exchange;
   return { name, type, durable, auto_delete: autoDelete, internal, arguments: argumentsAsJson(declared) };
 }
 
-export function bindingDefinition({
-  source,
-  destination,
-  routingKey,
-  arguments: declared,
-}: BindingRecord): Description {
+export function bindingDefinition({ source, destination, routingKey, arguments: declared }: BindingRecord) {
   return {
     source,
     destination: destination.name,
@@ -236,7 +239,7 @@ export function bindingDefinition({
   };
 }
 
-export function describeBinding(binding: BindingRecord): Description {
+export function describeBinding(binding: BindingRecord): Binding {
   const key = { vhost: binding.vhost, properties_key: bindingKey(binding) };
   return { ...bindingDefinition(binding), arguments: shownArguments(binding), ...key };
 }
@@ -249,7 +252,10 @@ export function bindingKey({ routingKey, arguments: declared }: BindingRecord): 
   return `${key}~${createHash('sha256').update(JSON.stringify(names)).digest('base64url').slice(0, 22)}`;
 }
 
-export function exchangeKind({ metadata }: Administration, statistics: ClusterStatistics): Kind<ExchangeRecord> {
+export function exchangeKind(
+  { metadata }: Administration,
+  statistics: ClusterStatistics,
+): Kind<ExchangeRecord, Exchange> {
   const describe = (exchange: ExchangeRecord) => ({
     ...exchangeDefinition(exchange),
     arguments: shownArguments(exchange),
@@ -273,4 +279,4 @@ export function exchangeKind({ metadata }: Administration, statistics: ClusterSt
   };
 }
 
-export const bindingKind: Kind<BindingRecord> = { nameOf: () => null, describe: describeBinding };
+export const bindingKind: Kind<BindingRecord, Binding> = { nameOf: () => null, describe: describeBinding };

@@ -1,47 +1,131 @@
-// Describes the management API by OpenAPI 3.1, from the same table of routes that answers requests and makes the manual's page. Pure.
+// Describes the routes by OpenAPI 3.1, from the same descriptions that check requests and make the manual's page. Pure.
 
-import type { Route } from '../../http-kit/routes.ts';
+import { type JsonSchema, toJsonSchemaDefs } from '@valibot/to-json-schema';
+import * as v from 'valibot';
+import * as components from '../../../http-answers/index.ts';
+import type { Schema } from '../../http-kit/fields.ts';
+import type { DescribedRoute, RouteDescription } from '../../http-kit/routes.ts';
 
-const nameOf = (word: string): string | null => (word.startsWith(':') ? word.slice(1) : null);
+type JsonOf = (schema: Schema) => JsonSchema;
 
-const operationOf = ({ words, about, access: { who }, method }: Route) => ({
-  summary: about,
-  description: who === 'user' ? 'Needs permissions in the virtual host.' : `Needs the tag \`${who}\`.`,
-  operationId: [method.toLowerCase(), ...words.map((word) => nameOf(word) ?? word)].join('-').replace(/[^\w-]/g, ''),
-  parameters: words.flatMap((word) => {
-    const name = nameOf(word);
-    return name === null ? [] : [{ name, in: 'path', required: true, schema: { type: 'string' } }];
-  }),
-  ...(method === 'PUT' || method === 'POST'
-    ? { requestBody: { content: { 'application/json': { schema: { type: 'object' } } } } }
-    : {}),
-  responses: {
-    '2XX': { description: 'done', content: { 'application/json': {} } },
-    default: { $ref: '#/components/responses/Problem' },
-  },
-});
+const json = 'application/json';
+const bytes = { type: 'string', format: 'binary' };
+const statusWords: Readonly<Record<string, string>> = {
+  201: 'created',
+  202: 'begun',
+  503: 'not healthy',
+  default: 'what is wrong',
+};
+const usualNames: Readonly<Record<string, string>> = {
+  vhost: 'the virtual host, percent-encoded: `/` is `%2F`',
+  exchange: '`amq.default` is the default exchange',
+};
 
-export function openApiOf(routes: readonly Route[], version: string) {
+export function openApiOf(routes: readonly DescribedRoute[], version: string) {
+  const { named, jsonOf } = convert(routes.flatMap(({ description }) => schemasIn(description)));
   const paths: Record<string, Record<string, object>> = {};
-  for (const one of routes) {
-    const path = `/api/${one.words.map((word) => (nameOf(word) === null ? word : `{${nameOf(word)}}`)).join('/')}`;
-    paths[path] ??= {};
-    paths[path][one.method.toLowerCase()] = operationOf(one);
+  for (const route of routes) {
+    const path = route.path.replace(/:(\w+)/g, '{$1}');
+    paths[path] = { ...paths[path], [route.method.toLowerCase()]: operationOf(route, jsonOf) };
   }
-  const text = { type: 'string' };
   return {
     openapi: '3.1.0',
-    info: { title: 'Warren', version },
-    security: [{ password: [] }],
+    info: {
+      title: 'Warren',
+      version,
+      description: 'With the parameter `columns` an answer has only those fields, even if its schema requires others.',
+    },
+    security: [{ password: [] }, { token: [] }],
     paths,
     components: {
-      securitySchemes: { password: { type: 'http', scheme: 'basic' } },
-      responses: {
-        Problem: {
-          description: 'what is wrong',
-          content: { 'application/json': { schema: { type: 'object', properties: { error: text, reason: text } } } },
-        },
-      },
+      securitySchemes: { password: { type: 'http', scheme: 'basic' }, token: { type: 'http', scheme: 'bearer' } },
+      schemas: named,
     },
   };
 }
+
+const schemasIn = ({ query = {}, body, content = {}, answers }: RouteDescription): Schema[] =>
+  [body, ...[query, content, answers].flatMap(Object.values), components.Problem].filter((schema) => schema != null);
+
+/** Converts all schemas in one run, because each run converts all components again. */
+function convert(schemas: readonly Schema[]) {
+  const all = [...new Set(schemas)];
+  const { rest, ...named } = toJsonSchemaDefs(
+    { ...components, rest: v.tuple(all) },
+    {
+      target: 'draft-2020-12',
+      // Shows what a field is checked as, and not the other forms that it takes.
+      typeMode: 'output',
+      ignoreActions: ['check', 'raw_check', 'guard', 'transform'],
+      overrideRef: ({ referenceId }) => `#/components/schemas/${referenceId}`,
+    },
+  );
+  const converted = new Map(all.map((schema, at) => [schema, rest.prefixItems![at] as JsonSchema]));
+  const jsonOf: JsonOf = (schema) => converted.get(schema)!;
+  return { named, jsonOf };
+}
+
+function operationOf({ method, path, description, access: { who } }: DescribedRoute, jsonOf: JsonOf) {
+  const words = path.replace(/^\/(api\/)?/, '').split('/');
+  const needs = who === 'user' ? 'permissions in the virtual host' : `the tag \`${who}\``;
+  return {
+    summary: withoutLinks(description.about),
+    ...(who === 'anybody' ? { security: [] } : { description: `Needs ${needs}.` }),
+    operationId: [method.toLowerCase(), ...(path.startsWith('/api/') ? [] : ['port']), ...words]
+      .join('-')
+      .replace(/[^\w-]/g, ''),
+    parameters: parametersOf(words, description, jsonOf),
+    ...bodyOf(description, jsonOf),
+    responses: responsesOf(description, jsonOf),
+  };
+}
+
+function parametersOf(words: readonly string[], { names, query = {}, headers = {} }: RouteDescription, jsonOf: JsonOf) {
+  const text = { type: 'string' };
+  const inPath = words.filter((word) => word.startsWith(':')).map((word) => word.slice(1));
+  return [
+    ...inPath.map((name) => ({
+      name,
+      in: 'path',
+      required: true,
+      description: names?.[name] ?? usualNames[name],
+      schema: text,
+    })),
+    ...Object.entries(query).map(([name, field]) => {
+      const { description, ...schema } = jsonOf(field);
+      return { name, in: 'query', required: !v.is(field, undefined), description, schema };
+    }),
+    ...Object.entries(headers).map(([name, description]) => ({ name, in: 'header', description, schema: text })),
+  ];
+}
+
+function bodyOf({ body, content }: RouteDescription, jsonOf: JsonOf) {
+  const types = body === undefined ? content : { [json]: body };
+  if (types === undefined) return {};
+  const entries = Object.entries(types).map(([type, schema]) => [type, { schema: schema ? jsonOf(schema) : bytes }]);
+  // No body counts as an empty object.
+  return { requestBody: { required: body === undefined || !v.is(body, {}), content: Object.fromEntries(entries) } };
+}
+
+function responsesOf({ answers, otherType, answerHeaders = {} }: RouteDescription, jsonOf: JsonOf) {
+  const headers = Object.entries(answerHeaders).map(([name, description]) => [
+    name,
+    { description, schema: { type: 'string' } },
+  ]);
+  const responseOf = (status: string, schema: Schema | null) => {
+    const content = {
+      ...(schema === null ? {} : { [json]: { schema: jsonOf(schema) } }),
+      ...(status === '200' && otherType !== undefined ? { [otherType]: { schema: bytes } } : {}),
+    };
+    return {
+      description: statusWords[status] ?? 'done',
+      ...(status.startsWith('2') && headers.length > 0 ? { headers: Object.fromEntries(headers) } : {}),
+      ...(Object.keys(content).length === 0 ? {} : { content }),
+    };
+  };
+  const all = Object.entries({ default: components.Problem, ...answers });
+  return Object.fromEntries(all.map(([status, schema]) => [status, responseOf(status, schema)]));
+}
+
+/** Links of the manual lead nowhere in other tools. */
+const withoutLinks = (text: string): string => text.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1');

@@ -1,7 +1,11 @@
 // Reads the place in a stream that a request names: an offset, a time or an age. Pure.
 
 import { epochOf, readTime, timesAllowed } from '../../../base/quantities.ts';
+import * as f from '../../http-kit/fields.ts';
 import { badRequest } from '../../http-kit/values.ts';
+
+/** A parameter for `readTime`. */
+export const timeField = f.optional(f.about(f.text, '[a time or an age](operate.md#times-ages-and-sizes)'));
 
 export type Place = number | { readonly time: number };
 

@@ -5,31 +5,32 @@ import {
   type JsonValue,
   type ParameterRecord,
   type PolicyRecord,
-  type PolicyTarget,
   settingsComponent,
 } from '../../../../cluster/index.ts';
 import { visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../../broker/topology/redrive-policy.ts';
+import { GlobalParameter, Parameter, Policy } from '../../../http-answers/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
 import { clusterNameParameter, shownClusterName } from '../../../observe/cluster-name.ts';
-import { list } from '../../http-kit/lists.ts';
+import * as f from '../../http-kit/fields.ts';
+import type { Kind } from '../../http-kit/lists.ts';
+import { list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import {
-  badRequest,
-  type Description,
-  isObject,
-  type PatternLimits,
-  patternText,
-  shortText,
-  wholeNumber,
-} from '../../http-kit/values.ts';
+import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
+import { badRequest, type PatternLimits, patternText, shortText } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { definitionProblem } from './policy-definitions.ts';
 import { readChanges } from './topic-definitions.ts';
 import { changeTopic, settingsAsParameter, settingsAsParameters } from './topic-routes.ts';
 
-const targets: readonly PolicyTarget[] = ['all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'];
+export const policyBody = f.object({
+  pattern: f.pattern,
+  definition: f.anyObject,
+  priority: f.optional(f.wholeNumber(), 0),
+  'apply-to': f.optional(f.oneOf('all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'), 'all'),
+});
+const parameterBody = f.object({ value: f.anything });
 
 /** Parameters of RabbitMQ that have routes of their own here. */
 const ownRoutes: ReadonlyMap<string, string> = new Map([
@@ -45,7 +46,7 @@ export function parameterProblem(component: string): string | null {
   return path === undefined ? null : `${component} is no parameter here: use /api/${path}`;
 }
 
-export const describePolicy = ({ vhost, name, pattern, applyTo, definition, priority }: PolicyRecord): Description => ({
+export const describePolicy = ({ vhost, name, pattern, applyTo, definition, priority }: PolicyRecord): Policy => ({
   vhost,
   name,
   pattern,
@@ -54,28 +55,29 @@ export const describePolicy = ({ vhost, name, pattern, applyTo, definition, prio
   priority,
 });
 
-export const describeParameter = ({ vhost, component, name, value }: ParameterRecord): Description =>
-  vhost === null ? { name, value } : { vhost, component, name, value };
+/** Describes a parameter of a virtual host. */
+const describeParameter = ({ vhost, component, name, value }: ParameterRecord): Parameter => ({
+  vhost: vhost!,
+  component,
+  name,
+  value,
+});
+export const describeGlobal = ({ name, value }: ParameterRecord): GlobalParameter => ({ name, value });
 
-/** Reads a policy from a request's body, or from definitions. */
+/** Reads a policy from a request's body, or from definitions. `within`: put before names in errors. */
 export function readPolicy(
-  given: { readonly [name: string]: unknown },
+  given: f.Output<typeof policyBody>,
   isOperator: boolean,
-  what: string,
+  within: string,
   limits: PatternLimits,
 ) {
-  const { pattern, definition, priority = 0, 'apply-to': applyTo = 'all' } = given;
-  if (!isObject(definition)) throw badRequest(`${what}.definition must be an object`);
+  const { pattern, definition, priority, 'apply-to': applyTo } = given;
   const problem = definitionProblem(definition, isOperator);
-  if (problem !== null) throw badRequest(`${what}.definition: ${problem}`);
-  const target = targets.find((candidate) => candidate === applyTo);
-  if (target === undefined) throw badRequest(`${what}.apply-to must be one of ${targets.join(', ')}`);
+  if (problem !== null) throw badRequest(`${within}definition: ${problem}`);
   return {
-    pattern: patternText(pattern, `${what}.pattern`, limits),
+    pattern: patternText(pattern, `${within}pattern`, limits),
     definition: definition as JsonObject,
-    priority: wholeNumber(priority, `${what}.priority`),
-    applyTo: target,
-    isOperator,
+    ...{ priority, applyTo, isOperator },
   };
 }
 
@@ -95,42 +97,47 @@ function routesOf(
 ): Route[] {
   const { admin, options, turns } = context;
   const { metadata } = admin;
-  const kind = { nameOf: ({ name }: PolicyRecord) => name, describe: describePolicy };
+  const kind: Kind<PolicyRecord, Policy> = { nameOf: ({ name }) => name, describe: describePolicy };
   const policy = (vhost: string, name: string): PolicyRecord => {
     const found = metadata.policies.policy(context.admin.vhost(vhost), name, isOperator);
     if (found === undefined) throw new BrokerError('not-found', `no policy '${name}' in vhost '${vhost}'`);
     return found;
   };
   return [
-    route('GET', path, `all ${what}`, async ({ query, principal }) => {
+    route('GET', path, listing(`all ${what}`, Policy), async ({ query, principal }) => {
       const isVisible = visibleVhosts(metadata.access, principal);
       const visible = [...metadata.policies.policies(isOperator)].filter(({ vhost }) => isVisible(vhost));
       return ok(await list(visible, kind, query, options, turns));
     }),
-    route('GET', `${path}/:vhost`, `${what} of a virtual host`, async ({ query }, { vhost }) =>
+    route('GET', `${path}/:vhost`, listing(`${what} of a virtual host`, Policy), async ({ query }, { vhost }) =>
       ok(await list(metadata.policies.policies(isOperator, context.admin.vhost(vhost)), kind, query, options, turns)),
     ),
-    route('GET', `${path}/:vhost/:policy`, `one of the ${what}`, (_, names) =>
+    route('GET', `${path}/:vhost/:policy`, { about: `one of the ${what}`, answers: { 200: Policy } }, (_, names) =>
       ok(describePolicy(policy(names.vhost, names.policy))),
     ),
     route(
       'PUT',
       `${path}/:vhost/:policy`,
-      `sets one of the ${what}: \`pattern\`, \`definition\`, \`priority\`, \`apply-to\``,
+      { about: `sets one of the ${what}`, body: policyBody, answers: whenSet },
       async (request, names) => {
         const vhost = context.admin.vhost(names.vhost);
         const name = shortText(names.policy, 'policy');
         const isNew = metadata.policies.policy(vhost, name, isOperator) === undefined;
-        const wanted = readPolicy(await request.body(), isOperator, 'policy', options);
+        const wanted = readPolicy(await request.body(), isOperator, '', options);
         await context.admin.change(request, { kind: 'setPolicy', vhost, name, ...wanted });
         return isNew ? created : done;
       },
     ),
-    route('DELETE', `${path}/:vhost/:policy`, `deletes one of the ${what}`, async (request, names) => {
-      const { vhost, name } = policy(names.vhost, names.policy);
-      await context.admin.change(request, { kind: 'clearPolicy', vhost, name, isOperator });
-      return done;
-    }),
+    route(
+      'DELETE',
+      `${path}/:vhost/:policy`,
+      { about: `deletes one of the ${what}`, answers: whenDone },
+      async (request, names) => {
+        const { vhost, name } = policy(names.vhost, names.policy);
+        await context.admin.change(request, { kind: 'clearPolicy', vhost, name, isOperator });
+        return done;
+      },
+    ),
   ];
 }
 
@@ -147,26 +154,22 @@ function parameterRoutes(context: Context): Route[] {
     if (found === undefined) throw new BrokerError('not-found', `no parameter '${name}'`);
     return found;
   };
-  const readValue = async (request: { body(): Promise<{ readonly [name: string]: unknown }> }): Promise<JsonValue> => {
-    const { value } = await request.body();
-    if (value === undefined) throw badRequest('value is missing');
-    return value as JsonValue;
-  };
+  const readValue = async (request: ApiRequest<unknown, f.Output<typeof parameterBody>>) =>
+    (await request.body()).value as JsonValue;
   /** Global parameters that each cluster has, as in RabbitMQ. */
-  const ownParameters = (): Description[] => {
+  const ownParameters = (): GlobalParameter[] => {
     const status = context.admin.status();
     return [
       { name: clusterNameParameter, value: shownClusterName(metadata, status) },
       { name: 'internal_cluster_id', value: status.clusterId },
     ];
   };
-  const shown = (records: Iterable<ParameterRecord>) => [...records].map(describeParameter);
   const visible = ({ principal }: ApiRequest) => {
     const isVisible = visibleVhosts(metadata.access, principal);
     return [...metadata.vhosts()].filter(isVisible).flatMap(ofVhost);
   };
   const ofVhost = (vhost: string) =>
-    shown([...metadata.parameters.parameters(vhost), ...settingsAsParameters(metadata, [vhost])]);
+    [...metadata.parameters.parameters(vhost), ...settingsAsParameters(metadata, [vhost])].map(describeParameter);
   /** Replaces the settings of a topic. */
   const configure = (request: ApiRequest, vhost: string, name: string, value: unknown) =>
     changeTopic(context, request, vhost, {
@@ -176,23 +179,34 @@ function parameterRoutes(context: Context): Route[] {
       replacesAll: true,
     });
   return [
-    route('GET', 'parameters', 'parameters of all virtual hosts', (request) => ok(visible(request))),
-    route('GET', 'parameters/:component', 'parameters of a component', (request, { component }) =>
-      ok(visible(request).filter((one) => one.component === component)),
+    route(
+      'GET',
+      'parameters',
+      { about: 'parameters of all virtual hosts', answers: { 200: arrayOf(Parameter) } },
+      (request) => ok(visible(request)),
+    ),
+    route(
+      'GET',
+      'parameters/:component',
+      { about: 'parameters of a component', answers: { 200: arrayOf(Parameter) } },
+      (request, { component }) => ok(visible(request).filter((one) => one.component === component)),
     ),
     route(
       'GET',
       'parameters/:component/:vhost',
-      'parameters of a component in a virtual host',
+      { about: 'parameters of a component in a virtual host', answers: { 200: arrayOf(Parameter) } },
       (_, { component, vhost }) => ok(ofVhost(context.admin.vhost(vhost)).filter((one) => one.component === component)),
     ),
-    route('GET', 'parameters/:component/:vhost/:name', 'one parameter', (_, { component, vhost, name }) =>
-      ok(describeParameter(parameter(context.admin.vhost(vhost), component, name))),
+    route(
+      'GET',
+      'parameters/:component/:vhost/:name',
+      { about: 'one parameter', answers: { 200: Parameter } },
+      (_, { component, vhost, name }) => ok(describeParameter(parameter(context.admin.vhost(vhost), component, name))),
     ),
     route(
       'PUT',
       'parameters/:component/:vhost/:name',
-      'sets a parameter: `value`',
+      { about: 'sets a parameter', body: parameterBody, answers: whenSet },
       async (request, { component, vhost: of, name }) => {
         const vhost = context.admin.vhost(of);
         const problem = parameterProblem(component);
@@ -210,7 +224,7 @@ function parameterRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'parameters/:component/:vhost/:name',
-      'deletes a parameter',
+      { about: 'deletes a parameter', answers: whenDone },
       async (request, { component, vhost, name }) => {
         const { vhost: of } = parameter(context.admin.vhost(vhost), component, name);
         const isOfTopic = component === settingsComponent && metadata.topics.find(vhost, name) !== undefined;
@@ -219,24 +233,44 @@ function parameterRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('GET', 'global-parameters', 'global parameters', () => {
-      const given = shown(metadata.parameters.parameters(null));
-      return ok([...ownParameters().filter(({ name }) => !given.some((one) => one.name === name)), ...given]);
-    }),
-    route('GET', 'global-parameters/:name', 'one global parameter', (_, { name }) => {
-      const own = ownParameters().find((one) => one.name === name);
-      return ok(own ?? describeParameter(parameter(null, '', name)));
-    }),
-    route('PUT', 'global-parameters/:name', 'sets a global parameter: `value`', async (request, { name }) => {
-      const isNew = metadata.parameters.parameter(null, '', name) === undefined;
-      const value = await readValue(request);
-      await context.admin.change(request, { kind: 'setParameter', vhost: null, component: '', name, value });
-      return isNew ? created : done;
-    }),
-    route('DELETE', 'global-parameters/:name', 'deletes a global parameter', async (request, { name }) => {
-      parameter(null, '', name);
-      await context.admin.change(request, { kind: 'clearParameter', vhost: null, component: '', name });
-      return done;
-    }),
+    route(
+      'GET',
+      'global-parameters',
+      { about: 'global parameters', answers: { 200: arrayOf(GlobalParameter) } },
+      () => {
+        const given = [...metadata.parameters.parameters(null)].map(describeGlobal);
+        return ok([...ownParameters().filter(({ name }) => !given.some((one) => one.name === name)), ...given]);
+      },
+    ),
+    route(
+      'GET',
+      'global-parameters/:name',
+      { about: 'one global parameter', answers: { 200: GlobalParameter } },
+      (_, { name }) => {
+        const own = ownParameters().find((one) => one.name === name);
+        return ok(own ?? describeGlobal(parameter(null, '', name)));
+      },
+    ),
+    route(
+      'PUT',
+      'global-parameters/:name',
+      { about: 'sets a global parameter', body: parameterBody, answers: whenSet },
+      async (request, { name }) => {
+        const isNew = metadata.parameters.parameter(null, '', name) === undefined;
+        const value = await readValue(request);
+        await context.admin.change(request, { kind: 'setParameter', vhost: null, component: '', name, value });
+        return isNew ? created : done;
+      },
+    ),
+    route(
+      'DELETE',
+      'global-parameters/:name',
+      { about: 'deletes a global parameter', answers: whenDone },
+      async (request, { name }) => {
+        parameter(null, '', name);
+        await context.admin.change(request, { kind: 'clearParameter', vhost: null, component: '', name });
+        return done;
+      },
+    ),
   ];
 }

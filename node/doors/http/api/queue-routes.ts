@@ -4,29 +4,42 @@ import { isStream, type QueueRecord } from '../../../../cluster/index.ts';
 import { identityOf } from '../../../access/logins.ts';
 import { seesAll, visibleOf } from '../../../access/roles.ts';
 import type { Peeked, Settlement } from '../../../broker/api.ts';
-import { list, Rows } from '../../http-kit/lists.ts';
+import { Message, Queue } from '../../../http-answers/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
+import * as f from '../../http-kit/fields.ts';
+import { list, listing, listQuery, Rows } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, created, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
+import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
+import { badRequest } from '../../http-kit/values.ts';
 import { consumersOf } from './client-routes.ts';
 import type { Context } from './context.ts';
-import { readQueue } from './declarations.ts';
-import { queueHistory, rangeOf } from './figures.ts';
-import { describeMessage, readExtent } from './message-rows.ts';
+import { queueBody, readQueue } from './declarations.ts';
+import { queueHistory, rangeOf, rangeQuery } from './figures.ts';
+import { describeMessage, extentFields, readExtent } from './message-rows.ts';
 import { queueKind } from './objects.ts';
 import { choose } from './queue-choice.ts';
-import { readStream } from './stream-routes.ts';
+import { readStream, streamQuery } from './stream-routes.ts';
 import { describeGroups, describeReaders } from './stream-rows.ts';
 
-const settlements: ReadonlyMap<unknown, Settlement> = new Map<unknown, Settlement>([
-  ['ack_requeue_true', 'requeue'],
-  ['reject_requeue_true', 'reject'],
-  ['ack_requeue_false', 'accept'],
-  ['reject_requeue_false', 'discard'],
-]);
+const settlements = {
+  ack_requeue_true: 'requeue',
+  reject_requeue_true: 'reject',
+  ack_requeue_false: 'accept',
+  reject_requeue_false: 'discard',
+} as const satisfies Record<string, Settlement>;
+
+const getBody = f.object({
+  ...extentFields(1),
+  ackmode: f.optional(f.oneOf(...(Object.keys(settlements) as (keyof typeof settlements)[])), 'ack_requeue_true'),
+});
+const lookQuery = { ...extentFields(20), ...streamQuery };
 
 const onlyHelp =
-  '`only` takes those that are `growing`, `no-consumer`, `not-empty`, `unavailable`, a `stream`, or a `queue` and no stream; `queue,unavailable` takes those that are both';
+  'those that are `growing`, `no-consumer`, `not-empty`, `unavailable`, a `stream`, or a `queue` and no stream; `queue,unavailable` takes those that are both';
+const queueList = (about: string) => ({
+  ...listing(about, Queue),
+  query: { ...listQuery, only: f.optional(f.about(f.text, onlyHelp)) },
+});
 
 function* inVhost(queues: Iterable<QueueRecord>, vhost: string): Generator<QueueRecord> {
   for (const queue of queues) if (queue.vhost === vhost) yield queue;
@@ -37,15 +50,15 @@ export function queueRoutes(context: Context): Route[] {
   const { metadata } = admin;
   const { groups } = admin;
   return [
-    route('GET', 'queues', `all queues; ${onlyHelp}`, async ({ query, principal }) => {
-      const only = query.get('only');
+    route('GET', 'queues', queueList('all queues'), async ({ query, principal }) => {
+      const only = query.only ?? null;
       const queues = await choose(context, visibleOf(metadata.queues(), metadata.access, principal), only);
       const viewer = seesAll(principal) ? '' : `user ${identityOf(principal)} ${metadata.access.version}`;
       const pages = queuePages.of(`${only ?? ''} ${viewer}`);
       return ok(await list(queues, queueKind(admin, statistics), query, options, turns, pages));
     }),
-    route('GET', 'queues/:vhost', 'queues of a virtual host, likewise', async ({ query }, { vhost }) => {
-      const only = query.get('only');
+    route('GET', 'queues/:vhost', queueList('queues of a virtual host'), async ({ query }, { vhost }) => {
+      const only = query.only ?? null;
       const queues = await choose(context, inVhost(metadata.queues(), context.admin.vhost(vhost)), only);
       const pages = queuePages.of(`${only ?? ''} vhost ${vhost}`);
       return ok(await list(queues, queueKind(admin, statistics), query, options, turns, pages));
@@ -53,7 +66,7 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'GET',
       'queues/:vhost/:queue',
-      'one queue; takes `lengths_age` and so on, like the overview',
+      { about: 'one queue', query: rangeQuery, answers: { 200: Queue } },
       async ({ query }, names) => {
         const queue = context.queue(names.vhost, names.queue);
         const [described] = await queueKind(admin, statistics).more!.describe([queue]);
@@ -64,21 +77,21 @@ export function queueRoutes(context: Context): Route[] {
           status === undefined
             ? {}
             : { readers: describeReaders(status, consumers), groups: describeGroups(await groups.ofStream(queue)) };
-        const description = { ...described, consumer_details: consumers, ...readers } as Description;
+        const description: Queue = { ...described!, consumer_details: consumers, ...readers };
         const [lengths, rates] = [rangeOf(query, 'lengths'), rangeOf(query, 'msg_rates')];
         if (lengths === null && rates === null) return ok(description);
         const [samples = []] = await statistics.histories([queue.uid]);
         const history = queueHistory(samples, lengths, rates);
-        const stats = { ...(description.message_stats as Description), ...history.message_stats };
+        const stats = { ...description.message_stats, ...history.message_stats };
         return ok({ ...description, ...history.lengths, message_stats: stats });
       },
     ),
     route(
       'PUT',
       'queues/:vhost/:queue',
-      'declares a queue: `durable`, `auto_delete`, `arguments`',
+      { about: 'declares a queue', body: queueBody, answers: whenSet },
       async (request, { vhost, queue }) => {
-        const wanted = readQueue(queue, await request.body(), 'queue');
+        const wanted = readQueue(queue, await request.body());
         const isNew = metadata.queue(vhost, wanted.name) === undefined;
         await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.declareQueue(wanted, reply)),
@@ -89,12 +102,12 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'queues/:vhost/:queue',
-      'deletes a queue; `?if-empty=true`, `?if-unused=true`',
+      { about: 'deletes a queue', query: { 'if-empty': f.queryFlag, 'if-unused': f.queryFlag }, answers: whenDone },
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
-        const isAsked = (condition: string) => request.query.get(condition) === 'true';
+        const { 'if-unused': ifUnused, 'if-empty': ifEmpty } = request.query;
         await context.admin.as(request, vhost, (client) =>
-          client.ask((channel, reply) => channel.deleteQueue(name, isAsked('if-unused'), isAsked('if-empty'), reply)),
+          client.ask((channel, reply) => channel.deleteQueue(name, ifUnused, ifEmpty, reply)),
         );
         return done;
       },
@@ -102,7 +115,11 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'queues/:vhost/:queue/contents',
-      'deletes the ready messages of a queue; the header `x-purged-messages` tells how many',
+      {
+        about: 'deletes the ready messages of a queue',
+        answers: whenDone,
+        answerHeaders: { 'x-purged-messages': 'how many' },
+      },
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
         const { messages } = await context.admin.as(request, vhost, (client) =>
@@ -114,51 +131,48 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'GET',
       'queues/:vhost/:queue/messages',
-      'the first ready messages, which stay as they are: `count`, `truncate`, `encoding`. Of a stream the records from `offset` on, for which it waits `wait_seconds`: [more](streams.md#http)',
+      {
+        about: 'the first ready messages, which stay as they are, or [records of a stream](streams.md#http)',
+        query: lookQuery,
+        answers: { 200: arrayOf(Message) },
+        answerHeaders: { 'x-next-offset': 'where to continue in a stream' },
+      },
       (request, { vhost, queue }) => look(context, request, vhost, queue),
     ),
     route(
       'POST',
       'queues/:vhost/:queue/get',
-      'takes messages: `count`, `ackmode`, `encoding`, `truncate`',
+      { about: 'takes messages', body: getBody, answers: { 200: arrayOf(Message) } },
       (request, { vhost, queue }) => get(context, request, vhost, queue),
     ),
   ];
 }
 
-async function get(context: Context, request: ApiRequest, vhost: string, path: string): Promise<Answer> {
-  const { bodyBytesMax } = context.options;
-  const { count = 1, ackmode = 'ack_requeue_true', encoding = 'auto', truncate } = await request.body();
-  const settlement = settlements.get(ackmode);
-  if (settlement === undefined) throw badRequest(`ackmode must be one of ${[...settlements.keys()].join(', ')}`);
-  const wanted = readExtent(count, encoding, truncate);
+async function get(
+  context: Context,
+  request: ApiRequest<unknown, f.Output<typeof getBody>>,
+  vhost: string,
+  path: string,
+) {
+  const given = await request.body();
+  const extent = readExtent(given);
   const { name: queue } = context.queue(vhost, path);
   const got = await context.admin.as(request, vhost, (client) =>
-    client.get(queue, wanted.count, bodyBytesMax, settlement),
+    client.get(queue, extent.count, context.options.bodyBytesMax, settlements[given.ackmode]),
   );
-  return ok(
-    new Rows(async function* () {
-      for (const message of got) yield [describeMessage(message, encoding === 'auto', wanted.shownBytes)];
-    }),
-  );
+  return ok(Rows.of(got, (message) => describeMessage(message, extent)));
 }
 
-async function look(context: Context, request: ApiRequest, vhost: string, path: string): Promise<Answer> {
-  const { query } = request;
+async function look(context: Context, request: ApiRequest<f.Values<typeof lookQuery>>, vhost: string, path: string) {
   const { bodyBytesMax } = context.options;
-  const encoding = query.get('encoding') ?? 'auto';
-  const wanted = readExtent(query.get('count') ?? 20, encoding, query.get('truncate'));
+  const extent = readExtent(request.query);
   const queue = context.queue(vhost, path);
-  if (isStream(context.admin.metadata, queue.shard))
-    return readStream(context, request, queue, wanted, encoding === 'auto');
+  if (isStream(context.admin.metadata, queue.shard)) return readStream(context, request, queue, extent);
   const { name } = queue;
-  if (query.has('offset')) throw badRequest(`queue '${name}' is no stream, so its messages have no offsets`);
+  if (request.query.offset !== undefined)
+    throw badRequest(`queue '${name}' is no stream, so its messages have no offsets`);
   const found = await context.admin.as(request, vhost, (client) =>
-    client.ask<readonly Peeked[]>((channel, reply) => channel.peekQueue(name, wanted.count, bodyBytesMax, reply)),
+    client.ask<readonly Peeked[]>((channel, reply) => channel.peekQueue(name, extent.count, bodyBytesMax, reply)),
   );
-  return ok(
-    new Rows(async function* () {
-      for (const message of found) yield [describeMessage(message, encoding === 'auto', wanted.shownBytes)];
-    }),
-  );
+  return ok(Rows.of(found, (message) => describeMessage(message, extent)));
 }

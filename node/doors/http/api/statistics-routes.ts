@@ -2,6 +2,7 @@
 
 import { visibleVhosts } from '../../../access/roles.ts';
 import { exchangeTypes } from '../../../broker/names.ts';
+import { Findings, Overview } from '../../../http-answers/index.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';
 import {
   findingOfQueue,
@@ -13,9 +14,9 @@ import {
 import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.ts';
 import { releaseFindings } from '../../../observe/statistics/releases.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
-import type { Description } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
-import { clusterSums, queueTotals, rangeOf } from './figures.ts';
+import type { RangeQuery } from './figures.ts';
+import { clusterSums, queueTotals, rangeOf, rangeQuery } from './figures.ts';
 import { listenersOf, ratesMode } from './nodes.ts';
 
 export function statisticsRoutes(context: Context): Route[] {
@@ -23,13 +24,16 @@ export function statisticsRoutes(context: Context): Route[] {
     route(
       'GET',
       'overview',
-      'versions, totals, rates and listeners of the cluster; `msg_rates_age` and `msg_rates_incr` (seconds) add samples of rates, `lengths_age` and `lengths_incr` of queued messages',
+      { about: 'versions, totals, rates and listeners of the cluster', query: rangeQuery, answers: { 200: Overview } },
       async ({ query }) => ok(await overview(context, query)),
     ),
     route(
       'GET',
       'findings',
-      'what is wrong: severity, since when, why, and what to do; the worst first',
+      {
+        about: 'what is wrong: severity, since when, why, and what to do; the worst first',
+        answers: { 200: Findings },
+      },
       async ({ principal }) => {
         const isVisible = visibleVhosts(context.admin.metadata.access, principal);
         const { findings, missing } = await findingsOf(context);
@@ -40,7 +44,7 @@ export function statisticsRoutes(context: Context): Route[] {
   ];
 }
 
-async function overview(context: Context, query: URLSearchParams): Promise<Description> {
+async function overview(context: Context, query: RangeQuery): Promise<Overview> {
   const { admin, statistics, options } = context;
   const { product, version } = options;
   const rates = rangeOf(query, 'msg_rates');
@@ -50,7 +54,7 @@ async function overview(context: Context, query: URLSearchParams): Promise<Descr
   const { name, nodes } = statusByNode(status);
   const byNode = figuresByNode(status, figures);
   const isComplete = figures.missing.length === 0;
-  const total = (count: 'connections' | 'channels' | 'consumers'): Description => {
+  const total = (count: 'connections' | 'channels' | 'consumers') => {
     const sum = [...figures.nodes.values()].reduce((all, one) => all + one[count], 0);
     return sum > 0 || isComplete ? { [count]: sum } : {};
   };

@@ -2,34 +2,52 @@
 
 import { orderArgument, type QueueRecord, type StreamStart, topicBounds } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import type { Arguments, ReadRecord } from '../../../broker/api.ts';
+import type { Arguments } from '../../../broker/api.ts';
 import type { BrokerTopics } from '../../../broker/topics/api.ts';
 import { noTopic } from '../../../broker/topics/changes.ts';
 import { partitionsBeforeGap } from '../../../broker/topics/table.ts';
+import { TopicPartitions } from '../../../http-answers/index.ts';
+import * as f from '../../http-kit/fields.ts';
 import { Rows } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, ok, type Route, route } from '../../http-kit/routes.ts';
-import { badRequest, type Description, readArguments } from '../../http-kit/values.ts';
+import { ok, type Route, route } from '../../http-kit/routes.ts';
+import { readArguments } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
+import type { Extent } from './message-rows.ts';
 import { describeMessage } from './message-rows.ts';
 import { checkOffset, readPlace, timeHint } from './places.ts';
-import { readPartitions } from './topic-definitions.ts';
-import { changeTopic, declared } from './topic-routes.ts';
+import { partitionsField, readPartitions } from './topic-definitions.ts';
+import { changeTopic, declared, declaring } from './topic-routes.ts';
 
-const waitSecondsMax = 30;
+const waitSeconds = f.numeric(f.number(0, 30, 'must be a number from 0 to 30'));
+export const streamQuery = {
+  offset: f.optional(
+    f.about(f.text, 'in a stream: `first`, `last`, `next`, an offset, a time or an age; `-10` for the last ten'),
+  ),
+  wait_seconds: f.optional(f.about(waitSeconds, 'for a record of a stream'), 0),
+};
+
+const superStreamBody = f.exactObject({
+  partitions: partitionsField,
+  'binding-keys': f.unchecked({ type: 'array', items: { type: 'string' }, description: 'in place of `partitions`' }),
+  arguments: f.table,
+});
 
 export function streamRoutes(context: Context): Route[] {
   return [
     route(
       'PUT',
       'stream/super-streams/:vhost/:stream',
-      'declares a [stream in partitions](streams.md#partitions): `partitions` (a number) or `binding-keys`, `arguments` of each',
+      { about: 'declares a [stream in partitions](streams.md#partitions)', body: superStreamBody, ...declaring },
       (request, { vhost, stream }) => declarePartitions(context, request, vhost, stream),
     ),
     route(
       'GET',
       'topics/:vhost/:topic/partitions',
-      "the stream of each partition, and the routing key by which the topic's exchange reaches it; `is_queue`: a queue or plain stream has the name too",
+      {
+        about: "the stream of each partition, and the routing key by which the topic's exchange reaches it",
+        answers: { 200: TopicPartitions },
+      },
       (request, { vhost, topic }) =>
         context.admin.as(request, vhost, async ({ topics }) => ok(describePlaces(context, topics, vhost, topic))),
     ),
@@ -42,7 +60,7 @@ function describePlaces(
   topics: BrokerTopics,
   vhost: string,
   name: string,
-): Description {
+): TopicPartitions {
   const partitions = partitionsBeforeGap(metadata.topics.find(vhost, name));
   if (partitions.length === 0 || topics.placeOf(partitions[0]!.uid) === null) throw noTopic(vhost, name);
   const keyOf = (stream: string, number: number) =>
@@ -62,39 +80,31 @@ function describePlaces(
 /** Reads the records of a stream from an offset or a time on. The answer's header `x-next-offset` says where to continue. */
 export async function readStream(
   context: Context,
-  request: ApiRequest,
+  request: ApiRequest<f.Values<typeof streamQuery>>,
   queue: QueueRecord,
-  extent: { readonly count: number; readonly shownBytes: number },
-  mayBeText: boolean,
-): Promise<Answer> {
-  const { query } = request;
+  extent: Extent,
+) {
+  const { wait_seconds: wait, offset = 'first' } = request.query;
   const { vhost, name } = queue;
-  const waitSeconds = Number(query.get('wait_seconds') ?? 0);
-  if (!(waitSeconds >= 0 && waitSeconds <= waitSecondsMax))
-    throw badRequest(`wait_seconds must be a number from 0 to ${waitSecondsMax}`);
   const hungUp = new AbortController();
   request.onLost(() => hungUp.abort());
-  const from = await readStart(context, queue, query.get('offset') ?? 'first');
+  const from = await readStart(context, queue, offset);
   const wanted = {
     queue: name,
     from,
     count: extent.count,
     bytesMax: context.options.bodyBytesMax,
     propertiesBytesMax: context.options.recordPropertiesBytesMax,
-    waitMilliseconds: waitSeconds * 1000,
+    waitMilliseconds: wait * 1000,
   };
   const { records, next } = await context.admin.as(request, vhost, (client) =>
     client.readRecords(wanted, hungUp.signal),
   );
-  const describe = ({ offset, time, message }: ReadRecord): Description => ({
-    offset,
-    time,
-    ...describeMessage({ message, redelivered: false }, mayBeText, extent.shownBytes),
-  });
-  const rows = new Rows(async function* () {
-    for (const record of records) yield [describe(record)];
-  });
-  return { status: 200, body: rows, headers: { 'x-next-offset': `${next}` } };
+  const rows = Rows.of(records, (record) => ({
+    ...{ offset: record.offset, time: record.time },
+    ...describeMessage({ message: record.message, redelivered: false }, extent),
+  }));
+  return { ...ok(rows), headers: { 'x-next-offset': `${next}` } };
 }
 
 /** `-10` names the last ten offsets. */
@@ -112,13 +122,15 @@ async function readStart({ admin }: Context, queue: QueueRecord, text: string): 
 }
 
 /** Declares a topic in partitions, as RabbitMQ's super streams are. A repeated request adds what is missing. */
-async function declarePartitions(context: Context, request: ApiRequest, vhost: string, name: string): Promise<Answer> {
+async function declarePartitions(
+  context: Context,
+  request: ApiRequest<unknown, f.Output<typeof superStreamBody>>,
+  vhost: string,
+  name: string,
+) {
   const body = await request.body();
-  const unknown = Object.keys(body).find((field) => !['partitions', 'binding-keys', 'arguments'].includes(field));
-  if (unknown !== undefined)
-    throw badRequest(`there is no field ${unknown}: partitions, binding-keys and arguments are possible`);
   const partitions = readPartitions(body);
-  const table = { ...prefixed(readArguments(body.arguments ?? {}, 'arguments')), 'x-queue-type': 'stream' };
+  const table = { ...prefixed(readArguments(body.arguments, 'arguments')), 'x-queue-type': 'stream' };
   const count = typeof partitions === 'number' ? partitions : partitions.length;
   const { bodyBytesMax } = context.options;
   if (count <= topicBounds.partitions && count * JSON.stringify(table).length > bodyBytesMax)

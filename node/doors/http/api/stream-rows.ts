@@ -2,12 +2,15 @@
 
 import type { StreamStatus } from '../../../../cluster/index.ts';
 import { behind, behindAtMost } from '../../../broker/consumer-groups/lags.ts';
-import type { StreamGroup } from '../../../broker/consumer-groups/questions.ts';
+import type { StreamGroup as GroupRecord } from '../../../broker/consumer-groups/questions.ts';
 import { behindOf, type ReaderSum, recordsFrom } from '../../../broker/reader-sums.ts';
-import type { Description } from '../../http-kit/values.ts';
+import type { Consumer, Queue, StreamGroup, StreamReader } from '../../../http-answers/index.ts';
+
+/** The fields of a queue or stream that its shard knows. */
+export type QueueState = Pick<Queue, 'state'> & Partial<Queue>;
 
 /** Fields of a stream in lists. Times are milliseconds since 1970; null: the stream has no records. */
-export function describeStream(status: StreamStatus | undefined, readers: ReaderSum | undefined): Description {
+export function describeStream(status: StreamStatus | undefined, readers: ReaderSum | undefined): QueueState {
   if (status === undefined) return { state: 'down' };
   const { first, next, bytes, firstTime, lastTime } = status;
   const records = next - first;
@@ -30,34 +33,27 @@ export function describeStream(status: StreamStatus | undefined, readers: Reader
  * The readers of a stream, the slowest one first: its consumers, and the readers with a name that are not connected now. `consumers`: as in lists of
  * consumers.
  */
-export function describeReaders(status: StreamStatus, consumers: readonly Description[]): readonly Description[] {
-  const reader = (name: unknown, place: unknown, more: Description): Description => ({
+export function describeReaders(status: StreamStatus, consumers: readonly Consumer[]): readonly StreamReader[] {
+  const reader = (name: string, place: number | null) => ({
     name,
-    next_offset: place ?? null,
-    behind: typeof place === 'number' ? recordsFrom(place, status) : null,
-    ...more,
+    next_offset: place,
+    behind: place === null ? null : recordsFrom(place, status),
   });
   const connected = consumers.map(
     ({ consumer_tag: tag, channel_details: channel, next_offset: place, ack_rate: rate }) => {
-      const {
-        connection_name: connection,
-        number,
-        user_provided_name: client = null,
-        user,
-        node,
-      } = channel as Description;
-      return reader(tag, place, { connection, channel: number, client, user, node, ack_rate: rate ?? null });
+      const { connection_name: connection, number, user_provided_name: client = null, user, node } = channel;
+      return { ...reader(tag, place ?? null), connection, channel: number, client, user, node, ack_rate: rate ?? null };
     },
   );
   const tags = new Set(consumers.map(({ consumer_tag: tag }) => tag));
   const away = Object.entries(status.places).flatMap(([name, place]) =>
-    tags.has(name) ? [] : [reader(name, place, { connection: null })],
+    tags.has(name) ? [] : [{ ...reader(name, place), connection: null }],
   );
   return [...connected, ...away].sort(slowestFirst);
 }
 
 /** The consumer groups of Kafka's clients in a stream, the slowest one first. */
-export const describeGroups = (groups: readonly StreamGroup[]): readonly Description[] =>
+export const describeGroups = (groups: readonly GroupRecord[]): readonly StreamGroup[] =>
   groups
     .map(({ name, state, members, place }) => ({
       name,
@@ -69,4 +65,5 @@ export const describeGroups = (groups: readonly StreamGroup[]): readonly Descrip
     }))
     .sort(slowestFirst);
 
-const slowestFirst = (a: Description, b: Description): number => Number(b.behind ?? -1) - Number(a.behind ?? -1);
+const slowestFirst = (a: Pick<StreamReader, 'behind'>, b: Pick<StreamReader, 'behind'>): number =>
+  (b.behind ?? -1) - (a.behind ?? -1);

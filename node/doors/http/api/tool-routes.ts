@@ -2,8 +2,11 @@
 
 import { isInForce, type Novelty, notYetInForce } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
+import { FeatureFlag, LoginAttempts } from '../../../http-answers/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
 import { figuresByNode } from '../../../observe/statistics/nodes.ts';
-import { done, ok, type Route, route } from '../../http-kit/routes.ts';
+import * as f from '../../http-kit/fields.ts';
+import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 
@@ -22,11 +25,12 @@ type Feature = keyof typeof features;
 /** Lists that tools request, and that are always empty in Warren. */
 const emptyLists = [
   ['shovels', 'Warren has no shovels'],
-  ['shovels/:vhost', 'likewise'],
+  ['shovels/:vhost', 'Warren has no shovels'],
   ['federation-links', 'Warren has no federation'],
-  ['federation-links/:vhost', 'likewise'],
+  ['federation-links/:vhost', 'Warren has no federation'],
   ['deprecated-features', 'Warren deprecates nothing'],
-  ['deprecated-features/used', 'likewise'],
+  ['deprecated-features/used', 'Warren deprecates nothing'],
+  ['extensions', 'the web UI has no plugins'],
 ] as const;
 
 /** Converts a name to RabbitMQ's style: `modulusHash` to `modulus_hash`. */
@@ -36,22 +40,31 @@ export function toolRoutes({ admin, statistics }: Context): Route[] {
   const isOn = (feature: Feature) => isInForce(feature, admin.metadata.machineVersion);
   const names = Object.keys(features) as Feature[];
   return [
-    route('GET', 'feature-flags', 'what a new version brings once every node runs it: `enabled` or `disabled`', () =>
-      ok(
-        names.map((name) => ({
-          name: flagOf(name),
-          desc: features[name],
-          doc_url: '',
-          state: isOn(name) ? 'enabled' : 'disabled',
-          stability: 'stable',
-          provided_by: 'warren',
-        })),
-      ),
+    route(
+      'GET',
+      'feature-flags',
+      {
+        about: 'what a new version brings once every node runs it: `enabled` or `disabled`',
+        answers: { 200: arrayOf(FeatureFlag) },
+      },
+      () =>
+        ok(
+          names.map(
+            (name): FeatureFlag => ({
+              name: flagOf(name),
+              desc: features[name],
+              doc_url: '',
+              state: isOn(name) ? 'enabled' : 'disabled',
+              stability: 'stable',
+              provided_by: 'warren',
+            }),
+          ),
+        ),
     ),
     route(
       'PUT',
       'feature-flags/:name/enable',
-      'nothing to do: flags are enabled by themselves',
+      { about: 'nothing to do: flags are enabled by themselves', answers: whenDone },
       (_, { name: flag }) => {
         const feature = names.find((name) => flagOf(name) === flag);
         if (feature === undefined) throw new BrokerError('not-found', `no feature flag '${flag}'`);
@@ -59,13 +72,22 @@ export function toolRoutes({ admin, statistics }: Context): Route[] {
         return done;
       },
     ),
-    ...emptyLists.map(([path, about]) => route('GET', path, `an empty list: ${about}`, () => ok([]))),
-    route('GET', 'extensions', 'an empty list: the web UI has no plugins', () => ok([])),
-    route('POST', 'rebalance/queues', 'nothing to do: leaders are spread by themselves', () => done),
+    ...emptyLists.map(([path, about]) =>
+      route('GET', path, { about: `an empty list: ${about}`, answers: { 200: arrayOf(f.anyObject) } }, () => ok([])),
+    ),
+    route(
+      'POST',
+      'rebalance/queues',
+      { about: 'nothing to do: leaders are spread by themselves', answers: whenDone },
+      () => done,
+    ),
     route(
       'GET',
       'auth/attempts/:node',
-      'logins by protocol since the start of a node, and how many failed',
+      {
+        about: 'logins by protocol since the start of a node, and how many failed',
+        answers: { 200: arrayOf(LoginAttempts) },
+      },
       async (_, { node }) => {
         const found = [...figuresByNode(admin.status(), await statistics.figures()).values()].find(
           ({ name }) => name === node || `rabbit@${name}` === node,

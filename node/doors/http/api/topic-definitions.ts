@@ -29,7 +29,11 @@ import type { NewTopic } from '../../../broker/topics/api.ts';
 import { keyOf } from '../../../broker/topics/changes.ts';
 import { validSettings } from '../../../broker/topics/settings.ts';
 import { differentExchange } from '../../../broker/topology/topology.ts';
+import type { Definitions } from '../../../http-answers/index.ts';
+import * as f from '../../http-kit/fields.ts';
 import { argumentsAsJson, asNumber, badRequest, type Description, isObject, shortText } from '../../http-kit/values.ts';
+
+type TopicDefinition = Omit<NonNullable<Definitions['topics']>[number], 'vhost'>;
 
 const partitionsUsual = 3;
 /** The list `binding-keys` cannot continue in another entry, so it may fill only half of what an import takes by default (`http.value.bytes.max`). */
@@ -68,7 +72,7 @@ export const needsDefinition = (topic: TopicState): boolean =>
   topic.partitions.some(({ isOwn }) => isOwn) || topic.defaults !== null || Object.keys(topic.settings).length > 0;
 
 /** Returns one entry, or several if the list of streams would exceed `listBytesMax`: an import takes no long item. The first one has the settings. */
-export function topicDefinitions(metadata: MetadataView, topic: TopicState, listBytesMax: number): Description[] {
+export function topicDefinitions(metadata: MetadataView, topic: TopicState, listBytesMax: number): TopicDefinition[] {
   const { name, defaults, partitions } = topic;
   const head = { name, settings: validSettings(topic.settings) };
   if (!isInOnePiece(metadata, topic)) {
@@ -93,8 +97,8 @@ export function topicDefinitions(metadata: MetadataView, topic: TopicState, list
   ];
 }
 
-function piecesOf(items: readonly Description[], bytesMax: number): Description[][] {
-  const pieces: Description[][] = [];
+function piecesOf<Item>(items: readonly Item[], bytesMax: number): Item[][] {
+  const pieces: Item[][] = [];
   let left = 0;
   for (const item of items) {
     const bytes = Buffer.byteLength(JSON.stringify(item));
@@ -149,6 +153,9 @@ export function removedBindings(
     return { vhost, ...partitionBinding(name, number, keyOf(name, stream.name)), unbound: true } as const;
   });
 }
+
+/** For `readPartitions`. The broker checks the number. */
+export const partitionsField = f.unchecked({ type: 'integer', minimum: 1 });
 
 /** Reads `partitions` or `binding-keys` of a request, or of definitions. */
 export function readPartitions({ partitions, 'binding-keys': given }: Description): NewTopic['partitions'] {

@@ -3,16 +3,9 @@
 import type { StreamStatus, TopicState } from '../../../../cluster/index.ts';
 import { type PartitionLag, type TopicLag, topicLagOf } from '../../../broker/consumer-groups/lags.ts';
 import type { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
-import type { Description } from '../../http-kit/values.ts';
+import type { Consumer, TopicReader } from '../../../http-answers/index.ts';
 import { consumersOfTopic } from './client-routes.ts';
 import type { Context } from './context.ts';
-
-export interface TopicReader extends Description {
-  readonly protocol: 'kafka' | 'amqp';
-  /** The name of a group or a named reader. Other consumers count by their connection, and have its name. */
-  readonly name: string;
-  readonly lag_max: number | null;
-}
 
 /** Returns the readers, the slowest one first. `statuses`: one for each partition. `isComplete` false: a node that may know more groups is silent. */
 export async function readersOf(
@@ -41,7 +34,7 @@ const describeLag = (known: TopicLag | null) => ({
 
 interface AmqpReader {
   /** The channel of one of its consumers; null: it is not connected. */
-  channel: Description | null;
+  channel: Consumer['channel_details'] | null;
   readonly places: PartitionLag[];
 }
 
@@ -53,24 +46,22 @@ async function amqpReaders(
   const { admin, turns } = context;
   const sums = await admin.readerSums(topic.partitions.map(({ stream }) => stream.uid));
   const consumers = sums.size === 0 ? [] : await consumersOfTopic(context, topic.vhost, topic.name);
-  const byStream = new Map<unknown, Description[]>(topic.partitions.map(({ stream }) => [stream.name, []]));
-  for (const consumer of consumers) byStream.get((consumer.queue as Description).name)?.push(consumer);
+  const byStream = new Map<string, Consumer[]>(topic.partitions.map(({ stream }) => [stream.name, []]));
+  for (const consumer of consumers) byStream.get(consumer.queue.name)?.push(consumer);
   const readers = new Map<string, AmqpReader>();
   for (const [at, { number: partition, stream }] of topic.partitions.entries()) {
     if (turns.isOver) await turns.next();
     const status = statuses[at];
     const ends = status === undefined ? { end: null } : { first: status.first, end: status.next };
-    const add = (name: string, offset: number | null, channel: Description | null) => {
+    const add = (name: string, offset: number | null, channel: AmqpReader['channel']) => {
       const reader = readers.get(name) ?? { channel, places: [] };
       reader.channel ??= channel;
       reader.places.push({ topic: topic.name, partition, stream: stream.name, offset, ...ends });
       readers.set(name, reader);
     };
     const names = new Set(sums.get(stream.uid)?.names);
-    for (const { consumer_tag: tag, channel_details: details, next_offset: offset } of byStream.get(stream.name)!) {
-      const channel = details as Description;
-      add(`${names.has(`${tag}`) ? tag : channel.connection_name}`, (offset as number | undefined) ?? null, channel);
-    }
+    for (const { consumer_tag: tag, channel_details: channel, next_offset: offset } of byStream.get(stream.name)!)
+      add(names.has(tag) ? tag : channel.connection_name, offset ?? null, channel);
     for (const [name, offset] of Object.entries(status?.places ?? {})) if (!names.has(name)) add(name, offset, null);
   }
   const rows: TopicReader[] = [];

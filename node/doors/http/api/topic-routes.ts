@@ -12,46 +12,55 @@ import { topicNameProblem } from '../../../base/topic-names.ts';
 import type { TopicChange, TopicChanged } from '../../../broker/topics/api.ts';
 import { noTopic } from '../../../broker/topics/changes.ts';
 import { partitionsBeforeGap } from '../../../broker/topics/table.ts';
-import { list } from '../../http-kit/lists.ts';
+import { ListedTopic, Topic } from '../../../http-answers/index.ts';
+import * as f from '../../http-kit/fields.ts';
+import type { ListQuery } from '../../http-kit/lists.ts';
+import { list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
+import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
 import { badRequest, shortText } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
-import { readChanges, readPartitions, readSettings, topicsIn } from './topic-definitions.ts';
-import { showTopic, topicKind } from './topic-rows.ts';
+import { partitionsField, readChanges, readPartitions, readSettings, topicsIn } from './topic-definitions.ts';
+import { showTopic, topicKind, topicQuery } from './topic-rows.ts';
+
+const topicBody = f.exactObject({
+  partitions: partitionsField,
+  settings: f.optional(f.about(f.anyObject, 'sets those that are named; null removes one')),
+  if: f.optional(f.about(f.oneOf('absent', 'present'), '`absent`: only makes it; `present`: only changes it')),
+});
 
 export function topicRoutes(context: Context): Route[] {
   const { admin, options, turns } = context;
   const { metadata } = admin;
   const { groups } = admin;
-  const listed = async ({ query }: ApiRequest, vhosts: readonly string[]) => {
+  const listed = async ({ query }: ApiRequest<ListQuery>, vhosts: readonly string[]) => {
     const pages = context.queuePages.of(`topics ${JSON.stringify(vhosts)}`);
     return ok(await list(topicsIn(metadata, vhosts), topicKind(context), query, options, turns, pages));
   };
   return [
-    route('GET', 'topics', 'all [topics](topics.md), with their retention and size', (request) =>
+    route('GET', 'topics', listing('all [topics](topics.md), with their retention and size', ListedTopic), (request) =>
       listed(request, [...metadata.vhosts()].filter(visibleVhosts(metadata.access, request.principal))),
     ),
-    route('GET', 'topics/:vhost', 'topics of a virtual host', (request, { vhost }) =>
+    route('GET', 'topics/:vhost', listing('topics of a virtual host', ListedTopic), (request, { vhost }) =>
       listed(request, [context.admin.vhost(vhost)]),
     ),
     route(
       'GET',
       'topics/:vhost/:topic',
-      'one topic, with its streams and all settings that apply. `streams_from` (a partition) and `streams_count` choose streams; `readers=true` adds its readers by any protocol, with their lag; `history=true` adds recent rates, and the lag of `reader` (`kafka:NAME` or `amqp:NAME`) or of the slowest one',
+      { about: 'one topic, with its streams and all settings that apply', query: topicQuery, answers: { 200: Topic } },
       async ({ query }, { vhost, topic }) =>
         ok(await showTopic(context, groups, topicNamed(context, vhost, topic), query)),
     ),
     route(
       'PUT',
       'topics/:vhost/:topic',
-      'makes a topic, or changes it: adds `partitions` up to this number, and sets the `settings` that are named; null removes one. With `if` `absent` it only makes, with `present` it only changes',
+      { about: 'makes a topic, or changes it; partitions are only added', body: topicBody, ...declaring },
       (request, { vhost, topic }) => putTopic(context, request, vhost, shortText(topic, 'topic')),
     ),
     route(
       'DELETE',
       'topics/:vhost/:topic',
-      'deletes a topic with all its records',
+      { about: 'deletes a topic with all its records', answers: whenDone },
       async (request, { vhost, topic }) => {
         await changeTopic(context, request, vhost, { kind: 'delete', name: topic });
         return done;
@@ -68,9 +77,10 @@ export const changeTopic = (
 ): Promise<TopicChanged> =>
   context.admin.as(request, vhost, (client) => client.ask((channel, reply) => channel.changeTopic(change, reply)));
 
-/** The answer to a declaration. */
-export const declared = ({ isNew, added }: TopicChanged): Answer => ({
-  status: isNew ? 201 : 204,
+/** The answers of a declaration. */
+export const declaring = { answers: whenSet, answerHeaders: { 'x-added-partitions': 'how many partitions are new' } };
+export const declared = ({ isNew, added }: TopicChanged) => ({
+  ...(isNew ? created : done),
   headers: { 'x-added-partitions': `${added}` },
 });
 
@@ -96,12 +106,13 @@ function topicNamed(context: Context, vhost: string, name: string): TopicState {
   return topic;
 }
 
-async function putTopic(context: Context, request: ApiRequest, vhost: string, name: string): Promise<Answer> {
-  const { partitions, settings, if: condition, ...others } = await request.body();
-  const unknown = Object.keys(others)[0];
-  if (unknown !== undefined) throw badRequest(`there is no field ${unknown}: partitions, settings and if are possible`);
-  if (condition !== undefined && condition !== 'absent' && condition !== 'present')
-    throw badRequest('if must be absent or present');
+async function putTopic(
+  context: Context,
+  request: ApiRequest<unknown, f.Output<typeof topicBody>>,
+  vhost: string,
+  name: string,
+) {
+  const { partitions, settings, if: condition } = await request.body();
   if (/[\r\n]/.test(name)) throw badRequest('the name of a topic cannot have a line break');
   const count = readPartitions({ partitions: partitions ?? 1 }) as number;
   const changes = readChanges(settings, 'settings');

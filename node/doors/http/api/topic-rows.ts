@@ -3,20 +3,29 @@
 import type { QueueRecord, StreamStatus, TopicState } from '../../../../cluster/index.ts';
 import type { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
 import { retentionOfAll, settingsShown } from '../../../broker/topics/settings.ts';
+import type { ListedTopic, Queue, Topic, TopicReader } from '../../../http-answers/index.ts';
 import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
 import { ratesOf, type TopicLine } from '../../../observe/statistics/topic-histories.ts';
+import * as f from '../../http-kit/fields.ts';
 import { described, type Key, type Kind } from '../../http-kit/lists.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { describeRetention, queueKind } from './objects.ts';
-import { readersOf, type TopicReader } from './topic-readers.ts';
+import { readersOf } from './topic-readers.ts';
 
 type Statuses = readonly (StreamStatus | undefined)[];
 
 /** Streams whose state is asked for together: other nodes may have to answer. */
 const streamsAtOnce = 100;
 
-export function topicKind(context: Context): Kind<TopicState> {
+export const topicQuery = {
+  streams_from: f.optional(f.about(f.digits(9), 'the partition with which `streams` begins'), 0),
+  streams_count: f.optional(f.digits(9)),
+  readers: f.about(f.queryFlag, 'adds its readers by any protocol, with their lag'),
+  history: f.about(f.queryFlag, 'adds recent rates, and the lag of the slowest reader'),
+  reader: f.optional(f.about(f.text, 'another reader for `history`: `kafka:NAME` or `amqp:NAME`')),
+};
+
+export function topicKind(context: Context): Kind<TopicState, ListedTopic> {
   const { admin, statistics, turns } = context;
   const { metadata } = admin;
   /** A sorted list may be some seconds old, and its rows must not be. */
@@ -34,7 +43,7 @@ export function topicKind(context: Context): Kind<TopicState> {
         const topics = listed.map(present);
         await statistics.objects();
         const statuses = await statusesOf(context, topics);
-        const rows: Description[] = [];
+        const rows: ListedTopic[] = [];
         let at = 0;
         for (const topic of topics) {
           if (turns.isOver) await turns.next();
@@ -57,21 +66,21 @@ export async function showTopic(
   context: Context,
   groups: GroupQuestions,
   topic: TopicState,
-  query: URLSearchParams,
-): Promise<Description> {
+  query: f.Values<typeof topicQuery>,
+): Promise<Topic> {
   const { admin, statistics, turns } = context;
   const { settings, partitions } = topic;
-  const from = readCount(query, 'streams_from') ?? 0;
-  const wanted = partitions.filter(({ number }) => number >= from).slice(0, readCount(query, 'streams_count'));
+  const from = query.streams_from;
+  const wanted = partitions.filter(({ number }) => number >= from).slice(0, query.streams_count);
   const replicas = admin.metadata.replicas(partitions[0]!.stream.shard).length;
   const shown = settingsShown(settings, retentionOfAll(admin.metadata, partitions), replicas);
   await statistics.objects();
   const statuses = await statusesOf(context, [topic]);
-  const streams: Description[] = [];
+  const streams: Queue[] = [];
   const records = wanted.map(({ stream }) => stream);
   for await (const rows of described(records, queueKind(admin, statistics), null, turns))
     for (const row of rows) streams.push({ ...row, partition: wanted[streams.length]!.number });
-  const found = query.get('readers') === 'true' ? await readersOf(context, groups, topic, statuses) : null;
+  const found = query.readers ? await readersOf(context, groups, topic, statuses) : null;
   const times = statuses.flatMap((status) => (status && status.next > status.first ? (status.firstTime ?? []) : []));
   return {
     ...describeTopic(context, topic, statuses),
@@ -79,11 +88,11 @@ export async function showTopic(
     effective_settings: Object.fromEntries(shown.map(({ name, value }) => [name, value])),
     streams,
     ...(found === null ? {} : { readers: found.readers, readers_complete: found.isComplete }),
-    ...(query.get('history') === 'true' ? { history: await historyOf(context, topic, found?.readers, query) } : {}),
+    ...(query.history ? { history: await historyOf(context, topic, found?.readers, query.reader) } : {}),
   };
 }
 
-const describeDeclared = ({ name, vhost, partitions, isPartitioned, settings }: TopicState): Description => ({
+const describeDeclared = ({ name, vhost, partitions, isPartitioned, settings }: TopicState) => ({
   name,
   vhost,
   partitions: partitions.length,
@@ -92,7 +101,7 @@ const describeDeclared = ({ name, vhost, partitions, isPartitioned, settings }: 
 });
 
 /** `records` and `bytes` are null while the state of a stream is unknown. */
-function describeTopic({ admin, statistics }: Context, topic: TopicState, statuses: Statuses): Description {
+function describeTopic({ admin, statistics }: Context, topic: TopicState, statuses: Statuses): ListedTopic {
   const sum = (measure: (status: StreamStatus) => number) =>
     statuses.includes(undefined) ? null : statuses.reduce((total, status) => total + measure(status!), 0);
   const rate = (field: keyof typeof sampled) => Math.round(sumOf(statistics, topic, field) * 100) / 100;
@@ -139,23 +148,16 @@ async function historyOf(
   { statistics }: Context,
   { vhost, name: topic }: TopicState,
   readers: readonly TopicReader[] = [],
-  query: URLSearchParams,
-): Promise<Description> {
-  const isNamed = ({ protocol, name }: TopicReader) => `${protocol}:${name}` === query.get('reader');
+  wanted: string | undefined,
+): Promise<NonNullable<Topic['history']>> {
+  const isNamed = ({ protocol, name }: TopicReader) => `${protocol}:${name}` === wanted;
   const reader = readers.find(isNamed) ?? readers[0];
   const lines: TopicLine[] = [
     { kind: 'publish', vhost, topic },
     { kind: 'read', vhost, topic },
   ];
   if (reader !== undefined) lines.push({ kind: 'lag', vhost, topic, protocol: reader.protocol, name: reader.name });
-  const [published, read, lag = []] = await statistics.topicHistories(lines);
+  const [published = [], read = [], lag = []] = await statistics.topicHistories(lines);
   const named = reader === undefined ? null : `${reader.protocol}:${reader.name}`;
   return { publish_rate: published, read_rate: read, reader: named, lag_max: lag };
-}
-
-function readCount(query: URLSearchParams, name: string): number | undefined {
-  const text = query.get(name);
-  if (text === null) return undefined;
-  if (!/^\d{1,9}$/.test(text)) throw badRequest(`${name} must be a whole number from 0`);
-  return Number(text);
 }

@@ -2,19 +2,32 @@
 
 import {
   isInForce,
-  type JsonObject,
   type MetadataView,
   type VhostCommand,
   type VhostRecord,
   vhostLimits,
 } from '../../../../cluster/index.ts';
 import { hasTag, visibleVhosts } from '../../../access/roles.ts';
+import { Permission, TopicPermission, Vhost, VhostLimits, Whoami } from '../../../http-answers/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
 import { statusByNode } from '../../../observe/statistics/nodes.ts';
-import { list } from '../../http-kit/lists.ts';
-import { created, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import { asText, badRequest, type Description, isObject, shortText, textList } from '../../http-kit/values.ts';
+import * as f from '../../http-kit/fields.ts';
+import { list, listing } from '../../http-kit/lists.ts';
+import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
+import { asText, badRequest, type Description, isObject, shortText } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
-import { limitNamed, listed, readLimit } from './limits.ts';
+import { limitBody, limitNamed, listed, readLimit } from './limits.ts';
+
+export const vhostBody = f.object({
+  description: f.nullish(f.text),
+  tags: f.nullish(f.textList),
+  default_queue_type: f.unchecked({ type: 'string' }),
+  metadata: f.unchecked({ type: 'object', description: 'may have the fields above in their place' }),
+  // RabbitMQ takes these too.
+  defaultqueuetype: f.unchecked({ type: 'string', deprecated: true }),
+  tracing: f.unchecked({ type: 'boolean', description: 'only false' }),
+  protected_from_deletion: f.unchecked({ type: 'boolean', description: 'only false' }),
+});
 
 /** Types of queues that can be declared now. */
 export const queueTypes = ({ machineVersion }: Pick<MetadataView, 'machineVersion'>): readonly unknown[] =>
@@ -36,21 +49,20 @@ export function defaultTypeIn(given: { readonly [name: string]: unknown }): stri
 /** Sets the given fields; a new virtual host starts with defaults. */
 export function readVhost(
   name: string,
-  given: { readonly [name: string]: unknown },
+  given: f.Output<typeof vhostBody>,
   types: readonly unknown[],
 ): Extract<VhostCommand, { kind: 'setVhost' }> {
-  const metadata = isObject(given.metadata) ? (given.metadata as JsonObject) : {};
-  const description = given.description ?? metadata.description;
-  const tags = given.tags ?? metadata.tags;
+  const metadata = isObject(given.metadata) ? given.metadata : {};
+  const description = given.description ?? f.check(f.optional(f.text), metadata.description, 'description');
+  const tags = given.tags ?? f.check(f.optional(f.textList), metadata.tags, 'tags');
   const type = defaultTypeIn(given);
-  if (description !== undefined && typeof description !== 'string') throw badRequest('description must be text');
   if (type !== undefined && type !== null && !types.includes(type))
     throw badRequest(`default_queue_type must be one of ${types.join(', ')}`);
   return {
     kind: 'setVhost',
     name: shortText(name, 'vhost'),
     ...(description === undefined ? {} : { description }),
-    ...(tags === undefined ? {} : { tags: textList(tags, 'tags') }),
+    ...(tags === undefined ? {} : { tags }),
     ...(type === undefined ? {} : { defaultQueueType: type }),
   };
 }
@@ -67,7 +79,7 @@ function refuseMissing({ tracing, protected_from_deletion: own, metadata }: Desc
 export function vhostRoutes(context: Context): Route[] {
   const { admin, options, turns } = context;
   const { metadata } = admin;
-  const describe = ({ name, description, tags, defaultQueueType }: VhostRecord): Description => ({
+  const describe = ({ name, description, tags, defaultQueueType }: VhostRecord): Vhost => ({
     name,
     description,
     tags,
@@ -78,22 +90,30 @@ export function vhostRoutes(context: Context): Route[] {
       statusByNode(admin.status()).nodes.map((node) => [node.name, node.up ? 'running' : 'nodedown']),
     ),
   });
-  const limited = (records: Iterable<VhostRecord>): Description[] =>
+  const limited = (records: Iterable<VhostRecord>): VhostLimits[] =>
     [...records]
       .filter(({ limits }) => Object.keys(limits).length > 0)
       .map(({ name, limits }) => ({ vhost: name, value: limits }));
   const record = (name: string): VhostRecord => metadata.vhost(context.admin.vhost(name))!;
   return [
-    route('GET', 'vhosts', 'all virtual hosts', async ({ query, principal }) => {
+    route('GET', 'vhosts', listing('all virtual hosts', Vhost), async ({ query, principal }) => {
       const isVisible = visibleVhosts(metadata.access, principal);
       const visible = [...metadata.vhostRecords()].filter(({ name }) => isVisible(name));
-      return ok(await list(visible, { nameOf: ({ name }) => name, describe }, query, options, turns));
+      return ok(
+        await list<VhostRecord, Vhost>(visible, { nameOf: ({ name }) => name, describe }, query, options, turns),
+      );
     }),
-    route('GET', 'vhosts/:vhost', 'one virtual host', (_, { vhost }) => ok(describe(record(vhost)))),
+    route('GET', 'vhosts/:vhost', { about: 'one virtual host', answers: { 200: Vhost } }, (_, { vhost }) =>
+      ok(describe(record(vhost))),
+    ),
     route(
       'PUT',
       'vhosts/:vhost',
-      'makes or changes a virtual host: `description`, `tags`, `default_queue_type`; its maker gets all permissions in it',
+      {
+        about: 'makes or changes a virtual host; its maker gets all permissions in it',
+        body: vhostBody,
+        answers: whenSet,
+      },
       async (request, { vhost }) => {
         const isNew = metadata.vhost(vhost) === undefined;
         const given = await request.body();
@@ -112,25 +132,51 @@ export function vhostRoutes(context: Context): Route[] {
         return isNew ? created : done;
       },
     ),
-    route('DELETE', 'vhosts/:vhost', 'deletes a virtual host with everything in it', async (request, { vhost }) => {
-      await context.admin.change(request, { kind: 'deleteVhost', uid: record(vhost).uid }, vhost);
-      return done;
-    }),
-    route('GET', 'vhosts/:vhost/permissions', 'permissions in a virtual host', (_, { vhost }) =>
-      ok([...metadata.access.permissions({ vhost: context.admin.vhost(vhost) })]),
+    route(
+      'DELETE',
+      'vhosts/:vhost',
+      { about: 'deletes a virtual host with everything in it', answers: whenDone },
+      async (request, { vhost }) => {
+        await context.admin.change(request, { kind: 'deleteVhost', uid: record(vhost).uid }, vhost);
+        return done;
+      },
     ),
-    route('GET', 'vhosts/:vhost/topic-permissions', 'topic permissions in a virtual host', (_, { vhost }) =>
-      ok([...metadata.access.topicPermissions({ vhost: context.admin.vhost(vhost) })]),
+    route(
+      'GET',
+      'vhosts/:vhost/permissions',
+      { about: 'permissions in a virtual host', answers: { 200: arrayOf(Permission) } },
+      (_, { vhost }) => ok([...metadata.access.permissions({ vhost: context.admin.vhost(vhost) })]),
     ),
-    route('GET', 'vhost-limits', 'limits of all virtual hosts', ({ principal }) => {
-      const isVisible = visibleVhosts(metadata.access, principal);
-      return ok(limited(metadata.vhostRecords()).filter(({ vhost }) => isVisible(`${vhost}`)));
-    }),
-    route('GET', 'vhost-limits/:vhost', 'limits of a virtual host', (_, { vhost }) => ok(limited([record(vhost)]))),
+    route(
+      'GET',
+      'vhosts/:vhost/topic-permissions',
+      { about: 'topic permissions in a virtual host', answers: { 200: arrayOf(TopicPermission) } },
+      (_, { vhost }) => ok([...metadata.access.topicPermissions({ vhost: context.admin.vhost(vhost) })]),
+    ),
+    route(
+      'GET',
+      'vhost-limits',
+      { about: 'limits of all virtual hosts', answers: { 200: arrayOf(VhostLimits) } },
+      ({ principal }) => {
+        const isVisible = visibleVhosts(metadata.access, principal);
+        return ok(limited(metadata.vhostRecords()).filter(({ vhost }) => isVisible(vhost)));
+      },
+    ),
+    route(
+      'GET',
+      'vhost-limits/:vhost',
+      { about: 'limits of a virtual host', answers: { 200: arrayOf(VhostLimits) } },
+      (_, { vhost }) => ok(limited([record(vhost)])),
+    ),
     route(
       'PUT',
       'vhost-limits/:vhost/:limit',
-      `sets a limit of a virtual host, ${listed(vhostLimits)}: \`value\`, negative for none`,
+      {
+        about: 'sets a limit of a virtual host',
+        names: { limit: listed(vhostLimits) },
+        body: limitBody,
+        answers: whenDone,
+      },
       async (request, { vhost, limit }) => {
         const { value } = await request.body();
         const wanted = readLimit(metadata, vhostLimits, limit, value, 'value');
@@ -141,7 +187,7 @@ export function vhostRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'vhost-limits/:vhost/:limit',
-      'takes a limit of a virtual host away',
+      { about: 'takes a limit of a virtual host away', answers: whenDone },
       async (request, { vhost, limit }) => {
         const name = limitNamed(vhostLimits, limit);
         await context.admin.change(request, {
@@ -153,7 +199,7 @@ export function vhostRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('GET', 'whoami', 'the user of this request', ({ principal }) =>
+    route('GET', 'whoami', { about: 'the user of this request', answers: { 200: Whoami } }, ({ principal }) =>
       ok({ name: principal.user, tags: principal.tags, is_internal_user: hasTag(principal, 'management') }),
     ),
   ];

@@ -13,12 +13,14 @@ import {
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { keepsGroups } from '../../../broker/names.ts';
+import type { Definitions } from '../../../http-answers/index.ts';
 import type { BodyLimits } from '../../http-kit/body.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
+import type { Unwritten } from '../../http-kit/routes.ts';
 import type { Description } from '../../http-kit/values.ts';
 import { describeUser } from '../api/access-routes.ts';
 import { bindingDefinition, exchangeDefinition, queueDefinition } from '../api/objects.ts';
-import { describeParameter, describePolicy } from '../api/policy-routes.ts';
+import { describeGlobal, describePolicy } from '../api/policy-routes.ts';
 import {
   needsDefinition,
   removedBindings,
@@ -50,19 +52,23 @@ export async function exportDefinitions(
   vhost: string | null,
   { valueBytesMax }: Pick<BodyLimits, 'valueBytesMax'>,
   turns: Turns,
-): Promise<Description> {
+): Promise<Unwritten<Definitions>> {
   const { access, parameters, policies } = metadata;
-  const rowsOf = async <T>(records: Iterable<T>, define: (record: T) => Description, lasts: (record: T) => boolean) => {
+  const rowsOf = async <T, Row extends Description>(
+    records: Iterable<T>,
+    define: (record: T) => Row,
+    lasts: (record: T) => boolean,
+  ) => {
     const found = await collect(records, lasts, turns);
-    return new Rows(() => described(found, { nameOf: () => null, describe: define }, null, turns));
+    return new Rows(() => described<T, Row>(found, { nameOf: () => null, describe: define }, null, turns));
   };
   /** Definitions of one vhost do not name it, so that another one can take them. */
-  const inVhost = async <T extends InVhost>(
+  const inVhost = async <T extends InVhost, Row extends Description>(
     records: Iterable<T>,
-    define: (record: T) => Description,
+    define: (record: T) => Row,
     lasts: (record: T) => boolean = () => true,
   ) => {
-    const place = (record: T): Description => {
+    const place = (record: T) => {
       const { vhost: _, ...rest } = define(record);
       return vhost === null ? { vhost: record.vhost, ...rest } : rest;
     };
@@ -76,7 +82,7 @@ export async function exportDefinitions(
     topic_permissions: await rowsOf(access.topicPermissions(), (one) => ({ ...one }), everything),
     global_parameters: await rowsOf(
       parameters.parameters(null),
-      describeParameter,
+      describeGlobal,
       ({ name }) => name !== importedFileParameter && !holdParameters.includes(name),
     ),
   });
@@ -161,7 +167,7 @@ function* parametersIn(metadata: MetadataView, vhost: string | undefined): Gener
 }
 
 /** Writes the fields twice: RabbitMQ reads the default queue type only from `metadata`, and its older releases read the others only beside it. */
-function vhostDefinition({ name, description, tags, defaultQueueType }: VhostRecord): Description {
+function vhostDefinition({ name, description, tags, defaultQueueType }: VhostRecord) {
   const fields = { description, tags, ...(defaultQueueType === null ? {} : { default_queue_type: defaultQueueType }) };
   return { name, ...fields, metadata: fields };
 }

@@ -13,11 +13,11 @@ import { readdirSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type Clock, isInForce } from '../../../../cluster/index.ts';
+import type { Author } from '../../../access/changes.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { RefusedStart } from '../../../base/exit-codes.ts';
 import type { Log } from '../../../base/logger.ts';
 import { parseDocument } from '../../http-kit/body.ts';
-import type { ApiRequest } from '../../http-kit/requests.ts';
 import type { Context } from '../api/context.ts';
 import { importedFileParameter } from './definitions.ts';
 import { carryOut } from './import.ts';
@@ -32,15 +32,9 @@ const settleMilliseconds = 1_000;
 const turnMilliseconds = 2_000;
 
 /** Imports as if an administrator had sent the file. */
-const request: ApiRequest = {
-  query: new URLSearchParams(),
+const request: Author = {
   principal: { user: 'definitions.file', uid: null, tags: ['administrator'] },
   remoteAddress: 'this node',
-  header: () => undefined,
-  bytes: async () => Buffer.alloc(0),
-  body: async () => ({}),
-  onLost: () => {},
-  document: async () => new Map(),
 };
 
 interface Files {

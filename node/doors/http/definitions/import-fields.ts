@@ -2,30 +2,14 @@
 // one are ignored, because exports of tools have many; but not in `topics`, which only Warren writes.
 
 import { nearest } from '../../../base/nearest.ts';
+import { Definitions } from '../../../http-answers/index.ts';
 
-const fields: Readonly<Record<string, readonly string[]>> = {
-  vhosts: ['name', 'description', 'tags', 'metadata', 'limits', 'tracing', 'default_queue_type', 'defaultqueuetype'],
-  users: ['name', 'password', 'password_hash', 'hashing_algorithm', 'tags', 'limits'],
-  permissions: ['user', 'vhost', 'configure', 'write', 'read'],
-  topic_permissions: ['user', 'vhost', 'exchange', 'write', 'read'],
-  policies: ['name', 'vhost', 'pattern', 'apply-to', 'definition', 'priority'],
-  parameters: ['name', 'vhost', 'component', 'value'],
-  global_parameters: ['name', 'value'],
-  topics: ['name', 'vhost', 'settings', 'defaults', 'partitions', 'binding-keys', 'arguments', 'streams'],
-  exchanges: ['name', 'vhost', 'type', 'durable', 'auto_delete', 'internal', 'arguments', 'policy'],
-  queues: ['name', 'vhost', 'type', 'durable', 'auto_delete', 'exclusive', 'arguments', 'policy'],
-  bindings: [
-    'source',
-    'vhost',
-    'destination',
-    'destination_type',
-    'routing_key',
-    'arguments',
-    'properties_key',
-    'routes_only',
-    'unbound',
-  ],
-};
+const fields: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
+  Object.entries(Definitions.entries).map(([section, { wrapped }]) => [
+    section,
+    wrapped.type === 'array' ? Object.keys(wrapped.item.entries) : [],
+  ]),
+);
 
 export class FieldNames {
   readonly #known: readonly string[];

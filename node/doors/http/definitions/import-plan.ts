@@ -30,6 +30,7 @@ import {
   invalidQueue,
 } from '../../../broker/topology/topology.ts';
 import type { Document, Section } from '../../http-kit/body.ts';
+import * as f from '../../http-kit/fields.ts';
 import {
   asText,
   badRequest,
@@ -40,7 +41,15 @@ import {
   wellFormed,
 } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
-import { flagOf, type Given, readBinding, readExchange, readQueue } from '../api/declarations.ts';
+import {
+  bindingBody,
+  exchangeBody,
+  type Given,
+  queueBody,
+  readBinding,
+  readExchange,
+  readQueue,
+} from '../api/declarations.ts';
 import { queueTypes } from '../api/vhost-routes.ts';
 import type { Item } from './definitions.ts';
 import { fallbackProblems, finderOf } from './import-fallbacks.ts';
@@ -331,7 +340,9 @@ export class ImportPlan {
       this.leftOut.push(`${what}: '${name}' is an exchange of RabbitMQ's own`);
       return;
     }
-    const wanted = restored(readExchange(item.name, { durable: true, ...item }, what));
+    const wanted = restored(
+      readExchange(item.name, f.check(exchangeBody, { durable: true, ...item }, what), `${what}.`),
+    );
     const existing = present ?? before ?? this.#exchangeOfTopic(vhost, name);
     if (existing === undefined) throwIfAny(invalidExchange(vhost, wanted, this.#context.options));
     else throwIfDifferent(differentExchange({ ...existing, vhost, predeclared: false }, wanted));
@@ -367,7 +378,7 @@ export class ImportPlan {
     const key = keyOf(vhost, item.name);
     const before = this.#queues.get(key);
     if (before == null) this.#queues.set(key, null);
-    const given = restored(readQueue(item.name, { durable: true, ...item }, what));
+    const given = restored(readQueue(item.name, f.check(queueBody, { durable: true, ...item }, what), `${what}.`));
     this.#arguments.set(key, given.arguments);
     if (this.#topics.makes(vhost, 'queue', given.name)) {
       if (given.arguments['x-queue-type'] !== 'stream')
@@ -397,7 +408,9 @@ export class ImportPlan {
     const vhost = this.#tenants.vhostOf(item, what);
     const kind = item.destination_type ?? 'queue';
     if (kind !== 'queue' && kind !== 'exchange') throw badRequest('destination_type must be queue or exchange');
-    const wanted = restored(readBinding(item.source, { kind, name: item.destination }, item, what));
+    const wanted = restored(
+      readBinding(item.source, { kind, name: item.destination }, f.check(bindingBody, item, what), `${what}.`),
+    );
     const { source, destination } = wanted;
     // Each queue is bound to the default exchange by its name; some exports include these bindings.
     if (source === '' && kind === 'queue' && wanted.routingKey === destination.name) return;
@@ -438,8 +451,8 @@ export class ImportPlan {
     const declared = uid === undefined ? this.argumentsOf(vhost, name) : undefined;
     // A queue without a type may become a stream by the default of its virtual host, so its binding stays as it is.
     if (declared !== undefined && declared['x-queue-type'] !== 'stream') return declared['x-queue-type'] === undefined;
-    const routesOnly = flagOf(given.routes_only, `${what}.routes_only`);
-    const isUnbound = flagOf(given.unbound, `${what}.unbound`);
+    const routesOnly = f.check(f.flag, given.routes_only, `${what}.routes_only`);
+    const isUnbound = f.check(f.flag, given.unbound, `${what}.unbound`);
     const stream = this.#metadata.queue(vhost, name) ?? this.#queues.get(keyOf(vhost, name));
     const { age } = retentionOf(noTerms, stream?.arguments ?? {});
     const { policy } = this.policiesAfter(vhost).find('streams', name);

@@ -10,14 +10,15 @@ import {
   userLimits,
   vhostLimits,
 } from '../../../../cluster/index.ts';
-import { badRequest, isObject, patternText, shortText, Unsupported } from '../../http-kit/values.ts';
-import { readPermission, readUser } from '../api/access-routes.ts';
+import * as f from '../../http-kit/fields.ts';
+import { badRequest, isObject, shortText, Unsupported } from '../../http-kit/values.ts';
+import { permissionBody, readUser, topicPermissionBody, userBody, withValidPatterns } from '../api/access-routes.ts';
 import type { ManagementOptions } from '../api/context.ts';
 import type { Given } from '../api/declarations.ts';
 import { readLimits } from '../api/limits.ts';
 import { unknownSettings } from '../api/policy-definitions.ts';
-import { parameterProblem, readPolicy } from '../api/policy-routes.ts';
-import { defaultTypeIn, queueTypes, readVhost } from '../api/vhost-routes.ts';
+import { parameterProblem, policyBody, readPolicy } from '../api/policy-routes.ts';
+import { defaultTypeIn, queueTypes, readVhost, vhostBody } from '../api/vhost-routes.ts';
 import { importedFileParameter } from './definitions.ts';
 
 /** Parameters that describe a cluster. They are not imported into another one. */
@@ -92,7 +93,11 @@ export class TenantPlan {
     const types = queueTypes(this.#metadata);
     const isKnown = type === null || types.includes(type);
     if (!isKnown) this.#leaveOut(`${what}: default_queue_type cannot be ${type}`);
-    const vhost = readVhost(name, isKnown ? item : { ...item, default_queue_type: 'undefined' }, types);
+    const vhost = readVhost(
+      name,
+      f.check(vhostBody, isKnown ? item : { ...item, default_queue_type: 'undefined' }, what),
+      types,
+    );
     return [vhost, ...this.#limits(name, item.limits, what)];
   }
 
@@ -104,7 +109,7 @@ export class TenantPlan {
   async readUser(item: Given, what: string): Promise<TenantCommand[]> {
     const name = shortText(item.name, `${what}.name`);
     this.#users.add(name);
-    const { password, tags } = await readUser(item, what, this.#options.passwords);
+    const { password, tags } = await readUser(f.check(userBody, item, what), what, this.#options.passwords);
     // A user without a password and a hash in the file keeps its present password.
     const isNamed = item.password !== undefined || item.password_hash !== undefined;
     const user: TenantCommand = { kind: 'setUser', name, tags, ...(isNamed ? { password } : {}) };
@@ -113,14 +118,14 @@ export class TenantPlan {
   }
 
   readPermission(item: Given, what: string): TenantCommand[] {
-    return [{ kind: 'setPermission', ...this.#who(item, what), ...readPermission(item, what, this.#options) }];
+    const who = this.#who(item, what);
+    const patterns = withValidPatterns(f.check(permissionBody, item, what), `${what}.`, this.#options);
+    return [{ kind: 'setPermission', ...who, ...patterns }];
   }
 
   readTopicPermission(item: Given, what: string): TenantCommand[] {
-    const exchange = shortText(item.exchange, `${what}.exchange`);
-    const write = patternText(item.write, `${what}.write`, this.#options);
-    const read = patternText(item.read, `${what}.read`, this.#options);
-    return [{ kind: 'setTopicPermission', ...this.#who(item, what), exchange, write, read }];
+    const given = withValidPatterns(f.check(topicPermissionBody, item, what), `${what}.`, this.#options);
+    return [{ kind: 'setTopicPermission', ...this.#who(item, what), ...given }];
   }
 
   readPolicy(item: Given, what: string): TenantCommand[] {
@@ -132,12 +137,13 @@ export class TenantPlan {
   #policy(item: Given, isOperator: boolean, what: string): ReturnType<typeof readPolicy> {
     const definition = isObject(item.definition) ? item.definition : {};
     const unknown = unknownSettings(definition);
-    if (unknown.length === 0) return readPolicy(item, isOperator, what, this.#options);
+    const read = (given: Given) => readPolicy(f.check(policyBody, given, what), isOperator, `${what}.`, this.#options);
+    if (unknown.length === 0) return read(item);
     const problem = `${what}.definition: Warren has no ${unknown.join(', ')}`;
     const known = Object.entries(definition).filter(([name]) => !unknown.includes(name));
     if (known.length === 0) throw new Unsupported(problem);
     this.#leaveOut(problem);
-    return readPolicy({ ...item, definition: Object.fromEntries(known) }, isOperator, what, this.#options);
+    return read({ ...item, definition: Object.fromEntries(known) });
   }
 
   /** Some parameters are separate objects in Warren. */

@@ -10,12 +10,14 @@
 // completes the import.
 
 import { type TenantCommand, topicBounds } from '../../../../cluster/index.ts';
+import type { Author } from '../../../access/changes.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { RequestClient } from '../../../broker/client.ts';
 import type { TopicChange, TopicChanged } from '../../../broker/topics/api.ts';
+import type { Imported } from '../../../http-answers/index.ts';
 import type { Document } from '../../http-kit/body.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
+import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
 import type { Item } from './definitions.ts';
 import { bindingStages, earlySettings, policyVhostOf, withPoliciesTogether } from './import-order.ts';
@@ -41,17 +43,15 @@ interface Step {
 
 export async function importDefinitions(
   context: Context,
-  request: ApiRequest,
+  request: ApiRequest<{ readonly skip?: 'unsupported' | undefined }>,
   document: Document,
   vhost: string | null,
-): Promise<Description> {
-  const skips = request.query.get('skip');
-  if (skips !== null && skips !== 'unsupported') throw badRequest(`skip must be unsupported, not '${skips}'`);
+): Promise<Imported> {
+  const skips = request.query.skip !== undefined;
   const plan = await ImportPlan.read(context, [{ prefix: '', document }], vhost);
-  const refusal = plan.refusal(skips !== null);
+  const refusal = plan.refusal(skips);
   if (refusal !== null) {
-    const hint =
-      skips === null && plan.isValid ? '; ?skip=unsupported takes the rest, without what is listed here' : '';
+    const hint = !skips && plan.isValid ? '; ?skip=unsupported takes the rest, without what is listed here' : '';
     throw badRequest(`${refusal}${hint}`);
   }
   await carryOut(context, request, plan);
@@ -61,7 +61,7 @@ export async function importDefinitions(
 /** `change`: changes the metadata; by default as a request of the API does. */
 export async function carryOut(
   context: Context,
-  request: ApiRequest,
+  request: Author,
   plan: ImportPlan,
   change: (command: TenantCommand) => Promise<void> = (command) => context.admin.change(request, command),
 ): Promise<void> {

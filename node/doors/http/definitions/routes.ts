@@ -1,10 +1,19 @@
 // Routes that export and import definitions.
 
 import type { Author } from '../../../access/changes.ts';
+import { Definitions, Imported } from '../../../http-answers/index.ts';
+import * as f from '../../http-kit/fields.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from '../api/context.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';
+
+const importing = (about: string) => ({
+  about,
+  query: { skip: f.optional(f.about(f.oneOf('unsupported'), '`unsupported` leaves out what cannot be taken')) },
+  content: { 'application/json': Definitions },
+  answers: { 200: Imported },
+});
 
 export function definitionRoutes(context: Context): Route[] {
   const { admin, options, turns } = context;
@@ -22,23 +31,28 @@ export function definitionRoutes(context: Context): Route[] {
     route(
       'GET',
       'definitions',
-      'everything but messages, for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on',
+      {
+        about:
+          'everything but messages, for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on',
+        answers: { 200: Definitions },
+      },
       (request) => exported(request, null),
     ),
     route(
       'GET',
       'definitions/:vhost',
-      'policies, queues, exchanges and bindings of one virtual host',
+      { about: 'policies, queues, exchanges and bindings of one virtual host', answers: { 200: Definitions } },
       async (request, { vhost }) => exported(request, context.admin.vhost(vhost)),
+    ),
+    route('POST', 'definitions', importing('imports definitions, as JSON or as the file of a form'), async (request) =>
+      ok(await importDefinitions(context, request, await request.document(), null)),
     ),
     route(
       'POST',
-      'definitions',
-      'imports definitions, as JSON or as the file of a form; `?skip=unsupported` leaves out what cannot be taken',
-      async (request) => ok(await importDefinitions(context, request, await request.document(), null)),
-    ),
-    route('POST', 'definitions/:vhost', 'imports definitions into one virtual host', async (request, { vhost }) =>
-      ok(await importDefinitions(context, request, await request.document(), context.admin.vhost(vhost))),
+      'definitions/:vhost',
+      importing('imports definitions into one virtual host'),
+      async (request, { vhost }) =>
+        ok(await importDefinitions(context, request, await request.document(), context.admin.vhost(vhost))),
     ),
   ];
 }

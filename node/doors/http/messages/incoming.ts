@@ -1,9 +1,12 @@
 // Reads messages from requests: one as the body of a request with its properties in headers, or many as JSON. Pure.
 
 import type { Arguments } from '../../../../cluster/index.ts';
+import { arrayOf } from '../../../http-answers/parts.ts';
 import { delayHeader, groupHeader, repeatHeader } from '../../../message/extras.ts';
 import type { MessageProperties } from '../../../message/fields.ts';
-import { badRequest, isObject, readBase64, readMessageProperties, shortText } from '../../http-kit/values.ts';
+import * as f from '../../http-kit/fields.ts';
+import { badRequest, readBase64, shortText } from '../../http-kit/values.ts';
+import { propertiesField, readProperties } from '../api/properties.ts';
 
 /** A message for a queue. */
 export interface Incoming {
@@ -16,17 +19,26 @@ type HeaderOf = (name: string) => string | undefined;
 const persistent = 2;
 /** HTTP headers that become headers of the message, and their names there. */
 const asHeaders = [
-  ['idempotency-key', repeatHeader],
-  [delayHeader, delayHeader],
-  [groupHeader, groupHeader],
+  ['idempotency-key', repeatHeader, 'the message is stored once, however often it is sent with this key'],
+  [delayHeader, delayHeader, 'milliseconds until it may be delivered'],
+  [groupHeader, groupHeader, 'its ordered group'],
 ] as const;
 /** An HTTP header with all other properties, as JSON. */
 export const propertiesHeader = 'warren-properties';
 
+/** The headers of a publish, for its route's description. */
+export const publishHeaders = {
+  ...Object.fromEntries(asHeaders.map(([name, , about]) => [name, about])),
+  [propertiesHeader]: 'all other properties, as JSON',
+};
+
 /** Reads the properties of a message from the headers of its request. */
 export function propertiesIn(header: HeaderOf): MessageProperties {
   const more = header(propertiesHeader);
-  const given = more === undefined ? {} : readMessageProperties(parse(textIn(more)), propertiesHeader);
+  const given =
+    more === undefined
+      ? {}
+      : readProperties(f.check(propertiesField, parse(textIn(more)), propertiesHeader), propertiesHeader);
   const properties: Record<string, unknown> = { deliveryMode: persistent, ...given };
   const [type, encoding] = [header('content-type'), header('content-encoding')];
   if (type !== undefined) properties.contentType = shortText(textIn(type), 'content-type');
@@ -55,17 +67,20 @@ function parse(json: string): unknown {
   }
 }
 
-const fields = ['payload', 'payload_encoding', 'properties', 'idempotency_key'];
+const item = f.exactObject({
+  payload: f.about(f.anything, 'a text, or any other value, which is stored as JSON'),
+  payload_encoding: f.optional(f.oneOf('string', 'base64'), 'string'),
+  properties: propertiesField,
+  idempotency_key: f.optional(f.nonEmpty('must be a text')),
+});
+/** A batch may be long, so `readIncoming` checks its items one by one. */
+export const batchBody = f.object({ messages: f.about(arrayOf(item), 'with `batch=true`') });
 
 /** Reads one message of a batch. `what` names it in errors. */
-export function readIncoming(given: unknown, what: string): Incoming {
-  if (!isObject(given)) throw badRequest(`${what} must be an object`);
-  const unknown = Object.keys(given).find((name) => !fields.includes(name));
-  if (unknown !== undefined) throw badRequest(`${what} has no ${unknown}; it may have ${fields.join(', ')}`);
-  const { payload, payload_encoding: encoding = 'string', idempotency_key: key } = given;
-  const properties = readMessageProperties(given.properties, `${what}.properties`);
-  if (key !== undefined && (typeof key !== 'string' || key === ''))
-    throw badRequest(`${what}.idempotency_key must be a text`);
+export function readIncoming(unchecked: unknown, what: string): Incoming {
+  const given = f.check(item, unchecked, what);
+  const { payload, payload_encoding: encoding, idempotency_key: key } = given;
+  const properties = readProperties(given.properties, `${what}.properties`);
   const headers = key === undefined ? properties.headers : { ...properties.headers, [repeatHeader]: key };
   return {
     properties: {
@@ -79,9 +94,7 @@ export function readIncoming(given: unknown, what: string): Incoming {
 }
 
 /** A payload that is no text is stored as JSON. */
-function bodyOf(payload: unknown, encoding: unknown, what: string): Buffer {
-  if (payload === undefined) throw badRequest(`${what}.payload is missing`);
+function bodyOf(payload: unknown, encoding: 'string' | 'base64', what: string): Buffer {
   if (encoding === 'string') return Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload));
-  if (encoding !== 'base64') throw badRequest(`${what}.payload_encoding must be string or base64`);
   return readBase64(payload, `${what}.payload`);
 }

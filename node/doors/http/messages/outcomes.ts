@@ -2,28 +2,31 @@
 
 import { settleInTurns, type Turns } from '../../../base/turns.ts';
 import { answerOf } from '../../http-kit/error-answers.ts';
-import { type Answer, ok } from '../../http-kit/routes.ts';
-import type { Description } from '../../http-kit/values.ts';
+import { ok } from '../../http-kit/routes.ts';
 
 /**
  * Runs all operations at the same time. `name`: of the list in the answer. The status is 200 only if all succeeded, else that of the first failure: a
  * program that checks only the status must not miss a failure. `turns`: for operations whose start takes long.
  */
-export async function answerAll<T>(
-  name: string,
+export async function answerAll<Name extends string, T, Result extends object>(
+  name: Name,
   items: readonly T[],
-  run: (item: T) => Promise<Description>,
+  run: (item: T) => Promise<Result>,
   turns: Turns | null = null,
-): Promise<Answer> {
+) {
   const errors: unknown[] = [];
   const failure = (error: unknown) => {
     errors.push(error);
     return answerOf(error);
   };
   const settled = await (turns === null ? Promise.allSettled(items.map(run)) : settleInTurns(items, run, turns));
-  const outcomes = settled.map((one) => (one.status === 'fulfilled' ? ok(one.value) : failure(one.reason)));
-  const rows = outcomes.map(({ status, body }) => ({ status, ...(body as Description) }));
-  const failed = outcomes.find(({ status }) => status !== 200);
-  if (failed === undefined) return ok({ [name]: rows });
-  return { ...failed, errors, body: { ...(failed.body as Description), [name]: rows } };
+  const failures = settled.map((one) => (one.status === 'rejected' ? failure(one.reason) : null));
+  const rows = settled.map((one, at) =>
+    one.status === 'fulfilled'
+      ? { status: 200, ...one.value }
+      : { status: failures[at]!.status, ...failures[at]!.body },
+  );
+  const list = { [name]: rows } as Record<Name, typeof rows>;
+  const failed = failures.find((one) => one !== null);
+  return failed === undefined ? ok(list) : { ...failed, errors, body: { ...failed.body, ...list } };
 }

@@ -5,14 +5,18 @@
 import { isInForce, type MetadataView, notYetInForce } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { SharedClients } from '../../../broker/shared-clients.ts';
+import { BatchProblem, Published, PublishedBatch } from '../../../http-answers/index.ts';
+import { anyOf } from '../../../http-answers/parts.ts';
 import { wishesIn } from '../../../message/extras.ts';
 import type { MessageProperties } from '../../../message/fields.ts';
 import { BodyMemory, parseItems } from '../../http-kit/body.ts';
+import * as f from '../../http-kit/fields.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
-import { badRequest, checkHeaders, type Description } from '../../http-kit/values.ts';
+import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
-import { type Incoming, propertiesIn, readIncoming } from './incoming.ts';
+import { checkHeaders } from '../api/properties.ts';
+import { batchBody, type Incoming, propertiesIn, publishHeaders, readIncoming } from './incoming.ts';
 import { idOf } from './message-id.ts';
 import { answerAll } from './outcomes.ts';
 import { queueName } from './queue-name.ts';
@@ -36,13 +40,18 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
     route(
       'POST',
       'queues/:vhost/:queue/messages',
-      'publishes the body as a message; with `?batch=true` the list `messages`. [More](http-messages.md)',
+      {
+        about: '[publishes](http-messages.md#publish) the body as a message',
+        query: { batch: f.about(f.queryFlag, 'the body has a list of messages') },
+        headers: publishHeaders,
+        content: { 'application/json': batchBody, 'application/octet-stream': null },
+        answers: { 200: anyOf(Published, PublishedBatch), default: BatchProblem },
+      },
       async (request, { vhost, queue }) => {
         const body = await request.bytes(memory);
         try {
           const send = (message: Incoming) => publish(context, clients, request, vhost, queue, message);
-          if (request.query.get('batch') !== 'true')
-            return ok(await send({ properties: propertiesIn(request.header), body }));
+          if (!request.query.batch) return ok(await send({ properties: propertiesIn(request.header), body }));
           return await answerAll('messages', await readBatch(context, body, limits), send, context.turns);
         } finally {
           memory.free(body.length);
@@ -81,7 +90,7 @@ async function publish(
   vhost: string,
   path: string,
   { properties, body }: Incoming,
-): Promise<Description> {
+): Promise<Published> {
   const queue = queueName(context, vhost, path);
   const refusal = delayRefusal(context.admin.metadata, properties);
   if (refusal !== null) throw refusal;

@@ -3,24 +3,45 @@
 // Stateless: the leases are state of their queues.
 
 import { BrokerError } from '../../../base/errors.ts';
-import type { LeasedMessage, LeaseName, LeaseOutcome, LeaseSettlement } from '../../../broker/api.ts';
+import type { LeasedMessage as Leased, LeaseName, LeaseOutcome, LeaseSettlement } from '../../../broker/api.ts';
 import type { RequestClient } from '../../../broker/client.ts';
 import { leaseMillisecondsMax, receivedMax } from '../../../broker/consume/timed-leases.ts';
 import type { SharedClients } from '../../../broker/shared-clients.ts';
+import { BatchProblem, type LeasedMessage, Received, Settled } from '../../../http-answers/index.ts';
 import { bodyBytesOf, readStored } from '../../../message/stored.ts';
+import * as f from '../../http-kit/fields.ts';
 import { Rows } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import { type Answer, done, ok, type Route, route } from '../../http-kit/routes.ts';
-import { badRequest, type Description, propertiesAsJson } from '../../http-kit/values.ts';
+import type { Unwritten } from '../../http-kit/routes.ts';
+import { done, ok, type Route, route } from '../../http-kit/routes.ts';
+import { badRequest, type Description } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
 import { describeMessage } from '../api/message-rows.ts';
+import { propertiesAsJson } from '../api/properties.ts';
 import { propertiesHeader } from './incoming.ts';
 import { idOf } from './message-id.ts';
 import { answerAll } from './outcomes.ts';
 import { queueName } from './queue-name.ts';
 
-const waitSecondsMax = 30;
-const leaseSeconds = 30;
+const leaseField = f.optional(f.seconds(1, leaseMillisecondsMax), 30);
+const handlesField = f.list(f.text, 1, receivedMax, 'texts');
+const receiveBody = f.object({
+  count: f.optional(f.wholeNumber(1, receivedMax), 1),
+  wait_seconds: f.optional(f.seconds(0, 30_000), 0),
+  lease_seconds: leaseField,
+  encoding: f.optional(
+    f.about(f.oneOf('auto', 'base64', 'raw'), '`raw`: the answer is one message, or has status 204'),
+    'auto',
+  ),
+});
+const nackBody = f.object({
+  handles: handlesField,
+  delay_seconds: f.nullish(f.about(f.seconds(0, leaseMillisecondsMax), 'they return after this time')),
+  requeue: f.optional(f.about(f.boolean, 'false: they become dead letters'), true),
+  failed: f.optional(f.about(f.boolean, 'false: it does not count as a failure'), true),
+});
+const settled = { 200: Settled, default: BatchProblem };
+
 /** Answers with longer bodies are written in turns. */
 const writtenAtOnceMax = 64 * 1024;
 
@@ -28,10 +49,10 @@ type Lease = (client: RequestClient, lease: LeaseName) => Promise<LeaseOutcome>;
 
 /** `propertiesBytesMax`: longest header with the properties of a raw message. */
 export function receiveRoutes(context: Context, clients: SharedClients, propertiesBytesMax: number): Route[] {
-  const settle = (request: ApiRequest, vhost: string, path: string, handles: unknown, run: Lease) => {
+  const settle = (request: ApiRequest, vhost: string, path: string, handles: readonly string[], run: Lease) => {
     const queue = queueName(context, vhost, path);
     return clients.use(request.principal, vhost, queue, (client) =>
-      answerAll('leases', readHandles(handles), async (handle) => {
+      answerAll('leases', handles, async (handle) => {
         const outcome = await run(client, { queue, handle });
         if (outcome === 'done') return {};
         const why =
@@ -44,13 +65,23 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
     route(
       'POST',
       'queues/:vhost/:queue/receive',
-      'leases messages: `count`, `wait_seconds`, `lease_seconds`, `encoding`. [More](http-messages.md)',
+      {
+        about: '[leases](http-messages.md#receive) messages',
+        body: receiveBody,
+        answers: { 200: Received, 204: null },
+        otherType: '*/*',
+        answerHeaders: {
+          'warren-handle': 'the handle of a raw message',
+          'warren-delivery': 'its `id`, `redelivered`, `failures` and `receives`, as JSON',
+          [propertiesHeader]: 'its properties, as JSON',
+        },
+      },
       (request, { vhost, queue }) => receive(context, clients, request, vhost, queue, propertiesBytesMax),
     ),
     route(
       'POST',
       'queues/:vhost/:queue/ack',
-      'deletes received messages: `handles`',
+      { about: 'deletes received messages', body: f.object({ handles: handlesField }), answers: settled },
       async (request, { vhost, queue }) => {
         const { handles } = await request.body();
         return settle(request, vhost, queue, handles, async (client, lease) => {
@@ -63,14 +94,12 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
     route(
       'POST',
       'queues/:vhost/:queue/nack',
-      'returns received messages: `handles`, `delay_seconds`, `requeue`, `failed`',
+      { about: 'returns received messages', body: nackBody, answers: settled },
       async (request, { vhost, queue }) => {
-        const { handles, delay_seconds: delay, requeue = true, failed = true } = await request.body();
-        if (typeof requeue !== 'boolean' || typeof failed !== 'boolean')
-          throw badRequest('requeue and failed must be true or false');
+        const { handles, delay_seconds: delay, requeue, failed } = await request.body();
         if (delay !== undefined && !(requeue && failed))
           throw badRequest('delay_seconds goes with neither requeue nor failed');
-        const milliseconds = readSeconds(delay ?? 0, 'delay_seconds', 0, leaseMillisecondsMax);
+        const milliseconds = delay ?? 0;
         const settlement: LeaseSettlement = requeue ? (failed ? 'reject' : 'requeue') : 'discard';
         return settle(request, vhost, queue, handles, (client, lease) =>
           milliseconds > 0 ? client.extendLease(lease, milliseconds) : client.settleLease(lease, settlement),
@@ -80,56 +109,39 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
     route(
       'POST',
       'queues/:vhost/:queue/extend',
-      'keeps received messages for `lease_seconds` from now: `handles`',
+      {
+        about: 'keeps received messages for this time from now',
+        body: f.object({ handles: handlesField, lease_seconds: leaseField }),
+        answers: settled,
+      },
       async (request, { vhost, queue }) => {
-        const { handles, lease_seconds: lease = leaseSeconds } = await request.body();
-        const milliseconds = readSeconds(lease, 'lease_seconds', 1, leaseMillisecondsMax);
+        const { handles, lease_seconds: milliseconds } = await request.body();
         return settle(request, vhost, queue, handles, (client, name) => client.extendLease(name, milliseconds));
       },
     ),
   ];
 }
 
-/** Returns milliseconds. */
-function readSeconds(value: unknown, what: string, min: number, max: number): number {
-  const milliseconds = typeof value === 'number' ? Math.round(value * 1000) : Number.NaN;
-  if (!(milliseconds >= min && milliseconds <= max))
-    throw badRequest(`${what} must be a number of seconds up to ${max / 1000}`);
-  return milliseconds;
-}
-
-function readHandles(given: unknown): readonly string[] {
-  const fits = Array.isArray(given) && given.length > 0 && given.length <= receivedMax;
-  if (!fits || given.some((handle) => typeof handle !== 'string'))
-    throw badRequest(`handles must be a list of 1 to ${receivedMax} texts`);
-  return given;
-}
-
 async function receive(
   context: Context,
   clients: SharedClients,
-  request: ApiRequest,
+  request: ApiRequest<unknown, f.Output<typeof receiveBody>>,
   vhost: string,
   path: string,
   propertiesBytesMax: number,
-): Promise<Answer> {
-  const { count = 1, wait_seconds: wait = 0, lease_seconds: lease = leaseSeconds, ...more } = await request.body();
-  const { encoding = 'auto' } = more;
-  if (!Number.isInteger(count) || (count as number) < 1 || (count as number) > receivedMax)
-    throw badRequest(`count must be a whole number from 1 to ${receivedMax}`);
-  if (encoding !== 'auto' && encoding !== 'base64' && encoding !== 'raw')
-    throw badRequest('encoding must be auto, base64 or raw');
+) {
+  const { count, wait_seconds: waitMilliseconds, lease_seconds: leaseMilliseconds, encoding } = await request.body();
   if (encoding === 'raw' && count !== 1) throw badRequest('encoding raw goes with one message, so count must be 1');
   const wanted = {
     queue: queueName(context, vhost, path),
-    count: count as number,
+    count,
     bytesMax: context.options.bodyBytesMax,
-    waitMilliseconds: readSeconds(wait, 'wait_seconds', 0, waitSecondsMax * 1000),
-    leaseMilliseconds: readSeconds(lease, 'lease_seconds', 1, leaseMillisecondsMax),
+    waitMilliseconds,
+    leaseMilliseconds,
   };
   return clients.use(request.principal, vhost, wanted.queue, async (client) => {
     const lost = new AbortController();
-    let messages: readonly LeasedMessage[] = [];
+    let messages: readonly Leased[] = [];
     request.onLost(() => {
       lost.abort();
       for (const { handle } of messages) client.settleLease({ queue: wanted.queue, handle }, 'release').catch(() => {});
@@ -148,31 +160,28 @@ async function receive(
   });
 }
 
-function describeAll(messages: readonly LeasedMessage[], mayBeText: boolean): readonly Description[] | Rows {
-  const describe = (message: LeasedMessage): Description => {
+function describeAll(messages: readonly Leased[], mayBeText: boolean) {
+  const extent = { mayBeText, shownBytes: Number.POSITIVE_INFINITY };
+  const describe = (message: Leased): Unwritten<LeasedMessage> => {
     const { handle, place, failures, receives } = message;
     return {
       handle,
       id: idOf(place),
-      ...describeMessage(message, mayBeText, Number.POSITIVE_INFINITY),
+      ...describeMessage(message, extent),
       failures,
       receives,
     };
   };
   const bytes = messages.reduce((sum, { message }) => sum + bodyBytesOf(message), 0);
-  if (bytes <= writtenAtOnceMax) return messages.map(describe);
-  return new Rows(async function* () {
-    for (const message of messages) yield [describe(message)];
-  });
+  return bytes <= writtenAtOnceMax ? messages.map(describe) : Rows.of(messages, describe);
 }
 
 /** The message as the body of the answer. */
-function rawAnswer({ handle, place, message, redelivered, failures, receives }: LeasedMessage) {
+function rawAnswer({ handle, place, message, redelivered, failures, receives }: Leased) {
   const { properties, body } = readStored(message);
   const { contentType = '' } = properties;
   return {
-    status: 200,
-    body,
+    ...ok(body),
     headers: {
       'content-type': /^[\x20-\x7e]+$/.test(contentType) ? contentType : 'application/octet-stream',
       // Browsers must not run scripts in a message.
@@ -182,7 +191,7 @@ function rawAnswer({ handle, place, message, redelivered, failures, receives }: 
       'warren-delivery': JSON.stringify({ id: idOf(place), redelivered, failures, receives }),
       [propertiesHeader]: asciiJson(propertiesAsJson(properties)),
     },
-  } satisfies Answer;
+  };
 }
 
 const asciiJson = (value: Description): string =>

@@ -9,10 +9,12 @@ import type { Administration } from '../../../broker/admin/administration.ts';
 import type { PublishRequest } from '../../../broker/api.ts';
 import type { SharedClients } from '../../../broker/shared-clients.ts';
 import { alarmed, shardUnavailable } from '../../../broker/unavailable.ts';
+import { Restored } from '../../../http-answers/index.ts';
 import { hasMoreBesideBodies, readMoved } from '../../../message/moved.ts';
 import { BodyMemory } from '../../http-kit/body.ts';
+import * as f from '../../http-kit/fields.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
-import { badRequest, shortText } from '../../http-kit/values.ts';
+import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
 import type { PublishLimits } from './publish-routes.ts';
 
@@ -24,13 +26,20 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
     route(
       'POST',
       'queues/:vhost/:queue/restore',
-      'stores messages of another broker as they were there, in order; `batch` names them, so that a repeated request stores nothing twice; with `series` they are numbered from `first` on, and may come again in other batches. `whole=true`: 413 if a full queue could take a part of them. For [`warren migrate`](rabbitmq.md)',
+      {
+        about: 'stores messages of another broker as they were there, in order. For [`warren migrate`](rabbitmq.md)',
+        query: {
+          batch: f.about(f.shortText, 'names them, so that a repeated request stores nothing twice'),
+          series: f.optional(f.about(f.shortText, 'they are numbered in it, and may come again in other batches')),
+          first: f.optional(f.about(f.digits(15), 'the number of the first one'), 0),
+          whole: f.about(f.queryFlag, '413 if a full queue could take a part of them'),
+        },
+        content: { 'application/octet-stream': null },
+        answers: { 200: Restored },
+      },
       async ({ principal, query, bytes }, { vhost, queue }) => {
-        const batch = shortText(query.get('batch') ?? '', 'batch');
+        const { batch, series = batch, first } = query;
         if (batch === '') throw badRequest('batch is missing: a name for these messages');
-        const series = shortText(query.get('series') ?? batch, 'series');
-        const first = query.get('first') ?? '0';
-        if (!/^\d{1,15}$/.test(first)) throw badRequest('first must be a whole number: that of the first message');
         const record = context.queue(vhost, queue);
         const { name, uid } = record;
         const { alarm } = context.admin;
@@ -38,7 +47,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
         const body = await bytes(memory, bytesMax);
         try {
           checkProperties(body, restoredPropertiesBytesMax);
-          const messages = readMoved(body, series, Number(first));
+          const messages = readMoved(body, series, first);
           if (messages === null) throw badRequest('the body is no batch of messages');
           const publishes = messages.map(({ key, properties, body: content, traits }) => ({
             publication: { exchange: '', routingKey: name, key, mandatory: false, route: null },
@@ -47,7 +56,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
             bodyBytes: content.length,
             traits,
           }));
-          if (query.get('whole') === 'true') await checkWhole(context.admin, record, publishes);
+          if (query.whole) await checkWhole(context.admin, record, publishes);
           // The other broker checked permissions when the messages were published, so they are not checked again.
           await clients
             .use({ ...principal, uid: null, isImporting: true }, vhost, name, (client) =>

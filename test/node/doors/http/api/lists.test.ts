@@ -4,7 +4,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { sortInTurns, Turns } from '../../../../../node/base/turns.ts';
 import { pick, readColumns } from '../../../../../node/doors/http-kit/columns.ts';
-import { type Kind, list, Rows } from '../../../../../node/doors/http-kit/lists.ts';
+import { type Kind, list, listQuery, Rows } from '../../../../../node/doors/http-kit/lists.ts';
+import { queryReader } from '../../../../../node/doors/http-kit/query.ts';
 
 type Row = { readonly [name: string]: unknown };
 
@@ -20,13 +21,14 @@ const kind: Kind<Row> = {
     },
   },
 };
+const readQuery = queryReader(listQuery);
 const limits = { columnsMax: 5 };
 const turns = new Turns(1);
 const names = ['Orders', 'invoices', 'orders-2', 'b', 'back-Orders'];
 const records = names.map((name, i) => ({ name, i, arguments: JSON.parse('{"__proto__":{"seen":1},"x-a":2}') }));
 
 async function ask(query: string, some: readonly Row[] = records): Promise<Row[] | Row> {
-  const answer = await list(some, kind, new URLSearchParams(query), limits, turns);
+  const answer = await list(some, kind, readQuery(new URLSearchParams(query)), limits, turns);
   if (!(answer instanceof Rows)) return answer;
   const rows: Row[] = [];
   for await (const batch of answer.batches()) rows.push(...batch);
@@ -77,7 +79,7 @@ describe('a list', () => {
       describe: (row) => row,
       keysOf: async ([column]) => (column === 'rate' ? ({ rate }) => rate : null),
     };
-    const query = new URLSearchParams('page=1&sort=rate&columns=name');
+    const query = readQuery(new URLSearchParams('page=1&sort=rate&columns=name'));
     const answer = await list(rates, quick, query, limits, turns);
     expect(answer).toMatchObject({ items: ['q2', 'q0', 'q3', 'q4', 'q1'].map((name) => ({ name })) });
   });

@@ -78,7 +78,7 @@ test.each<[string, RegExp]>([
   ['{"queues": [],,}', /^definitions\.file = ".*": the file is no JSON: line 1, column 15 has ','/],
   [
     '{"queues": [{"name": "a"}], "users": [{"name": "b"}]}',
-    /nothing was changed: users\[0\]: tags are missing.*; queues\[0\]/,
+    /nothing was changed: users\[0\].tags must be a list.*; queues\[0\]/,
   ],
 ])('a new cluster does not start with a wrong file: %s', async (text, reason) => {
   writeFileSync(file, text);

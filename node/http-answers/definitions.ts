@@ -1,0 +1,63 @@
+// Definitions: what an export has, and what an import takes. Items name only what no import can do without.
+
+import * as v from 'valibot';
+import { about, flag, integer, optional, type Shape, table, text, texts } from './parts.ts';
+
+const vhost = v.optional(about(text, 'left out in the definitions of one virtual host'));
+const ignored = v.pipe(v.unknown(), v.description('of RabbitMQ; it has no effect'));
+const limits = v.record(text, integer);
+
+/** The items of each section. Imports take the names of fields from here, to find misspelt ones. */
+const item = {
+  vhosts: v.object({
+    name: text,
+    ...optional({ description: text, tags: texts, metadata: table, limits, tracing: ignored }),
+    ...optional({ default_queue_type: text, defaultqueuetype: text }),
+  }),
+  users: v.object({
+    name: text,
+    ...optional({ password: text, password_hash: text, hashing_algorithm: text }),
+    tags: texts,
+    limits: v.optional(limits),
+  }),
+  permissions: v.object({ user: text, vhost, configure: text, write: text, read: text }),
+  topic_permissions: v.object({ user: text, vhost, exchange: text, write: text, read: text }),
+  policies: v.object({
+    ...{ name: text, vhost, pattern: text, 'apply-to': v.optional(text), definition: table },
+    priority: v.optional(integer),
+  }),
+  parameters: v.object({ name: text, vhost, component: text, value: v.unknown() }),
+  global_parameters: v.object({ name: text, value: v.unknown() }),
+  topics: v.object({
+    ...{ name: text, vhost },
+    ...optional({ settings: table, defaults: table, partitions: integer, 'binding-keys': texts, arguments: table }),
+    streams: v.optional(v.array(v.object({ name: text, arguments: v.optional(table) }))),
+  }),
+  exchanges: v.object({
+    ...{ name: text, vhost },
+    ...optional({ type: text, durable: flag, auto_delete: flag, internal: flag, arguments: table, policy: ignored }),
+  }),
+  queues: v.object({
+    ...{ name: text, vhost },
+    ...optional({ type: text, durable: flag, auto_delete: flag, exclusive: flag, arguments: table, policy: ignored }),
+  }),
+  bindings: v.object({
+    ...{ source: text, vhost, destination: text, destination_type: v.picklist(['queue', 'exchange']) },
+    ...optional({ routing_key: text, arguments: table, properties_key: ignored, routes_only: flag, unbound: flag }),
+  }),
+};
+
+const sections = Object.fromEntries(Object.entries(item).map(([name, one]) => [name, v.array(one)])) as {
+  [Name in keyof typeof item]: v.ArraySchema<(typeof item)[Name], undefined>;
+};
+
+export const Definitions = v.object(
+  optional({ rabbitmq_version: text, product_name: text, product_version: text, ...sections }),
+);
+export type Definitions = Shape<typeof Definitions>;
+
+export const Imported = v.object({
+  imported: about(v.record(text, integer), 'the number of items of each section'),
+  skipped: about(texts, 'what was left out, and why'),
+});
+export type Imported = Shape<typeof Imported>;

@@ -1,0 +1,103 @@
+// Answers that have messages, or tell what became of them.
+
+import * as v from 'valibot';
+import { Problem } from './common.ts';
+import { about, flag, integer, optional, type Shape, table, text, texts, time } from './parts.ts';
+
+export const Properties = v.object(
+  optional({
+    ...{ content_type: text, content_encoding: text, headers: table, delivery_mode: integer, priority: integer },
+    ...{ correlation_id: text, reply_to: text, expiration: text, message_id: text, timestamp: integer },
+    ...{ type: text, user_id: text, app_id: text, cluster_id: text },
+  }),
+);
+export type Properties = Shape<typeof Properties>;
+
+const content = {
+  payload_bytes: integer,
+  redelivered: flag,
+  exchange: text,
+  routing_key: text,
+  properties: Properties,
+  payload: text,
+  payload_encoding: v.picklist(['string', 'base64']),
+};
+
+export const Message = v.object({
+  ...content,
+  ...optional({
+    message_count: about(integer, 'messages that remain in the queue'),
+    offset: about(integer, 'of a record of a stream'),
+    time: about(integer, 'of a record of a stream, in milliseconds since 1970'),
+  }),
+});
+export type Message = Shape<typeof Message>;
+
+const id = about(text, 'unique in its queue, and the same at each delivery');
+
+export const LeasedMessage = v.object({
+  handle: about(text, 'settles or extends the lease, through any node'),
+  id,
+  ...content,
+  failures: integer,
+  receives: integer,
+});
+export type LeasedMessage = Shape<typeof LeasedMessage>;
+
+export const Received = v.object({ messages: v.array(LeasedMessage) });
+export type Received = Shape<typeof Received>;
+
+export const Published = v.object({
+  id: v.nullable(id),
+  repeat: about(flag, 'an earlier message had the same idempotency key, and this is its id'),
+});
+export type Published = Shape<typeof Published>;
+
+const outcome = { status: about(integer, 'as of a request for it alone'), ...optional(Problem.entries) };
+const publishes = v.array(v.object({ ...outcome, ...optional(Published.entries) }));
+const leases = v.array(v.object(outcome));
+
+export const PublishedBatch = v.object({ messages: publishes });
+export type PublishedBatch = Shape<typeof PublishedBatch>;
+
+export const Settled = v.object({ leases });
+export type Settled = Shape<typeof Settled>;
+
+export const BatchProblem = about(
+  v.object({ ...Problem.entries, ...optional({ messages: publishes, leases }) }),
+  'The error of the first item that failed, with the outcomes of all items in order.',
+);
+export type BatchProblem = Shape<typeof BatchProblem>;
+
+const routed = about(flag, 'false: no queue took it');
+
+export const Routed = v.object({ routed });
+export type Routed = Shape<typeof Routed>;
+
+export const RoutedBatch = v.object({ messages: v.array(v.object(optional({ routed, error: text, reason: text }))) });
+export type RoutedBatch = Shape<typeof RoutedBatch>;
+
+export const FoundMessage = v.object({
+  ...optional({ id: about(text, 'in a queue: names it for a replay'), partition: integer, offset: integer }),
+  time: v.nullable(time),
+  ...content,
+});
+export type FoundMessage = Shape<typeof FoundMessage>;
+
+export const SearchStep = v.object({
+  matches: v.array(FoundMessage),
+  cursor: about(v.nullable(text), 'for the next step; null: the search is done'),
+  searched: integer,
+  total: integer,
+  not_searched: v.object({ leased: integer, delayed: integer, unreadable: integer }),
+});
+export type SearchStep = Shape<typeof SearchStep>;
+
+export const Replayed = v.object({ moved: texts, not_moved: v.array(v.object({ id: text, reason: text })) });
+export type Replayed = Shape<typeof Replayed>;
+
+export const Moved = v.object({ moved: integer });
+export type Moved = Shape<typeof Moved>;
+
+export const Restored = v.object({ stored: integer });
+export type Restored = Shape<typeof Restored>;
