@@ -2,37 +2,11 @@
 // whose it is, without a login.
 
 import { findStartedClusters, isHere } from '../base/started-clusters.ts';
+import type { ClusterView } from '../http-answers/index.ts';
 
 const httpDefault = '127.0.0.1:15672';
 /** A paused node accepts connections but does not answer: the next one is asked then. The last one may be slow. */
 const answerMillisecondsMax = { last: 15_000, others: 3000 };
-
-/** The fields that are read from GET /cluster. */
-export interface ClusterView {
-  readonly clusterName: string;
-  readonly clusterId: string;
-  readonly nodes: readonly {
-    readonly node: number;
-    readonly name: string;
-    readonly state: string;
-    readonly up: boolean;
-    readonly peer: string;
-    readonly amqp: string;
-    readonly http: string;
-    /** '' or absent: none. */
-    readonly zone?: string;
-    /** Where clients find each door, by its scheme. Absent: an earlier release answers. */
-    readonly doors?: Readonly<Record<string, string>>;
-    /** Absent: the node has one. */
-    readonly processes?: readonly { readonly name: string; readonly up: boolean; readonly peer: string }[];
-  }[];
-  readonly placements: readonly {
-    readonly group: number;
-    readonly voters: readonly number[];
-    readonly target: readonly number[] | null;
-    readonly leader: number;
-  }[];
-}
 
 export interface Found {
   readonly http: string;

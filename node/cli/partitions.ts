@@ -1,5 +1,6 @@
 // Topics for the commands that publish and read: which partition takes a key, and a reader of all partitions.
 
+import type { TopicPartitions } from '../http-answers/index.ts';
 import { type Api, pathOf } from './api.ts';
 import type { Call } from './command.ts';
 import { CommandError } from './errors.ts';
@@ -9,27 +10,16 @@ import type { IncomingMessage, MessageTransport } from './transport.ts';
 /** The header by which other protocols see the key of a record. */
 export const keyHeader = 'x-kafka-key';
 
-export interface Partition {
-  readonly partition: number;
-  readonly stream: string;
-  /** By which the topic's exchange routes to it. Null: it is not bound, or the topic is a plain stream. */
-  readonly routing_key: string | null;
-}
-
-export interface TopicPlaces {
-  /** A queue or plain stream has the topic's name. */
-  readonly is_queue: boolean;
-  readonly partitions: readonly Partition[];
-}
+export type Partition = TopicPartitions['partitions'][number];
 
 /** Null: there is no such topic that the user may see. The request for a queue of that name then tells what is wrong. */
-export async function findTopic(api: Api, vhost: string, name: string): Promise<TopicPlaces | null> {
+export async function findTopic(api: Api, vhost: string, name: string): Promise<TopicPartitions | null> {
   const { status, value } = await api.answer(`${pathOf('topics', vhost, name)}/partitions`);
-  return status === 200 ? (value as TopicPlaces) : null;
+  return status === 200 ? (value as TopicPartitions) : null;
 }
 
 /** The partition that `--partition` names; undefined without that flag. */
-export function chosenPartition({ given, words }: Call, topic: TopicPlaces | null): Partition | undefined {
+export function chosenPartition({ given, words }: Call, topic: TopicPartitions | null): Partition | undefined {
   if (!given.has('partition')) return undefined;
   const number = given.whole('partition', 0, 0, 1e9);
   const chosen = topic?.partitions[number];

@@ -1,5 +1,6 @@
 // The interface by which commands publish and take messages, and its implementation over the management API.
 
+import type { LeasedMessage, Message } from '../http-answers/index.ts';
 import { type Api, pathOf } from './api.ts';
 
 export interface OutgoingMessage {
@@ -47,23 +48,8 @@ export interface MessageTransport {
   take(queue: string, count: number, waitSeconds: number): Promise<Taken>;
 }
 
-/** A message in the words of the API. */
-interface MessageRow {
-  readonly payload: string;
-  readonly payload_encoding: 'string' | 'base64';
-  readonly exchange: string;
-  readonly routing_key: string;
-  readonly redelivered: boolean;
-  readonly properties: Readonly<Record<string, unknown>>;
-  readonly offset?: number;
-}
-
 /** The most that one request publishes, unless a single message is larger. By default a node accepts 128 KiB of JSON (`http.value.bytes.max`). */
 export const publishedMax = { messages: 500, bytes: 64 * 1024 };
-interface LeasedRow extends MessageRow {
-  readonly handle: string;
-}
-
 /** The longest `waitSeconds`. */
 export const waitSecondsMax = 20;
 const slackMilliseconds = 15_000;
@@ -103,7 +89,7 @@ export class HttpTransport implements MessageTransport {
 
   async look(queue: string, count: number): Promise<readonly IncomingMessage[]> {
     const path = `${pathOf('queues', this.#vhost, queue)}/messages`;
-    return (await this.#api.read<MessageRow[]>(path, { count, encoding: 'base64' })).map(messageOf);
+    return (await this.#api.read<Message[]>(path, { count, encoding: 'base64' })).map(messageOf);
   }
 
   async read(stream: string, offset: string, count: number, waitSeconds: number) {
@@ -111,7 +97,7 @@ export class HttpTransport implements MessageTransport {
       query: { offset, count, wait_seconds: waitSeconds, encoding: 'base64' },
       milliseconds: waitSeconds * 1000 + slackMilliseconds,
     });
-    return { messages: (value as readonly MessageRow[]).map(messageOf), next: `${headers['x-next-offset']}` };
+    return { messages: (value as readonly Message[]).map(messageOf), next: `${headers['x-next-offset']}` };
   }
 
   async take(queue: string, count: number, waitSeconds: number): Promise<Taken> {
@@ -121,7 +107,7 @@ export class HttpTransport implements MessageTransport {
       body: { count, wait_seconds: waitSeconds, lease_seconds: leaseSeconds, encoding: 'base64' },
       milliseconds: waitSeconds * 1000 + slackMilliseconds,
     });
-    const { messages } = value as { readonly messages: readonly LeasedRow[] };
+    const { messages } = value as { readonly messages: readonly LeasedMessage[] };
     const handles = messages.map(({ handle }) => handle);
     return { messages: messages.map(messageOf), settle: (settled) => this.#settle(path, handles, settled) };
   }
@@ -146,7 +132,7 @@ function outcomeOf(row: unknown): Outcome {
   return routed === undefined ? { problem: reason } : routed ? 'confirmed' : 'unroutable';
 }
 
-const messageOf = (row: MessageRow): IncomingMessage => ({
+const messageOf = (row: Message): IncomingMessage => ({
   body: Buffer.from(row.payload, row.payload_encoding === 'base64' ? 'base64' : 'utf8'),
   exchange: row.exchange,
   routingKey: row.routing_key,

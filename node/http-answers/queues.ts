@@ -116,8 +116,8 @@ export const DeadLetters = v.object({
   exchange: text,
   routing_key: text,
   messages: about(integer, 'their number among the messages that were looked at'),
-  first: about(v.nullable(number), 'when the first of them died, in milliseconds since 1970'),
-  last: v.nullable(number),
+  first: about(number, 'when the first of them died, in milliseconds since 1970'),
+  last: number,
   looked_at: integer,
   queue_messages: integer,
 });

@@ -40,7 +40,7 @@ export const TopicReader = v.object({
 export type TopicReader = Shape<typeof TopicReader>;
 
 export const Samples = about(
-  v.array(v.array(number)),
+  v.array(v.tuple([number, number])),
   'Pairs of a time in milliseconds since 1970 and a value, oldest first.',
 );
 export type Samples = Shape<typeof Samples>;

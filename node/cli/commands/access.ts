@@ -1,22 +1,11 @@
 // `warren users` and `warren permissions`.
 
 import { nearest } from '../../base/nearest.ts';
+import type { Permission, User } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { askSecret, readSecretFile } from '../secret.ts';
-
-interface UserRow {
-  readonly name: string;
-  readonly tags: readonly string[];
-}
-interface PermissionRow {
-  readonly vhost: string;
-  readonly user: string;
-  readonly configure: string;
-  readonly write: string;
-  readonly read: string;
-}
 
 const roles = ['management', 'policymaker', 'monitoring', 'administrator', 'impersonator'];
 
@@ -48,14 +37,14 @@ async function newPassword(user: string, given: Call['given']): Promise<string> 
 }
 
 /** Returns undefined if there is no such user. */
-async function findUser(api: Api, name: string): Promise<UserRow | undefined> {
+async function findUser(api: Api, name: string): Promise<User | undefined> {
   const { status, value } = await api.answer(pathOf('users', name));
   if (status === 404) return undefined;
   // `read` throws any other refusal, with the node's message.
-  return status === 200 ? (value as UserRow) : api.read<UserRow>(pathOf('users', name));
+  return status === 200 ? (value as User) : api.read<User>(pathOf('users', name));
 }
 
-async function knownUser(api: Api, name: string): Promise<UserRow> {
+async function knownUser(api: Api, name: string): Promise<User> {
   const user = await findUser(api, name);
   if (user === undefined) throw new CommandError(`no user '${name}': "warren users" lists them`);
   return user;
@@ -63,7 +52,7 @@ async function knownUser(api: Api, name: string): Promise<UserRow> {
 
 export const users: Programs = {
   list: async ({ api, isJson, printer }) => {
-    const rows = await (await api()).read<UserRow[]>('/api/users');
+    const rows = await (await api()).read<User[]>('/api/users');
     if (isJson) printer.json(rows.map(({ name, tags }) => ({ name, tags })));
     else
       printer.table(
@@ -126,7 +115,7 @@ export const permissions: Programs = {
   list: async ({ api, given, isJson, printer }) => {
     const vhost = given.text('vhost');
     const path = vhost === undefined ? '/api/permissions' : `${pathOf('vhosts', vhost)}/permissions`;
-    const rows = await (await api()).read<PermissionRow[]>(path);
+    const rows = await (await api()).read<Permission[]>(path);
     if (isJson) printer.json(rows);
     else
       printer.table(

@@ -1,17 +1,7 @@
 // `warren audit`: the audit log of all nodes.
 
+import type { AuditLog } from '../../http-answers/index.ts';
 import type { Programs } from '../command.ts';
-
-interface Entry {
-  readonly time: string;
-  readonly node: string;
-  readonly event: string;
-  readonly user: string;
-  readonly remote_address: string;
-  readonly vhost?: string;
-  readonly object?: string;
-  readonly result: string;
-}
 
 const filters = ['user', 'event', 'vhost', 'object', 'since', 'until'];
 
@@ -19,10 +9,7 @@ export const audit: Programs = {
   '': async ({ api, given, isJson, printer }) => {
     const wanted = Object.fromEntries(filters.map((name) => [name, given.text(name)]));
     const limit = given.whole('limit', 100, 1, 1_000);
-    const { items, missing_nodes: missing } = await (await api()).read<{
-      readonly items: readonly Entry[];
-      readonly missing_nodes: readonly string[];
-    }>('/api/audit', {
+    const { items, missing_nodes: missing } = await (await api()).read<AuditLog>('/api/audit', {
       ...wanted,
       limit,
     });

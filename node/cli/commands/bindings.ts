@@ -1,20 +1,11 @@
 // `warren bindings`.
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Binding } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { readPairs } from '../values.ts';
-
-interface BindingRow {
-  readonly vhost: string;
-  readonly source: string;
-  readonly destination: string;
-  readonly destination_type: 'queue' | 'exchange';
-  readonly routing_key: string;
-  readonly arguments: object;
-  readonly properties_key: string;
-}
 
 /** The path of all bindings between the two ends that a command names, and the words for people. */
 function endsOf({ words: [source = '', destination = '', key = ''], vhost, given }: Call) {
@@ -37,14 +28,14 @@ function listPath({ given, vhost }: Call): string {
 export const bindings: Programs = {
   list: async (call) => {
     const { api, isJson, printer } = call;
-    const all = await (await api()).read<BindingRow[]>(listPath(call));
+    const all = await (await api()).read<Binding[]>(listPath(call));
     // The bindings of each queue to the default exchange are left out: they only repeat its name.
     const rows = all.filter(({ source }) => source !== '');
     if (isJson) printer.json(rows);
     else
       printer.table(
         [
-          ...(rows.some((row) => row.vhost !== '/') ? [{ title: 'vhost', of: (row: BindingRow) => row.vhost }] : []),
+          ...(rows.some((row) => row.vhost !== '/') ? [{ title: 'vhost', of: (row: Binding) => row.vhost }] : []),
           { title: 'from exchange', of: ({ source }) => source },
           { title: 'to', of: (row) => `${row.destination_type} ${row.destination}` },
           { title: 'routing key', of: (row) => row.routing_key },
@@ -72,7 +63,7 @@ export const bindings: Programs = {
     const { api, isJson, printer } = call;
     const { path, key, source, name, withKey, terms } = endsOf(call);
     const node = await api();
-    const found = (await node.read<BindingRow[]>(path)).find(
+    const found = (await node.read<Binding[]>(path)).find(
       (row) => row.routing_key === key && isDeepStrictEqual({ ...row.arguments }, { ...terms }),
     );
     if (found === undefined)

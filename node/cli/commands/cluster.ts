@@ -2,10 +2,10 @@
 //
 // Invariant: a node leaves the cluster that the user named. Its id goes with the request, so no other cluster at that address takes it.
 
+import type { ClusterView } from '../../http-answers/index.ts';
 import type { Api } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
-import type { ClusterView } from '../find-cluster.ts';
 
 type Member = ClusterView['nodes'][number];
 

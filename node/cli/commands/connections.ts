@@ -1,23 +1,11 @@
 // `warren connections`: the clients of all nodes.
 
+import type { Connection } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { bytesText, counted, countOf } from '../format.ts';
 import type { Column } from '../table.ts';
 import { readRows, wantedBy } from './rows.ts';
-
-/** A row of GET /api/connections. */
-export interface ConnectionRow {
-  readonly name: string;
-  readonly user_provided_name?: string;
-  readonly node: string;
-  readonly vhost: string;
-  readonly user: string;
-  readonly state: string;
-  readonly channels: number;
-  readonly recv_oct: number;
-  readonly send_oct: number;
-}
 
 export const connectionSorting = {
   name: 'name',
@@ -26,7 +14,7 @@ export const connectionSorting = {
   sent: 'send_oct',
 } as const;
 
-export const connectionColumns: readonly Column<ConnectionRow>[] = [
+export const connectionColumns: readonly Column<Connection>[] = [
   { title: 'connection', of: (row) => row.name },
   { title: 'calls itself', of: (row) => row.user_provided_name ?? '' },
   { title: 'node', of: (row) => row.node },
@@ -42,7 +30,7 @@ export const connections: Programs = {
   list: async ({ api, given, isJson, printer }) => {
     const vhost = given.text('vhost');
     const path = vhost === undefined ? '/api/connections' : `${pathOf('vhosts', vhost)}/connections`;
-    const { rows, rest } = await readRows<ConnectionRow>(await api(), path, connectionSorting, wantedBy(given));
+    const { rows, rest } = await readRows<Connection>(await api(), path, connectionSorting, wantedBy(given));
     if (isJson) printer.json(rows);
     else printer.table(connectionColumns, rows, 'no connections');
     if (rest > 0) printer.note(`${countOf(rest, 'more connection')}: --limit shows more`);

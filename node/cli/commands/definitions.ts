@@ -2,6 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
+import type { Imported } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
@@ -50,12 +51,6 @@ export const definitions: Programs = {
 function withoutIndents(file: Buffer): Buffer {
   if (file.length < largeFileBytes || file.includes(0)) return file;
   return Buffer.from(file.toString('latin1').replace(/\n[ \t]+/g, '\n'), 'latin1');
-}
-
-/** The answer to an import. */
-export interface Imported {
-  readonly imported: Readonly<Record<string, number>>;
-  readonly skipped: readonly string[];
 }
 
 /** `skips`: leaves out what Warren does not have. */

@@ -1,9 +1,7 @@
 // The checks of `warren doctor`. Each returns a verdict, the facts, and advice. Pure.
 
-import type { ClusterView } from '../find-cluster.ts';
+import type { Checkup, ClusterNode, ClusterView, Finding } from '../../http-answers/index.ts';
 import { bytesText, counted, countOf, millisecondsText } from '../format.ts';
-import type { Finding } from './findings.ts';
-import type { NodeRow } from './status.ts';
 
 export type Verdict = 'ok' | 'warning' | 'problem';
 
@@ -13,23 +11,6 @@ export interface Check {
   readonly text: string;
   /** What to do; '': nothing. */
   readonly hint: string;
-}
-
-/** GET /api/checkup. */
-export interface Checkup {
-  readonly nodes: readonly {
-    readonly name: string;
-    readonly version: string;
-    readonly runtime: string;
-    readonly connected_to: readonly string[];
-    /** How far the node's clock is off; null: the node did not tell. */
-    readonly clock: { readonly ahead_milliseconds: number; readonly accuracy_milliseconds: number } | null;
-    readonly disk: {
-      readonly problem: string | null;
-      readonly sync_milliseconds?: { readonly median: number; readonly max: number };
-    };
-  }[];
-  readonly missing_nodes: readonly { readonly name: string; readonly reason: string }[];
 }
 
 /** An attempt to connect to a port of a node, from here. */
@@ -44,7 +25,7 @@ export interface PortTrial {
 
 export interface Facts {
   readonly view: ClusterView;
-  readonly nodes: readonly NodeRow[];
+  readonly nodes: readonly ClusterNode[];
   /** The node's checkup; null: the node that was asked is of an earlier version. */
   readonly checkup: Checkup | null;
   readonly findings: readonly Finding[];

@@ -3,14 +3,13 @@
 import { connect } from 'node:net';
 import { isLoopbackHost, isWildcardHost, placeOf } from '../../base/hosts.ts';
 import { printable } from '../../base/text.ts';
+import type { Checkup, ClusterNode, ClusterView, Findings } from '../../http-answers/index.ts';
 import type { Api } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
-import type { ClusterView } from '../find-cluster.ts';
 import { countOf } from '../format.ts';
-import { type Check, type Checkup, diagnose, type PortTrial, worst } from './doctor-checks.ts';
-import type { Finding } from './findings.ts';
-import { listenersOf, type NodeRow } from './status.ts';
+import { type Check, diagnose, type PortTrial, worst } from './doctor-checks.ts';
+import { listenersOf } from './status.ts';
 
 const connectMilliseconds = 3_000;
 /** Timeout for the checkup. It is long, because the nodes measure their disks. */
@@ -20,11 +19,11 @@ export const doctor: Programs = {
   '': async ({ api, isJson, printer }) => {
     const node = await api();
     const view = await node.read<ClusterView>('/cluster');
-    const rows = node.read<NodeRow[]>('/api/nodes');
+    const rows = node.read<ClusterNode[]>('/api/nodes');
     const [nodes, checkup, { findings }, ports] = await Promise.all([
       rows,
       readCheckup(node),
-      node.read<{ readonly findings: readonly Finding[] }>('/api/findings'),
+      node.read<Findings>('/api/findings'),
       rows.then((all) => tryPorts(view, all, node.address.host)),
     ]);
     const checks = diagnose({ view, nodes, checkup, findings, ports });
@@ -63,7 +62,7 @@ function linesOf({ check, verdict, text, hint }: Check): string[] {
 }
 
 /** `asked`: the host of the node that was asked. Nodes that are down are left out. */
-function tryPorts({ nodes }: ClusterView, rows: readonly NodeRow[], asked: string): Promise<PortTrial[]> {
+function tryPorts({ nodes }: ClusterView, rows: readonly ClusterNode[], asked: string): Promise<PortTrial[]> {
   const trials = nodes
     .filter(({ up }) => up)
     .flatMap(({ name, peer }) =>

@@ -1,17 +1,10 @@
 // `warren drain`: prepares the maintenance of a node.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Drain } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { countOf } from '../format.ts';
-
-interface DrainState {
-  readonly node: string;
-  readonly drained: boolean;
-  readonly safe: boolean;
-  readonly reasons: readonly string[];
-  readonly connections: number;
-}
 
 const lookMilliseconds = 250;
 
@@ -21,10 +14,10 @@ export const drain: Programs = {
     const until = performance.now() + given.whole('wait', 60, 0, 86_400, 'seconds') * 1000;
     const node = await api();
     const path = `${pathOf('nodes', name)}/drain`;
-    let state = (await node.ask(path, { method: isEnd ? 'DELETE' : 'PUT' })).value as DrainState;
+    let state = (await node.ask(path, { method: isEnd ? 'DELETE' : 'PUT' })).value as Drain;
     while (!isEnd && !state.safe && performance.now() < until) {
       await sleep(lookMilliseconds);
-      state = await node.read<DrainState>(path);
+      state = await node.read<Drain>(path);
     }
     if (isJson) printer.json(state);
     else if (isEnd) printer.line(`${state.node} is no longer drained, and leads its share again`);

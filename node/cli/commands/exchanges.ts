@@ -1,28 +1,22 @@
 // `warren exchanges`.
 
+import type { Exchange } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { countOf } from '../format.ts';
 import { readPairs } from '../values.ts';
 import { readRows, wantedBy } from './rows.ts';
 
-interface ExchangeRow {
-  readonly name: string;
-  readonly vhost: string;
-  readonly type: string;
-  readonly arguments: object;
-}
-
 export const exchanges: Programs = {
   list: async ({ api, given, isJson, printer }) => {
     const vhost = given.text('vhost');
     const path = vhost === undefined ? '/api/exchanges' : pathOf('exchanges', vhost);
-    const { rows, rest } = await readRows<ExchangeRow>(await api(), path, { name: 'name' }, wantedBy(given));
+    const { rows, rest } = await readRows<Exchange>(await api(), path, { name: 'name' }, wantedBy(given));
     if (isJson) printer.json(rows);
     else
       printer.table(
         [
-          ...(rows.some((row) => row.vhost !== '/') ? [{ title: 'vhost', of: (row: ExchangeRow) => row.vhost }] : []),
+          ...(rows.some((row) => row.vhost !== '/') ? [{ title: 'vhost', of: (row: Exchange) => row.vhost }] : []),
           { title: 'exchange', of: ({ name }) => (name === '' ? '(default)' : name) },
           { title: 'type', of: ({ type }) => type },
           {

@@ -1,31 +1,13 @@
 // `warren find` and `warren replay`.
 
 import { printable } from '../../base/text.ts';
+import type { FoundMessage, SearchStep } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { ApiRefusal } from '../errors.ts';
 import { counted, countOf, fitted } from '../format.ts';
 
-interface Progress {
-  /** Null: the search has reached its end. */
-  readonly cursor: string | null;
-  readonly searched: number;
-  readonly total: number;
-  readonly not_searched: { readonly leased: number; readonly delayed: number; readonly unreadable: number };
-}
-
-interface Match {
-  readonly id?: string;
-  readonly partition?: number;
-  readonly offset?: number;
-  readonly time: number | null;
-  readonly routing_key: string;
-  readonly properties: { readonly headers?: Readonly<Record<string, unknown>> };
-  readonly payload: string;
-  readonly payload_encoding: string;
-  readonly payload_bytes: number;
-}
-type Step = Progress & { readonly matches: readonly Match[] };
+type Progress = Omit<SearchStep, 'matches'>;
 
 const matchesPerStepMax = 1000;
 /** Each message takes two entries of the log, one after the other. */
@@ -50,7 +32,7 @@ export const find: Programs = {
     try {
       const ask = stepsOf(call, api);
       while (progress?.cursor !== null && found < wanted && !printer.isReaderGone) {
-        const step: Step | null = await Promise.race([
+        const step: SearchStep | null = await Promise.race([
           stopped,
           ask(progress?.cursor ?? '', Math.min(wanted - found, matchesPerStepMax)),
         ]);
@@ -79,8 +61,8 @@ export const find: Programs = {
 function stepsOf({ given, vhost, words: [name = '', text] }: Call, api: Api) {
   const criteria = Object.fromEntries(['key', 'header', 'since', 'until'].map((flag) => [flag, given.text(flag)]));
   let kind = given.has('queue') ? 'queues' : 'topics';
-  const ask = (cursor: string, count: number): Promise<Step> =>
-    api.read<Step>(pathOf(kind, vhost, name, 'find'), { ...criteria, text, cursor, count }).catch((error) => {
+  const ask = (cursor: string, count: number): Promise<SearchStep> =>
+    api.read<SearchStep>(pathOf(kind, vhost, name, 'find'), { ...criteria, text, cursor, count }).catch((error) => {
       if (kind === 'queues' || cursor !== '' || !(error instanceof ApiRefusal) || error.status !== 404) throw error;
       kind = 'queues';
       return ask(cursor, count);
@@ -101,7 +83,7 @@ function summaryOf({ cursor, searched, total, not_searched: left }: Progress, ma
   return omitted.length === 0 ? extent : `${extent} Not searched: ${omitted.join(', ')}.`;
 }
 
-function lineOf(match: Match): string {
+function lineOf(match: FoundMessage): string {
   const { id, partition, offset, time, payload } = match;
   const key = match.properties.headers?.['x-kafka-key'] ?? match.routing_key;
   const body = match.payload_encoding === 'base64' ? `(${countOf(match.payload_bytes, 'byte')}, no text)` : payload;

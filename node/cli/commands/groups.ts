@@ -1,5 +1,6 @@
 // `warren groups`: consumer groups of Kafka's clients, and named readers of AMQP.
 
+import type { Group, GroupMember, GroupPartition, ListedGroup, MovedOffset } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
@@ -8,46 +9,8 @@ import type { Column } from '../table.ts';
 import { placeText } from '../values.ts';
 import { readRows, wantedBy } from './rows.ts';
 
-interface Lags {
-  readonly lag: number;
-  /** With all records of the partitions in which the group has no offset. Absent from nodes of release 0.2. */
-  readonly lag_max?: number;
-}
-
-interface GroupRow extends Lags {
-  readonly vhost: string;
-  readonly name: string;
-  readonly protocol: 'kafka' | 'amqp';
-  /** Null for readers of AMQP, as `members`. */
-  readonly state: string | null;
-  readonly members: number | null;
-  readonly topics: readonly string[];
-}
-
-interface PartitionRow {
-  readonly topic: string;
-  readonly partition: number;
-  /** Null: none is stored, so `lag` is null too. */
-  readonly offset: number | null;
-  /** Null: the topic does not answer, as `lag`. */
-  readonly end: number | null;
-  readonly lag: number | null;
-  readonly member: string | null;
-}
-
-interface MemberRow {
-  readonly id: string;
-  readonly client: string;
-  readonly host: string;
-  readonly partitions: readonly object[];
-}
-
-interface MovedRow {
-  readonly topic: string;
-  readonly partition: number;
-  readonly before: number | null;
-  readonly offset: number;
-}
+/** Nodes of release 0.2 have no `lag_max`. */
+type Lags = Pick<Group, 'lag'> & Partial<Pick<Group, 'lag_max'>>;
 
 /** What the API calls the columns that users sort by. */
 const sorting = { name: 'name', lag: 'lag', members: 'members' } as const;
@@ -55,8 +18,8 @@ const sorting = { name: 'name', lag: 'lag', members: 'members' } as const;
 const lagText = ({ lag, lag_max: max = lag }: Lags): string =>
   max === lag ? counted(lag) : `${counted(lag)} to ${counted(max)}`;
 
-const columnsOf = (rows: readonly GroupRow[]): Column<GroupRow>[] => [
-  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: GroupRow) => row.vhost }] : []),
+const columnsOf = (rows: readonly ListedGroup[]): Column<ListedGroup>[] => [
+  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: ListedGroup) => row.vhost }] : []),
   { title: 'group', of: ({ name }) => name },
   { title: 'state', of: ({ state }) => state ?? 'reader by AMQP' },
   { title: 'members', of: ({ members }) => (members === null ? '' : counted(members)), isNumber: true },
@@ -64,39 +27,39 @@ const columnsOf = (rows: readonly GroupRow[]): Column<GroupRow>[] => [
   { title: 'topics', of: ({ topics }) => topics.join(', ') },
 ];
 
-const placeColumns = <Row extends Pick<PartitionRow, 'topic' | 'partition'>>(): Column<Row>[] => [
+const placeColumns = <Row extends Pick<GroupPartition, 'topic' | 'partition'>>(): Column<Row>[] => [
   { title: 'topic', of: ({ topic }) => topic },
   { title: 'partition', of: ({ partition }) => `${partition}`, isNumber: true },
 ];
 
-const partitionColumns: readonly Column<PartitionRow>[] = [
-  ...placeColumns<PartitionRow>(),
+const partitionColumns: readonly Column<GroupPartition>[] = [
+  ...placeColumns<GroupPartition>(),
   { title: 'offset', of: ({ offset }) => (offset === null ? 'none' : counted(offset)), isNumber: true },
   { title: 'end', of: ({ end }) => counted(end ?? undefined), isNumber: true },
   { title: 'behind', of: ({ lag }) => counted(lag ?? undefined), isNumber: true },
   { title: 'member', of: ({ member }) => member ?? '' },
 ];
 
-const memberColumns: readonly Column<MemberRow>[] = [
+const memberColumns: readonly Column<GroupMember>[] = [
   { title: 'member', of: ({ id }) => id },
   { title: 'client', of: ({ client }) => client },
   { title: 'address', of: ({ host }) => host },
   { title: 'partitions', of: ({ partitions }) => counted(partitions.length), isNumber: true },
 ];
 
-const movedColumns: readonly Column<MovedRow>[] = [
-  ...placeColumns<MovedRow>(),
+const movedColumns: readonly Column<MovedOffset>[] = [
+  ...placeColumns<MovedOffset>(),
   { title: 'from', of: ({ before }) => (before === null ? '' : counted(before)), isNumber: true },
   { title: 'to', of: ({ offset }) => counted(offset), isNumber: true },
   { title: 'effect', of: effectOf },
 ];
 
-function effectOf({ before, offset }: MovedRow): string {
+function effectOf({ before, offset }: MovedOffset): string {
   if (before === null || before === offset) return '';
   return before < offset ? `skips ${counted(offset - before)}` : `repeats ${counted(before - offset)}`;
 }
 
-function progressOf(group: Lags, partitions: readonly PartitionRow[]): string {
+function progressOf(group: Lags, partitions: readonly GroupPartition[]): string {
   const { lag, lag_max: max = lag } = group;
   if (partitions.length === 0) return 'reads nothing yet';
   if (partitions.some(({ end }) => end === null))
@@ -110,7 +73,7 @@ export const groups: Programs = {
   list: async ({ api, given, isJson, printer }) => {
     const vhost = given.text('vhost');
     const path = vhost === undefined ? '/api/consumer-groups' : pathOf('consumer-groups', vhost);
-    const { rows, rest } = await readRows<GroupRow>(await api(), path, sorting, wantedBy(given));
+    const { rows, rest } = await readRows<ListedGroup>(await api(), path, sorting, wantedBy(given));
     if (isJson) printer.json(rows);
     else printer.table(columnsOf(rows), rows, 'no consumer groups');
     if (rest > 0) printer.note(`${countOf(rest, 'more group')}: --limit shows more`);
@@ -119,13 +82,7 @@ export const groups: Programs = {
 
   show: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
     const path = pathOf('consumer-groups', vhost, name);
-    const group = await (await api()).read<
-      Lags & {
-        readonly state: string;
-        readonly members: readonly MemberRow[];
-        readonly partitions: readonly PartitionRow[];
-      }
-    >(path);
+    const group = await (await api()).read<Group>(path);
     if (isJson) {
       printer.json(group);
       return 0;
@@ -149,7 +106,7 @@ export const groups: Programs = {
     const body = { to: placeText(to, printer), topic, protocol, ...part, ...(isTrial ? { dry_run: true } : {}) };
     const path = `${pathOf('consumer-groups', vhost, name)}/offsets`;
     const { value } = await (await api()).ask(path, { method: 'POST', body });
-    const moved = value as readonly MovedRow[];
+    const moved = value as readonly MovedOffset[];
     if (isJson) printer.json(moved);
     else printer.table(movedColumns, moved, `group '${name}' has no offsets: --topic names a topic`);
     if (isTrial)

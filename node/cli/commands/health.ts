@@ -1,17 +1,10 @@
 // `warren health`: whether one node serves clients, by GET /health.
 
 import { printable } from '../../base/text.ts';
+import type { Health } from '../../http-answers/index.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
-import { type Finding, findingLines } from './findings.ts';
-
-interface Health {
-  readonly status: 'ok' | 'unavailable';
-  readonly reasons: readonly string[];
-  readonly warnings?: readonly string[];
-  /** Absent in the answer of an earlier version. */
-  readonly findings?: readonly Finding[];
-}
+import { findingLines } from './findings.ts';
 
 export const health: Programs = {
   '': async ({ api, isJson, printer }) => {

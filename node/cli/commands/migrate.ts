@@ -7,6 +7,7 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandExit } from '../../base/exit-codes.ts';
+import type { Whoami } from '../../http-answers/index.ts';
 import { Absences } from '../../migration/absences.ts';
 import type { SourceAddress } from '../../migration/amqp-source.ts';
 import {
@@ -332,7 +333,7 @@ class Migration {
     const { given, printer, isJson } = this.#call;
     const refusal = await this.#tryImport('needed');
     const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
-    const { name: login } = await this.#here.read<{ readonly name: string }>('/api/whoami');
+    const { name: login } = await this.#here.read<Whoami>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
     const all = [...left, ...pending, ...streams, ...different];
     if (isJson) printer.json({ moved: this.#moves.moved, waiting: ready, clients, left: all });

@@ -1,18 +1,10 @@
 // `warren policies`.
 
+import type { Policy } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { usageError } from '../errors.ts';
 import { readPairs } from '../values.ts';
-
-interface PolicyRow {
-  readonly vhost: string;
-  readonly name: string;
-  readonly pattern: string;
-  readonly 'apply-to': string;
-  readonly definition: object;
-  readonly priority: number;
-}
 
 const kindOf = ({ given }: Pick<Call, 'given'>) => (given.has('operator') ? 'operator-policies' : 'policies');
 
@@ -30,7 +22,7 @@ export const policies: Programs = {
   list: async (call) => {
     const { api, given, isJson, printer } = call;
     const vhost = given.text('vhost');
-    const rows = await (await api()).read<PolicyRow[]>(pathOf(kindOf(call), ...(vhost === undefined ? [] : [vhost])));
+    const rows = await (await api()).read<Policy[]>(pathOf(kindOf(call), ...(vhost === undefined ? [] : [vhost])));
     if (isJson) printer.json(rows);
     else
       printer.table(

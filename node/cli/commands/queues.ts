@@ -1,6 +1,7 @@
 // `warren queues` and `warren purge`.
 
 import { printable } from '../../base/text.ts';
+import type { Queue } from '../../http-answers/index.ts';
 import { type Answer, pathOf, type Question } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { ApiRefusal } from '../errors.ts';
@@ -9,21 +10,6 @@ import { findTopic } from '../partitions.ts';
 import type { Column } from '../table.ts';
 import { readPairs } from '../values.ts';
 import { readRows, wantedBy } from './rows.ts';
-
-/** A row of GET /api/queues. Fields are absent if the queue's shard did not report them. */
-export interface QueueRow {
-  readonly name: string;
-  readonly vhost: string;
-  readonly state: string;
-  readonly messages_ready?: number;
-  readonly messages_unacknowledged?: number;
-  readonly messages_delayed?: number;
-  readonly messages_dlx?: number;
-  readonly message_bytes?: number;
-  readonly consumers?: number;
-  readonly oldest_message_seconds?: number | null;
-  readonly message_stats: Readonly<Record<string, number | { readonly rate: number } | undefined>>;
-}
 
 export const queueSorting = {
   name: 'name',
@@ -34,14 +20,14 @@ export const queueSorting = {
   age: 'oldest_message_seconds',
 } as const;
 
-export const rateOf = (count: string) => (row: QueueRow) =>
+export const rateOf = (count: string) => (row: Queue) =>
   rateText((row.message_stats[`${count}_details`] as { readonly rate: number } | undefined)?.rate);
 
 /** Returns the columns for queues. Those for virtual hosts, delayed messages and departing messages are included only if a row needs them. */
-export function queueColumns(rows: readonly QueueRow[]): Column<QueueRow>[] {
-  const vhost: Column<QueueRow> = { title: 'vhost', of: (row) => row.vhost };
-  const delayed: Column<QueueRow> = { title: 'delayed', of: (row) => counted(row.messages_delayed), isNumber: true };
-  const leaving: Column<QueueRow> = { title: 'leaving', of: (row) => counted(row.messages_dlx), isNumber: true };
+export function queueColumns(rows: readonly Queue[]): Column<Queue>[] {
+  const vhost: Column<Queue> = { title: 'vhost', of: (row) => row.vhost };
+  const delayed: Column<Queue> = { title: 'delayed', of: (row) => counted(row.messages_delayed), isNumber: true };
+  const leaving: Column<Queue> = { title: 'leaving', of: (row) => counted(row.messages_dlx), isNumber: true };
   return [
     ...(rows.some((row) => row.vhost !== '/') ? [vhost] : []),
     { title: 'queue', of: (row) => row.name },
@@ -74,7 +60,7 @@ export const queues: Programs = {
   list: async ({ api, given, isJson, printer }) => {
     const vhost = given.text('vhost');
     const path = vhost === undefined ? '/api/queues' : pathOf('queues', vhost);
-    const { rows, rest } = await readRows<QueueRow>(await api(), path, queueSorting, wantedBy(given));
+    const { rows, rest } = await readRows<Queue>(await api(), path, queueSorting, wantedBy(given));
     if (isJson) printer.json(rows);
     else
       printer.table(queueColumns(rows), rows, `no queues${vhost === undefined ? '' : ` in virtual host '${vhost}'`}`);
@@ -84,7 +70,7 @@ export const queues: Programs = {
 
   show: async (call) => {
     const { isJson, printer } = call;
-    const queue = (await askQueue(call)).value as QueueRow & Readonly<Record<string, unknown>>;
+    const queue = (await askQueue(call)).value as Queue & Readonly<Record<string, unknown>>;
     if (isJson) {
       printer.json(queue);
       return 0;

@@ -1,24 +1,15 @@
 // `warren redrive`.
 
+import type { Redrive } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { countOf } from '../format.ts';
-
-interface Status {
-  readonly to: string | null;
-  readonly per_second: number;
-  readonly state: 'running' | 'done' | 'cancelled' | 'failed';
-  readonly total: number;
-  readonly moved: number;
-  /** Moved messages that have not arrived. */
-  readonly on_their_way?: number;
-}
 
 const pathFor = ({ vhost, words: [name = ''] }: Call): string => `${pathOf('queues', vhost, name)}/redrive`;
 
 async function show(call: Call): Promise<number> {
   const { printer, isJson, words } = call;
-  const status = await (await call.api()).read<Status>(pathFor(call));
+  const status = await (await call.api()).read<Redrive>(pathFor(call));
   const { state, total, moved, on_their_way: departing = 0 } = status;
   const late = departing === 0 ? '' : `, ${departing} of them still on their way`;
   if (isJson) printer.json(status);

@@ -1,13 +1,8 @@
 // Lists of the management API, for commands that print tables: the node sorts, filters and cuts them.
 
+import type { Page } from '../../http-answers/index.ts';
 import type { Api } from '../api.ts';
 import type { Given } from '../command.ts';
-
-interface Page<T> {
-  readonly items: readonly T[];
-  /** Number of matching rows on all pages. */
-  readonly filtered_count: number;
-}
 
 export interface Wanted {
   /** The name of the column to sort by, as the command calls it. */

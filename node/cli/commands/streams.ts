@@ -1,5 +1,6 @@
 // `warren streams`: a stream is a queue, so `warren queues` works with it too.
 
+import type { Queue, StreamGroup, StreamReader } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
@@ -7,41 +8,12 @@ import { bytesText, counted, countOf, durationText, rateText } from '../format.t
 import { findTopic } from '../partitions.ts';
 import type { Column } from '../table.ts';
 import { readBytes, readMaxAge } from '../values.ts';
-import { type QueueRow, queueSorting, rateOf } from './queues.ts';
+import { queueSorting, rateOf } from './queues.ts';
 import { readRows, wantedBy } from './rows.ts';
 import { keysMoveNote, showTopic } from './topics.ts';
 
-interface StreamRow extends QueueRow {
-  readonly messages?: number;
-  readonly first_offset?: number;
-  readonly next_offset?: number;
-  /** Milliseconds since 1970. */
-  readonly first_time?: number | null;
-  /** Records that the slowest reader has not acknowledged; null: there is no reader. */
-  readonly behind?: number | null;
-}
-
-/** A reader of a stream, as the management API describes it. */
-interface ReaderRow {
-  readonly name: string;
-  readonly client?: string | null;
-  /** Null: the reader is not connected. */
-  readonly connection: string | null;
-  readonly user?: string;
-  readonly node?: string;
-  readonly next_offset: number | null;
-  readonly behind: number | null;
-  readonly ack_rate?: number | null;
-}
-
-/** A consumer group of Kafka's clients in a stream. Null: it has no offset there yet. */
-interface GroupRow extends Pick<ReaderRow, 'name' | 'next_offset' | 'behind'> {
-  readonly state: string;
-  readonly members: number;
-}
-
-const columnsOf = (rows: readonly StreamRow[]): Column<StreamRow>[] => [
-  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: StreamRow) => row.vhost }] : []),
+const columnsOf = (rows: readonly Queue[]): Column<Queue>[] => [
+  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: Queue) => row.vhost }] : []),
   { title: 'stream', of: ({ name }) => name },
   { title: 'records', of: ({ messages }) => counted(messages), isNumber: true },
   { title: 'bytes', of: (row) => bytesText(row.message_bytes), isNumber: true },
@@ -54,7 +26,7 @@ const columnsOf = (rows: readonly StreamRow[]): Column<StreamRow>[] => [
   { title: 'state', of: ({ state }) => (state === 'running' ? '' : state) },
 ];
 
-const readerColumns: readonly Column<ReaderRow>[] = [
+const readerColumns: readonly Column<StreamReader>[] = [
   { title: 'reader', of: ({ name }) => name },
   { title: 'behind', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
   { title: 'next', of: ({ next_offset: next }) => counted(next ?? undefined), isNumber: true },
@@ -64,12 +36,12 @@ const readerColumns: readonly Column<ReaderRow>[] = [
   { title: 'client', of: ({ client, connection }) => client ?? connection ?? 'not connected' },
 ];
 
-const groupColumns: readonly Column<GroupRow>[] = [
+const groupColumns: readonly Column<StreamGroup>[] = [
   { title: 'consumer group', of: ({ name }) => name },
   { title: 'behind', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
   { title: 'next', of: ({ next_offset: next }) => counted(next ?? undefined), isNumber: true },
-  { title: 'state', of: ({ state }) => state },
-  { title: 'members', of: ({ members }) => counted(members), isNumber: true },
+  { title: 'state', of: ({ state }) => state ?? '' },
+  { title: 'members', of: ({ members }) => counted(members ?? undefined), isNumber: true },
 ];
 
 const ageText = (time: number | null | undefined): string =>
@@ -80,7 +52,7 @@ export const streams: Programs = {
     const vhost = given.text('vhost');
     const path = vhost === undefined ? '/api/queues' : pathOf('queues', vhost);
     const wanted = { ...wantedBy(given), only: 'stream' };
-    const { rows, rest } = await readRows<StreamRow>(await api(), path, queueSorting, wanted);
+    const { rows, rest } = await readRows<Queue>(await api(), path, queueSorting, wanted);
     if (isJson) printer.json(rows);
     else printer.table(columnsOf(rows), rows, 'no streams');
     if (rest > 0) printer.note(`${countOf(rest, 'more stream')}: --limit shows more`);
@@ -156,7 +128,11 @@ async function streamNamed(
   vhost: string,
   name: string,
 ): Promise<
-  StreamRow & { readonly type?: string; readonly readers?: readonly ReaderRow[]; readonly groups?: readonly GroupRow[] }
+  Queue & {
+    readonly type?: string;
+    readonly readers?: readonly StreamReader[];
+    readonly groups?: readonly StreamGroup[];
+  }
 > {
   const queue = await api.read<Awaited<ReturnType<typeof streamNamed>>>(pathOf('queues', vhost, name));
   if (queue.type !== 'stream') throw new CommandError(`queue '${name}' is no stream: warren queues works with it`);

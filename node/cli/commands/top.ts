@@ -2,15 +2,16 @@
 //
 // State owned: while it runs, the terminal's second screen and its keys. Both are given back however it ends.
 
+import type { Connection, Overview, Queue } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { counted, rateText } from '../format.ts';
 import { type Column, tableLines } from '../table.ts';
-import { type ConnectionRow, connectionColumns, connectionSorting } from './connections.ts';
-import { type QueueRow, queueColumns, queueSorting } from './queues.ts';
+import { connectionColumns, connectionSorting } from './connections.ts';
+import { queueColumns, queueSorting } from './queues.ts';
 import { readRows } from './rows.ts';
-import { type Overview, rateOf } from './status.ts';
+import { rateOf } from './status.ts';
 
 interface View<T> {
   readonly path: string;
@@ -25,7 +26,7 @@ interface View<T> {
 export const top: Programs = {
   queues: (call) => {
     const vhost = call.given.text('vhost');
-    return watch<QueueRow>(call, {
+    return watch<Queue>(call, {
       path: vhost === undefined ? '/api/queues' : pathOf('queues', vhost),
       sorting: queueSorting,
       usual: 'in',
@@ -34,7 +35,7 @@ export const top: Programs = {
     });
   },
   connections: (call) =>
-    watch<ConnectionRow>(call, {
+    watch<Connection>(call, {
       path: '/api/connections',
       sorting: connectionSorting,
       usual: 'received',

@@ -2,6 +2,7 @@
 
 import { agesAllowed, readAge } from '../../base/quantities.ts';
 import { printable } from '../../base/text.ts';
+import type { ListedTopic, Queue, Retention, Topic } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Call, Given, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
@@ -9,37 +10,6 @@ import { bytesText, counted, countOf, durationText, rateText } from '../format.t
 import type { Column } from '../table.ts';
 import { readBytes } from '../values.ts';
 import { readRows, wantedBy } from './rows.ts';
-
-interface Retention {
-  /** Null: no limit. */
-  readonly milliseconds: number | null;
-  readonly bytes: number | null;
-  readonly compacted: boolean;
-}
-
-interface TopicRow {
-  readonly vhost: string;
-  readonly name: string;
-  readonly partitions: number;
-  readonly settings: Readonly<Record<string, string>>;
-  /** Every setting that topics have. Absent in lists. */
-  readonly effective_settings?: Readonly<Record<string, string>>;
-  readonly retention: Retention;
-  /** Null: a partition does not answer. */
-  readonly records: number | null;
-  readonly bytes: number | null;
-  readonly publish_rate?: number | null;
-}
-
-interface PartitionRow {
-  readonly partition: number;
-  readonly name: string;
-  readonly leader?: string | null;
-  readonly messages?: number;
-  readonly message_bytes?: number;
-  readonly first_offset?: number;
-  readonly next_offset?: number;
-}
 
 /** What the API calls the columns that users sort by. */
 const sorting = { name: 'name', records: 'records', bytes: 'bytes', in: 'publish_rate' } as const;
@@ -53,8 +23,8 @@ function retentionText({ milliseconds, bytes, compacted }: Retention): string {
   return limits.length === 0 ? 'everything' : limits.join(', ');
 }
 
-const columnsOf = (rows: readonly TopicRow[]): Column<TopicRow>[] => [
-  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: TopicRow) => row.vhost }] : []),
+const columnsOf = (rows: readonly ListedTopic[]): Column<ListedTopic>[] => [
+  ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: ListedTopic) => row.vhost }] : []),
   { title: 'topic', of: ({ name }) => name },
   { title: 'partitions', of: ({ partitions }) => counted(partitions), isNumber: true },
   { title: 'records', of: ({ records }) => counted(records ?? undefined), isNumber: true },
@@ -63,7 +33,7 @@ const columnsOf = (rows: readonly TopicRow[]): Column<TopicRow>[] => [
   { title: 'keeps', of: ({ retention }) => retentionText(retention) },
 ];
 
-const partitionColumns: readonly Column<PartitionRow>[] = [
+const partitionColumns: readonly Column<Queue>[] = [
   { title: 'partition', of: ({ partition }) => `${partition}`, isNumber: true },
   { title: 'stream', of: ({ name }) => name },
   { title: 'records', of: ({ messages }) => counted(messages), isNumber: true },
@@ -77,7 +47,7 @@ export const topics: Programs = {
   list: async ({ api, given, isJson, printer }) => {
     const vhost = given.text('vhost');
     const path = vhost === undefined ? '/api/topics' : pathOf('topics', vhost);
-    const { rows, rest } = await readRows<TopicRow>(await api(), path, sorting, wantedBy(given));
+    const { rows, rest } = await readRows<ListedTopic>(await api(), path, sorting, wantedBy(given));
     if (isJson) printer.json(rows);
     else printer.table(columnsOf(rows), rows, 'no topics');
     if (rest > 0) printer.note(`${countOf(rest, 'more topic')}: --limit shows more`);
@@ -124,9 +94,7 @@ export const keysMoveNote =
   'with more partitions most keys get another one, so their new records can overtake their old ones';
 
 export async function showTopic({ api, words: [name = ''], vhost, isJson, printer }: Call): Promise<number> {
-  const topic = await (await api()).read<TopicRow & { readonly streams: readonly PartitionRow[] }>(
-    pathOf('topics', vhost, name),
-  );
+  const topic = await (await api()).read<Topic>(pathOf('topics', vhost, name));
   if (isJson) {
     printer.json(topic);
     return 0;
@@ -152,7 +120,7 @@ async function report(
     retention,
     settings,
     effective_settings: known,
-  } = status === 200 ? (value as TopicRow) : ({} as Partial<TopicRow>);
+  } = status === 200 ? (value as Topic) : ({} as Partial<Topic>);
   const state =
     retention === undefined
       ? ''
@@ -171,7 +139,7 @@ async function report(
   return 0;
 }
 
-function isShortened(settings: TopicRow['settings'], { milliseconds, bytes }: Retention): boolean {
+function isShortened(settings: ListedTopic['settings'], { milliseconds, bytes }: Retention): boolean {
   const isBelow = (applied: number | null, set: number) => applied !== null && (set < 0 || applied < set);
   return isBelow(milliseconds, Number(settings['retention.ms'])) || isBelow(bytes, Number(settings['retention.bytes']));
 }

@@ -3,20 +3,15 @@
 // A hold is set before the first node is replaced, so this command changes it by the routes for global parameters, which release 0.2 has too.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { GlobalParameter, Upgrade } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { ApiRefusal, CommandError } from '../errors.ts';
 import { durationText } from '../format.ts';
 import { readNodes } from './status.ts';
 
-/** The answer of GET /api/upgrade. */
-interface UpgradeState {
-  readonly state: 'none' | 'replacing' | 'held' | 'finishing';
-  /** Null: the node is too old to report it. */
-  readonly machine_version: number | null;
-  readonly older_nodes: readonly string[];
-  readonly hold: { readonly hours: number | null; readonly until: string | null } | null;
-}
+/** `machine_version` null: the node is too old to report it. */
+type UpgradeState = Omit<Upgrade, 'machine_version'> & { readonly machine_version: number | null };
 
 /** The name and the range of its hours are part of the HTTP API: see the manual's page on upgrades. */
 const holdParameter = 'upgrade_hold';
@@ -97,7 +92,7 @@ function holdText({ state, hold }: UpgradeState): string {
 async function readState(node: Api): Promise<UpgradeState> {
   const state = await unlessMissing(node.read<UpgradeState>('/api/upgrade'));
   if (state !== null) return state;
-  const parameter = await unlessMissing(node.read<{ readonly value: unknown }>(holdPath));
+  const parameter = await unlessMissing(node.read<GlobalParameter>(holdPath));
   const nodes = (await readNodes(node)).filter(({ version }) => version !== undefined);
   const [oldest] = nodes.map(({ version }) => version!).sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
   const older = nodes.filter(({ version }) => version === oldest).map(({ name }) => name);

@@ -1,12 +1,13 @@
 // `warren version`: prints the release that each node runs, because they may differ during an upgrade. `main.ts` prints that of this installation first.
 
+import type { ClusterNode } from '../../http-answers/index.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
-import { type NodeRow, readNodes } from './status.ts';
+import { readNodes } from './status.ts';
 
 export const version: Programs = {
   '': async ({ api, given, isJson, printer }) => {
-    let nodes: readonly NodeRow[] = [];
+    let nodes: readonly ClusterNode[] = [];
     try {
       nodes = await readNodes(await api('any'));
     } catch (error) {

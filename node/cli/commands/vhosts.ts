@@ -1,16 +1,12 @@
 // `warren vhosts`.
 
+import type { Vhost } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 
-interface VhostRow {
-  readonly name: string;
-  readonly description?: string;
-}
-
 export const vhosts: Programs = {
   list: async ({ api, isJson, printer }) => {
-    const rows = await (await api()).read<VhostRow[]>('/api/vhosts');
+    const rows = await (await api()).read<Vhost[]>('/api/vhosts');
     if (isJson) printer.json(rows);
     else
       printer.table(

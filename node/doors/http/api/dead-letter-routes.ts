@@ -34,12 +34,12 @@ interface Death {
   readonly reason: string;
   readonly exchange: string;
   readonly key: string;
-  /** Seconds since 1970. */
+  /** Seconds since 1970; 0: the header has no time. */
   readonly time: number;
 }
 
 /** The counts of a group grow while its messages are read. */
-type Group = { -readonly [Name in keyof DeadLetters]: NonNullable<DeadLetters[Name]> };
+type Group = { -readonly [Name in keyof DeadLetters]: DeadLetters[Name] };
 
 const moveBody = f.object({
   count: f.optional(f.wholeNumber(1, movedMax), 1),
@@ -152,7 +152,7 @@ function deathOf(message: StoredMessage): Death | null {
     reason: asText(reason),
     exchange: asText(exchange ?? ''),
     key: asText([keys].flat()[0] ?? ''),
-    time: asNumber(time),
+    time: asNumber(time) || 0,
   };
 }
 

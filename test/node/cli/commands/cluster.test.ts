@@ -4,12 +4,13 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { joinText, statusText } from '../../../../node/cli/commands/cluster.ts';
-import type { ClusterView } from '../../../../node/cli/find-cluster.ts';
+import type { ClusterView } from '../../../../node/http-answers/index.ts';
 import { runLine } from '../../../support/command-line.ts';
 
 const view: ClusterView = {
   clusterName: 'warren',
   clusterId: 'c1',
+  ...{ node: 1, name: 'n1', alarm: null },
   nodes: [1, 2, 3].map((node) => ({
     node,
     name: `n${node}`,

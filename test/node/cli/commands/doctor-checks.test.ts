@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { needed } from '../../../../node/broker/admin/drain.ts';
-import { type Checkup, diagnose, type Facts } from '../../../../node/cli/commands/doctor-checks.ts';
-import type { NodeRow } from '../../../../node/cli/commands/status.ts';
+import { diagnose, type Facts } from '../../../../node/cli/commands/doctor-checks.ts';
+import type { Checkup, ClusterNode } from '../../../../node/http-answers/index.ts';
 
 const numbers = [1, 2, 3];
 const GiB = 2 ** 30;
@@ -12,12 +12,13 @@ const well = {
   ...{ running: true, being_drained: false, mem_used: GiB, mem_limit: 8 * GiB, disk_free: 50 * GiB },
   ...{ disk_free_limit: 2 * GiB, fd_used: 50, fd_total: 100_000, sockets_total: 20_000 },
 };
-const nodes: NodeRow[] = numbers.map((node) => ({ name: `n${node}`, ...well }));
+const nodes = numbers.map((node) => ({ name: `n${node}`, ...well }) as ClusterNode);
 const checkup: Checkup = {
   nodes: numbers.map((node) => ({
     name: `n${node}`,
     version: '1.0.0',
     runtime: 'v20.19.0',
+    system: 'Linux',
     connected_to: numbers.filter((other) => other !== node).map((other) => `n${other}`),
     clock: { ahead_milliseconds: node, accuracy_milliseconds: 2 },
     disk: { problem: null, sync_milliseconds: { median: 1, max: 2 } },
@@ -30,6 +31,7 @@ const factsWith = (changes: Partial<Facts> = {}, down: readonly number[] = []): 
   view: {
     clusterName: 'warren',
     clusterId: 'c1',
+    ...{ node: 1, name: 'n1', alarm: null },
     nodes: numbers.map((node) => {
       const addresses = { peer: `127.0.0.1:${node}`, amqp: `127.0.0.1:${node}`, http: `127.0.0.1:${node}` };
       return { node, name: `n${node}`, state: 'member', up: !down.includes(node), ...addresses };
@@ -46,7 +48,9 @@ const factsWith = (changes: Partial<Facts> = {}, down: readonly number[] = []): 
 const changed = (at: number, change: Partial<Checkup['nodes'][number]>): Partial<Facts> => ({
   checkup: { ...checkup, nodes: checkup.nodes.map((node, i) => (i === at ? { ...node, ...change } : node)) },
 });
-const firstNode = (change: Partial<NodeRow>): Partial<Facts> => ({ nodes: [{ ...nodes[0]!, ...change }, nodes[1]!] });
+const firstNode = (change: Partial<ClusterNode>): Partial<Facts> => ({
+  nodes: [{ ...nodes[0]!, ...change }, nodes[1]!],
+});
 
 /** The checks that are not ok, with a hint each. */
 function complaints(facts: Facts): string[] {
@@ -116,9 +120,9 @@ describe('the doctor', () => {
   });
 
   it('claims all ports only if every running node has named its own', () => {
-    const textWith = (row: NodeRow) =>
+    const textWith = (row: ClusterNode) =>
       diagnose(factsWith({ nodes: [row] })).find(({ check }) => check === 'ports')!.text;
-    const row = { name: 'n1', running: true, being_drained: false };
+    const row = { name: 'n1', running: true, being_drained: false } as ClusterNode;
     expect(textWith({ ...row, uptime: 1 })).toMatch(/^all /);
     expect(textWith(row)).toBe('1 port can be reached from here; the other ports of n1 are not known yet');
   });
@@ -131,7 +135,11 @@ describe('the doctor', () => {
       cause: 'no consumers',
       hint: 'start them',
     } as const;
-    const findings = ['queue-without-consumers', 'node-down'].map((kind) => ({ ...finding, kind }));
+    const findings = ['queue-without-consumers', 'node-down'].map((kind) => ({
+      ...finding,
+      kind,
+      object: { kind: 'queue', name: 'q' },
+    }));
     expect(complaints(factsWith({ findings }))).toEqual(['warning finding: It grows: no consumers']);
   });
 });

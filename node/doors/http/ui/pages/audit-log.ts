@@ -1,20 +1,10 @@
 // The page of the audit log: who did what, from where, and with which result, through all nodes.
 
 import { useState } from 'preact/hooks';
+import type { AuditEntry } from '../../../../http-answers/index.ts';
 import { html } from './html.ts';
 import { useLookup } from './lookup.ts';
 import { Table } from './table.ts';
-
-interface Entry {
-  readonly time: string;
-  readonly node: string;
-  readonly event: string;
-  readonly user: string;
-  readonly remote_address: string;
-  readonly vhost?: string;
-  readonly object?: string;
-  readonly result: string;
-}
 
 const filters = [
   ['user', 'User'],
@@ -23,20 +13,20 @@ const filters = [
 ] as const;
 
 const columns = [
-  { title: 'Time', cell: ({ time }: Entry) => new Date(time).toLocaleString('en-GB') },
-  { title: 'User', cell: ({ user }: Entry) => user },
-  { title: 'Event', cell: ({ event }: Entry) => event },
-  { title: 'Object', kind: 'name', cell: ({ object = '' }: Entry) => object },
-  { title: 'Virtual host', kind: 'w3', cell: ({ vhost = '' }: Entry) => vhost },
-  { title: 'From', kind: 'w2', cell: ({ remote_address: address }: Entry) => address },
-  { title: 'Node', kind: 'w3', cell: ({ node }: Entry) => node },
-  { title: 'Result', kind: 'name', cell: ({ result }: Entry) => result },
+  { title: 'Time', cell: ({ time }: AuditEntry) => new Date(time).toLocaleString('en-GB') },
+  { title: 'User', cell: ({ user }: AuditEntry) => user },
+  { title: 'Event', cell: ({ event }: AuditEntry) => event },
+  { title: 'Object', kind: 'name', cell: ({ object = '' }: AuditEntry) => object },
+  { title: 'Virtual host', kind: 'w3', cell: ({ vhost = '' }: AuditEntry) => vhost },
+  { title: 'From', kind: 'w2', cell: ({ remote_address: address }: AuditEntry) => address },
+  { title: 'Node', kind: 'w3', cell: ({ node }: AuditEntry) => node },
+  { title: 'Result', kind: 'name', cell: ({ result }: AuditEntry) => result },
 ];
 
 export function AuditLog() {
   const [wanted, setWanted] = useState<Readonly<Record<string, string>>>({});
   const query = new URLSearchParams(Object.entries(wanted).filter(([, value]) => value !== ''));
-  const log = useLookup<Entry>(`api/audit?${query}`, ({ items }) => items);
+  const log = useLookup<AuditEntry>(`api/audit?${query}`, ({ items }) => items);
   const choose = (name: string) => (event: Event) =>
     setWanted({ ...wanted, [name]: (event.target as HTMLInputElement).value.trim() });
   return html`<div class="head"><h1>Audit log</h1><div class="tools">
@@ -46,4 +36,4 @@ export function AuditLog() {
     ${log.problem === null && html`<div class="panel"><${Table} label="Audit log" columns=${columns} rows=${log.rows ?? []} keyOf=${keyOf} empty=${log.rows === null ? undefined : 'No entry matches.'} /></div>`}`;
 }
 
-const keyOf = ({ time, node, user, event, object }: Entry): string => `${time} ${node} ${user} ${event} ${object}`;
+const keyOf = ({ time, node, user, event, object }: AuditEntry): string => `${time} ${node} ${user} ${event} ${object}`;

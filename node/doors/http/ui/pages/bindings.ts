@@ -1,9 +1,9 @@
 // Dialogs that create and delete a binding.
 
+import type { Binding } from '../../../../http-answers/index.ts';
 import { ask, readTable } from './dialogs.ts';
 import type { Answer } from './live.ts';
 import { apiPath, post, remove } from './requests.ts';
-import type { Binding } from './types.ts';
 
 const letterOf = (kind: string): string => (kind === 'queue' ? 'q' : 'e');
 

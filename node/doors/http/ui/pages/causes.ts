@@ -1,7 +1,7 @@
 // Explains the state of a queue: one sentence, the step where messages wait, and what to do. Pure.
 
+import type { Queue } from '../../../../http-answers/index.ts';
 import { count, counted, duration, type Known, rate } from './format.ts';
-import type { Queue } from './types.ts';
 
 /** The steps that a message takes. */
 export type Step = 'published' | 'ready' | 'held' | 'acknowledged';

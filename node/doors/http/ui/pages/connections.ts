@@ -1,6 +1,7 @@
 // The page of connections: lists the clients of all nodes with their traffic, and closes connections.
 
 import { useEffect, useState } from 'preact/hooks';
+import type { Connection } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { remember, slopeOf } from './figures.ts';
 import { byteSize, count, dash, duration, type Known } from './format.ts';
@@ -10,24 +11,6 @@ import { visibleName } from './queue-rows.ts';
 import { apiPath, remove } from './requests.ts';
 import type { Route } from './router.ts';
 import type { Column } from './table.ts';
-
-interface Connection {
-  readonly name: string;
-  readonly user_provided_name?: Known<string>;
-  readonly client_properties?: { readonly connection_name?: unknown; readonly product?: unknown };
-  readonly peer_host?: Known<string>;
-  readonly peer_port?: Known<number>;
-  readonly user?: Known<string>;
-  readonly vhost?: Known<string>;
-  readonly node?: Known<string>;
-  readonly state?: Known<string>;
-  readonly channels?: Known<number>;
-  /** Milliseconds since 1970. */
-  readonly connected_at?: Known<number>;
-  /** Bytes since the connection was opened. */
-  readonly recv_oct?: Known<number>;
-  readonly send_oct?: Known<number>;
-}
 
 /** Returns the name that a client gives itself, or else the name of the connection. */
 function titleOf({ user_provided_name: own, client_properties: properties, name }: Connection): string {
@@ -43,7 +26,7 @@ const speedOf = ({ name, node }: Connection, way: string, bytes: Known<number>):
 
 const speed = (value: number | undefined): string => (value === undefined ? dash : `${byteSize(Math.max(0, value))}/s`);
 
-const isBlocked = ({ state }: Connection): boolean => state === 'blocked' || state === 'blocking';
+const isBlocked = ({ state }: Connection): boolean => state === 'blocked';
 
 const columns = (showsVhost: boolean): readonly Column<Connection>[] => [
   {

@@ -1,5 +1,6 @@
 // The page of dead letters: shows which messages failed and why, and returns or moves them.
 
+import type { DeadLetters } from '../../../../http-answers/index.ts';
 import { ask, doNow } from './dialogs.ts';
 import { count, counted, duration } from './format.ts';
 import { html } from './html.ts';
@@ -8,22 +9,6 @@ import { move, moveMessages } from './moving.ts';
 import { visibleName } from './queue-rows.ts';
 import { linkTo } from './router.ts';
 import { Table } from './table.ts';
-
-interface Group {
-  readonly vhost: string;
-  readonly queue: string;
-  readonly from_queue: string;
-  readonly reason: string;
-  readonly exchange: string;
-  readonly routing_key: string;
-  readonly messages: number;
-  /** When the first of these messages died, in milliseconds since 1970. */
-  readonly first: number;
-  /** When the last of these messages died, in milliseconds since 1970. */
-  readonly last: number;
-  readonly looked_at: number;
-  readonly queue_messages: number;
-}
 
 const reasons: Readonly<Record<string, string>> = {
   rejected: 'rejected by a consumer',
@@ -34,13 +19,13 @@ const reasons: Readonly<Record<string, string>> = {
 
 const ago = (at: number): string => `${duration(Math.max(0, Date.now() - at) / 1000)} ago`;
 
-const isCountedWhole = ({ looked_at: looked, queue_messages: all }: Group): boolean => looked >= all;
+const isCountedWhole = ({ looked_at: looked, queue_messages: all }: DeadLetters): boolean => looked >= all;
 
-const countOf = (group: Group): string =>
+const countOf = (group: DeadLetters): string =>
   isCountedWhole(group) ? count(group.messages) : `${count(group.messages)} of the first ${count(group.looked_at)}`;
 
 export function DeadLettersPage() {
-  const groups = useLookup<Group>('api/dead-letters');
+  const groups = useLookup<DeadLetters>('api/dead-letters');
   const rows = groups.rows ?? [];
   const isWhole = rows.every(isCountedWhole);
   const total = rows.reduce((sum, { messages }) => sum + messages, 0);
@@ -59,22 +44,23 @@ export function DeadLettersPage() {
         from_queue: from,
         exchange,
         routing_key: key,
-      }: Group) => html`<a href=${linkTo('queues', vhost, from)}>${visibleName(from)}</a>
+      }: DeadLetters) => html`<a href=${linkTo('queues', vhost, from)}>${visibleName(from)}</a>
         <small>${exchange === '' ? 'published directly to the queue' : `through exchange ${exchange}, for example with key ${key || '(none)'}`}</small>`,
     },
-    { title: 'Why', kind: 'w2', cell: ({ reason }: Group) => reasons[reason] ?? reason },
+    { title: 'Why', kind: 'w2', cell: ({ reason }: DeadLetters) => reasons[reason] ?? reason },
     { title: 'Messages', kind: 'n', cell: countOf },
-    { title: 'Latest', kind: 'n w2', cell: ({ last }: Group) => ago(last) },
+    { title: 'Latest', kind: 'n w2', cell: ({ last }: DeadLetters) => ago(last) },
     {
       title: 'Now in queue',
       kind: 'w2',
-      cell: ({ vhost, queue }: Group) => html`<a href=${linkTo('queues', vhost, queue)}>${visibleName(queue)}</a>`,
+      cell: ({ vhost, queue }: DeadLetters) =>
+        html`<a href=${linkTo('queues', vhost, queue)}>${visibleName(queue)}</a>`,
     },
     {
       title: '',
       kind: 'n',
       cell: (
-        group: Group,
+        group: DeadLetters,
       ) => html`<span class="tools end"><button class="btn small" onClick=${() => returnOne(group, groups.again)}>Return one</button>
         <button class="btn small" onClick=${() => returnAll(group, groups.again)}>Return all…</button>
         <button class="btn small" onClick=${() => moveMessages(group)}>Move…</button></span>`,
@@ -86,12 +72,12 @@ export function DeadLettersPage() {
     ${groups.problem !== null && html`<p class="panel pad" role="alert">${groups.problem}</p>`}
     ${
       groups.rows !== null &&
-      html`<div class="panel"><${Table} label="Dead letters" columns=${columns} rows=${rows} keyOf=${({ vhost, queue, from_queue: from, reason }: Group) => [vhost, queue, from, reason].join('\n')}
+      html`<div class="panel"><${Table} label="Dead letters" columns=${columns} rows=${rows} keyOf=${({ vhost, queue, from_queue: from, reason }: DeadLetters) => [vhost, queue, from, reason].join('\n')}
       empty="There are no dead letters. Queues without a dead-letter exchange drop their rejected and expired messages." /></div>`
     }</section>`;
 }
 
-function returnOne(group: Group, again: () => Promise<void>): void {
+function returnOne(group: DeadLetters, again: () => Promise<void>): void {
   doNow(async () => {
     const moved = await move(group, null, 1);
     await again();
@@ -99,7 +85,7 @@ function returnOne(group: Group, again: () => Promise<void>): void {
   });
 }
 
-function returnAll(group: Group, again: () => Promise<void>): void {
+function returnAll(group: DeadLetters, again: () => Promise<void>): void {
   const { from_queue: from, last, queue_messages: most } = group;
   const isFresh = Date.now() - last < 600_000;
   ask({

@@ -1,6 +1,7 @@
 // The page of one exchange: its bindings, and the queues that a routing key leads to.
 
 import { useState } from 'preact/hooks';
+import type { Binding, Exchange } from '../../../../http-answers/index.ts';
 import { bindingRemoval, bindTo, whyNoList } from './bindings.ts';
 import { ask } from './dialogs.ts';
 import { exchangeRate } from './figures.ts';
@@ -13,7 +14,6 @@ import { apiPath, remove } from './requests.ts';
 import { go, linkTo, type Route } from './router.ts';
 import { fits } from './routing.ts';
 import { Table } from './table.ts';
-import type { Binding, Exchange } from './types.ts';
 
 interface Row {
   readonly binding: Binding;

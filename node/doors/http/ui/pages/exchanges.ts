@@ -1,5 +1,6 @@
 // The page that lists all exchanges.
 
+import type { Exchange } from '../../../../http-answers/index.ts';
 import { ask, readTable } from './dialogs.ts';
 import { exchangeRate } from './figures.ts';
 import { rate } from './format.ts';
@@ -9,7 +10,6 @@ import { visibleName } from './queue-rows.ts';
 import { apiPath, put } from './requests.ts';
 import { go, linkTo, type Route } from './router.ts';
 import type { Column } from './table.ts';
-import type { Exchange } from './types.ts';
 import { useVhosts, vhostField } from './vhosts.ts';
 
 const columns = (showsVhost: boolean): readonly Column<Exchange>[] => [

@@ -2,15 +2,15 @@
 //
 // State owned: the remembered values, for a bounded number of figures, each with a bounded number of points.
 
+import type { Counts, Details, Exchange, Queue } from '../../../../http-answers/index.ts';
 import type { Points } from './chart.ts';
 import type { Known } from './format.ts';
-import type { Details, Exchange, Queue, Stats } from './types.ts';
 
-const detailsOf = (stats: Stats, name: string): Details | undefined =>
+const detailsOf = (stats: Counts, name: string): Details | undefined =>
   stats?.[`${name}_details`] as Details | undefined;
 
 /** Returns a rate per second. Undefined: unknown. */
-export const rateOf = (stats: Stats, name: string): number | undefined => detailsOf(stats, name)?.rate ?? undefined;
+export const rateOf = (stats: Counts, name: string): number | undefined => detailsOf(stats, name)?.rate ?? undefined;
 
 /** The rate of a topic's exchange is unknown: Kafka's clients write past it. */
 export const exchangeRate = ({ topic, message_stats: stats }: Exchange, name: string): number | undefined =>
@@ -19,13 +19,13 @@ export const exchangeRate = ({ topic, message_stats: stats }: Exchange, name: st
 /** Counts of messages that leave a queue for ever: acknowledged, or delivered without acknowledgement. */
 const leaving = ['ack', 'deliver_no_ack', 'get_no_ack'];
 
-export function outRateOf(stats: Stats): number | undefined {
+export function outRateOf(stats: Counts): number | undefined {
   const known = leaving.map((name) => rateOf(stats, name)).filter((rate) => rate !== undefined);
   return known.length === 0 ? undefined : known.reduce((sum, rate) => sum + rate, 0);
 }
 
 /** Returns the rates per second between neighbouring samples of a growing total. */
-function ratePoints(stats: Stats, names: readonly string[]): Points {
+function ratePoints(stats: Counts, names: readonly string[]): Points {
   const sums = new Map<number, number>();
   for (const name of names)
     for (const { timestamp, sample } of detailsOf(stats, name)?.samples ?? [])
@@ -37,8 +37,8 @@ function ratePoints(stats: Stats, names: readonly string[]): Points {
   });
 }
 
-export const publishPoints = (stats: Stats): Points => ratePoints(stats, ['publish']);
-export const outPoints = (stats: Stats): Points => ratePoints(stats, leaving);
+export const publishPoints = (stats: Counts): Points => ratePoints(stats, ['publish']);
+export const outPoints = (stats: Counts): Points => ratePoints(stats, leaving);
 
 export const levelPoints = (details: Details | undefined): Points =>
   (details?.samples ?? [])

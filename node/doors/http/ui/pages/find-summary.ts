@@ -1,12 +1,8 @@
-// The answer to a step of a search, and the words for how far the search got. Pure.
+// The words for how far a search got. Pure.
 
-export interface Progress {
-  /** Null: the search has reached its end. */
-  readonly cursor: string | null;
-  readonly searched: number;
-  readonly total: number;
-  readonly not_searched: { readonly leased: number; readonly delayed: number; readonly unreadable: number };
-}
+import type { SearchStep } from '../../../../http-answers/index.ts';
+
+export type Progress = Omit<SearchStep, 'matches'>;
 
 const number = (value: number): string => value.toLocaleString('en-US');
 

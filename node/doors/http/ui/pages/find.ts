@@ -3,11 +3,12 @@
 // State owned: the search. A search stops when the page asks for no further step.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { FoundMessage } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { type Progress, summaryOf } from './find-summary.ts';
 import { count, counted, dash } from './format.ts';
 import { html } from './html.ts';
-import { type Message, Messages } from './messages.ts';
+import { Messages } from './messages.ts';
 import { apiPath, ask as get, post } from './requests.ts';
 import { localTime, withZone } from './times.ts';
 
@@ -17,15 +18,9 @@ interface Props {
   readonly kind: 'topic' | 'queue';
 }
 
-/** A message of a queue has an `id`, a record has a `partition`. */
-interface Match extends Message {
-  readonly id?: string;
-  readonly partition?: number;
-}
-
 interface Search {
   readonly query: string;
-  readonly matches: readonly Match[];
+  readonly matches: readonly FoundMessage[];
   /** Matches that were replayed, and are no longer shown. */
   readonly replayed: number;
   /** Null before the first answer. */
@@ -65,7 +60,7 @@ function Finder({ vhost, name, kind }: Props) {
     change(() => ({ isRunning: true, problem: null }));
     try {
       for (let cursor: string | null = from, left = matchesAtOnce; cursor !== null && left > 0; ) {
-        const step: Progress & { matches: Match[] } = await get(
+        const step: Progress & { matches: FoundMessage[] } = await get(
           `${path}/find?${query}&count=${left}&truncate=${shownBytes}&cursor=${cursor}`,
         );
         if (runs.current !== own) return;
@@ -101,7 +96,7 @@ function Finder({ vhost, name, kind }: Props) {
   const hasIds = matches[0]?.id !== undefined;
   const choice = {
     title: 'Replay',
-    cell: ({ id = '' }: Match) =>
+    cell: ({ id = '' }: FoundMessage) =>
       html`<input type="checkbox" aria-label=${`Choose message ${id}`} checked=${chosen.includes(id)} onChange=${() => toggle(id)} />`,
   };
   return html`<div class="panel"><h2>Find a message</h2>
@@ -123,11 +118,11 @@ function Finder({ vhost, name, kind }: Props) {
 const timeColumn = {
   title: 'Time',
   kind: 'w2',
-  cell: ({ time }: Match) => (typeof time === 'number' ? localTime(time) : dash),
+  cell: ({ time }: FoundMessage) => (typeof time === 'number' ? localTime(time) : dash),
 };
 const recordColumns = [
-  { title: 'Partition', kind: 'n', cell: ({ partition }: Match) => `${partition}` },
-  { title: 'Offset', kind: 'n', cell: ({ offset }: Match) => count(offset) },
+  { title: 'Partition', kind: 'n', cell: ({ partition }: FoundMessage) => `${partition}` },
+  { title: 'Offset', kind: 'n', cell: ({ offset }: FoundMessage) => count(offset) },
   timeColumn,
 ];
 

@@ -1,10 +1,10 @@
 // The list of problems that the cluster finds, the worst first. Alerts and health checks use the same list.
 
+import type { Finding } from '../../../../http-answers/index.ts';
 import { duration } from './format.ts';
 import { html } from './html.ts';
 import { useLive } from './live.ts';
 import { linkTo } from './router.ts';
-import type { Finding } from './types.ts';
 
 /** Returns the present findings. Null: not loaded yet. */
 export function useFindings(): readonly Finding[] | null {

@@ -2,6 +2,7 @@
 
 import type { ComponentType } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import type { Overview } from '../../../../http-answers/index.ts';
 import { AdminPage, adminPages } from './admin.ts';
 import { ConnectionsPage } from './connections.ts';
 import { DeadLettersPage } from './dead-letters.ts';
@@ -24,13 +25,12 @@ import { type Route, route } from './router.ts';
 import { useStore } from './store.ts';
 import { TopicPage } from './topic.ts';
 import { TopicsPage } from './topics.ts';
-import type { Overview } from './types.ts';
 
 interface Place {
   readonly page: string;
   readonly title: string;
   /** Name of the count in the overview's `object_totals`. */
-  readonly total?: string;
+  readonly total?: keyof Overview['object_totals'];
   /** True if phones show the link only behind "More". */
   readonly isRest?: boolean;
 }

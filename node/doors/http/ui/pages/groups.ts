@@ -1,5 +1,6 @@
 // Consumer groups of Kafka's clients, and named readers of AMQP: the list, and the page of one group.
 
+import type { Group, GroupMember, GroupPartition, ListedGroup } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { count, counted, dash } from './format.ts';
 import { html } from './html.ts';
@@ -10,47 +11,6 @@ import { apiPath, post, remove } from './requests.ts';
 import { go, linkTo, type Route } from './router.ts';
 import { type Column, Table } from './table.ts';
 import { lagText, linkToRecord } from './topic-readers.ts';
-
-interface ListedGroup {
-  readonly vhost: string;
-  readonly name: string;
-  readonly protocol: 'kafka' | 'amqp';
-  /** Null for readers of AMQP, as `members`. */
-  readonly state: string | null;
-  readonly members: number | null;
-  readonly topics: readonly string[];
-  readonly lag: number;
-  /** The lag if the group begins at the first record where it has no offset. */
-  readonly lag_max: number;
-}
-
-interface Member {
-  readonly id: string;
-  readonly client: string;
-  readonly host: string;
-  readonly partitions: readonly { readonly topic: string; readonly partition: number }[];
-}
-
-interface Place {
-  readonly topic: string;
-  readonly partition: number;
-  /** Null, as `lag`: the group has committed no offset here. */
-  readonly offset: number | null;
-  /** Null: the topic does not answer, as `lag`. */
-  readonly end: number | null;
-  readonly lag: number | null;
-  readonly member: string | null;
-}
-
-interface Group {
-  readonly vhost: string;
-  readonly name: string;
-  readonly state: string;
-  readonly lag: number;
-  readonly lag_max: number;
-  readonly members: readonly Member[];
-  readonly partitions: readonly Place[];
-}
 
 const topicLink = (vhost: string, topic: string) =>
   html`<a href=${linkTo('topics', vhost, topic)}>${visibleName(topic)}</a>`;
@@ -83,7 +43,7 @@ export function GroupsPage({ route }: { route: Route }) {
     empty="There is no consumer group. The first commit of a Kafka consumer makes one." />`;
 }
 
-const partitionColumns = (vhost: string): readonly Column<Place>[] => [
+const partitionColumns = (vhost: string): readonly Column<GroupPartition>[] => [
   { title: 'Topic', kind: 'name', cell: ({ topic }) => topicLink(vhost, topic) },
   { title: 'Partition', kind: 'n', cell: ({ partition }) => `${partition}` },
   {
@@ -94,11 +54,11 @@ const partitionColumns = (vhost: string): readonly Column<Place>[] => [
   },
   { title: 'End', kind: 'n w2', cell: ({ end }) => count(end ?? undefined) },
   { title: 'Behind', kind: 'n', cell: ({ lag }) => count(lag ?? undefined) },
-  { title: 'Member', kind: 'w3', cell: ({ member }) => member ?? dash },
+  { title: 'GroupMember', kind: 'w3', cell: ({ member }) => member ?? dash },
 ];
 
-const memberColumns: readonly Column<Member>[] = [
-  { title: 'Member', kind: 'name', cell: ({ id }) => id },
+const memberColumns: readonly Column<GroupMember>[] = [
+  { title: 'GroupMember', kind: 'name', cell: ({ id }) => id },
   { title: 'Client', kind: 'w2', cell: ({ client }) => client },
   { title: 'Address', kind: 'w2', cell: ({ host }) => host },
   { title: 'Partitions', kind: 'n', cell: ({ partitions }) => count(partitions.length) },
@@ -120,8 +80,8 @@ export function GroupPage({ route: { names } }: { route: Route }) {
       <button class="btn" onClick=${() => moveOffsets(path, answer.body)}>Move offsets…</button></div></div>
       <p class="muted">${state}, ${isBusy ? counted(members.length, 'member') : 'no members'}, ${progressOf(answer.body)}</p></div>
     <div class="panel"><h2>Partitions</h2><${Table} label="Partitions" columns=${partitionColumns(vhost)} rows=${partitions}
-      keyOf=${({ topic, partition }: Place) => `${topic} ${partition}`} empty="No offsets are stored yet." /></div>
-    <div class="panel"><h2>Members</h2><${Table} label="Members" columns=${memberColumns} rows=${members} keyOf=${({ id }: Member) => id}
+      keyOf=${({ topic, partition }: GroupPartition) => `${topic} ${partition}`} empty="No offsets are stored yet." /></div>
+    <div class="panel"><h2>Members</h2><${Table} label="Members" columns=${memberColumns} rows=${members} keyOf=${({ id }: GroupMember) => id}
       empty="No members. The group continues at its offsets when a consumer joins." /></div>
     <div class="panel pad stack"><b>Cannot be undone</b><div class="tools"><button class="btn danger" onClick=${() => deleteGroup(path, name)}>Delete group ${visibleName(name)}…</button></div></div></section>`;
 }

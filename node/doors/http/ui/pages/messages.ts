@@ -1,25 +1,12 @@
 // Shows messages as text, indented JSON, bytes or properties. The payload itself decides the first view, not its content type.
 
 import { useState } from 'preact/hooks';
-import { byteSize, count, type Known } from './format.ts';
+import type { Message } from '../../../../http-answers/index.ts';
+import { byteSize, count } from './format.ts';
 import { html } from './html.ts';
 import { hexDump, indentJson } from './payload.ts';
 import { type Column, Table } from './table.ts';
 import { localTime } from './times.ts';
-
-export interface Message {
-  readonly payload: string;
-  /** `string` or `base64`. */
-  readonly payload_encoding: string;
-  readonly payload_bytes: number;
-  readonly routing_key: string;
-  readonly exchange: string;
-  readonly redelivered?: Known<boolean>;
-  readonly properties: Readonly<Record<string, unknown>>;
-  /** Place of a record in its stream; absent for messages of queues. `time`: when it was stored, in milliseconds since 1970. */
-  readonly offset?: number;
-  readonly time?: number;
-}
 
 type Mode = 'JSON' | 'Text' | 'Hex' | 'Properties';
 const modes: readonly Mode[] = ['JSON', 'Text', 'Hex', 'Properties'];

@@ -1,9 +1,9 @@
 // The other nodes of the cluster, for links to them when this one does not answer.
 
 import { useEffect } from 'preact/hooks';
+import type { ClusterView } from '../../../../http-answers/index.ts';
 import { ask } from './requests.ts';
 import { Store, useStore } from './store.ts';
-import type { ClusterView } from './types.ts';
 
 interface KnownNode {
   readonly name: string;

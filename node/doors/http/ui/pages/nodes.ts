@@ -1,12 +1,12 @@
 // The page of nodes and shards: shows whether another node may fail, and adds, replaces and removes nodes.
 
+import type { ClusterNode, ClusterView } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { byteSize, count, counted, dash, duration } from './format.ts';
 import { html } from './html.ts';
 import { useLive } from './live.ts';
 import { hasTag, post } from './requests.ts';
 import { Table } from './table.ts';
-import type { ClusterNode, ClusterView } from './types.ts';
 
 type Member = ClusterView['nodes'][number];
 type Placement = ClusterView['placements'][number];

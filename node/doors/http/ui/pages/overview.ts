@@ -1,5 +1,6 @@
 // The overview: problems first, then traffic, the fullest queues and the nodes.
 
+import type { ClusterNode, ClusterView, Overview, Page, Queue } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { Findings, useFindings } from './findings.ts';
 import { byteSize, counted, dash } from './format.ts';
@@ -10,7 +11,6 @@ import { hasTag, post, session } from './requests.ts';
 import { linkTo, type Route } from './router.ts';
 import { Table } from './table.ts';
 import { historyQuery, Traffic } from './traffic.ts';
-import type { ClusterNode, ClusterView, Overview, Page, Queue } from './types.ts';
 
 const fullest = `/api/queues?page=1&page_size=5&sort=messages&sort_reverse=true&only=queue&columns=${rowFields}`;
 

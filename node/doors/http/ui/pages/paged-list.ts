@@ -1,13 +1,13 @@
 // Lists that the API filters, sorts and cuts into pages.
 
 import { useRef, useState } from 'preact/hooks';
+import type { Page } from '../../../../http-answers/index.ts';
 import type { Content } from './html.ts';
 import { html } from './html.ts';
 import { listingOf } from './listing.ts';
 import { useLast, useLive } from './live.ts';
 import { type Route, setQuery } from './router.ts';
 import { type Column, Table } from './table.ts';
-import type { Page } from './types.ts';
 import { useVhosts, VhostChoice } from './vhosts.ts';
 
 interface Props<Row> {

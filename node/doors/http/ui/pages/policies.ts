@@ -1,20 +1,12 @@
 // Policies: settings for all queues and exchanges whose names match a pattern.
 
+import type { Policy } from '../../../../http-answers/index.ts';
 import { ask, readTable } from './dialogs.ts';
 import { html } from './html.ts';
 import { type Looked, useLookup } from './lookup.ts';
 import { apiPath, hasTag, put, remove } from './requests.ts';
 import { Table } from './table.ts';
 import { useVhosts, vhostField } from './vhosts.ts';
-
-interface Policy {
-  readonly name: string;
-  readonly vhost: string;
-  readonly pattern: string;
-  readonly definition: Readonly<Record<string, unknown>>;
-  readonly priority: number;
-  readonly 'apply-to': string;
-}
 
 const targets = ['queues', 'exchanges', 'all', 'classic_queues', 'quorum_queues', 'streams'];
 

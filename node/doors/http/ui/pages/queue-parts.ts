@@ -1,11 +1,11 @@
 // Parts that the pages of queues and of streams have in common.
 
+import type { Binding, Queue } from '../../../../http-answers/index.ts';
 import { bindingRemoval, whyNoList } from './bindings.ts';
 import { counted, dash } from './format.ts';
 import { html } from './html.ts';
 import type { Answer } from './live.ts';
 import { linkTo } from './router.ts';
-import type { Binding, Queue } from './types.ts';
 
 export function describe({ vhost, durable, type, members, leader, node, exclusive }: Queue): string {
   const parts = [

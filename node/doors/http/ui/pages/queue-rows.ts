@@ -1,5 +1,6 @@
 // The rows and columns for queues, on the overview and in the list of queues.
 
+import type { Queue } from '../../../../http-answers/index.ts';
 import { isDown, isGrowing } from './causes.ts';
 import { Spark } from './chart.ts';
 import { growthOf, historyOf, levelPoints, outRateOf, queueKey, rateOf, remember } from './figures.ts';
@@ -7,7 +8,6 @@ import { byteSize, count, duration, rate } from './format.ts';
 import { html } from './html.ts';
 import { linkTo } from './router.ts';
 import type { Column } from './table.ts';
-import type { Queue } from './types.ts';
 
 /** The fields of queues that rows need. */
 export const rowFields = [

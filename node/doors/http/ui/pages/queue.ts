@@ -1,6 +1,7 @@
 // The page of one queue: why it grows, then its traffic, consumers, messages and settings. Changes that cannot be undone come last.
 
 import { useEffect, useState } from 'preact/hooks';
+import type { Binding, Consumer, Message, Queue } from '../../../../http-answers/index.ts';
 import { diagnose, type Step } from './causes.ts';
 import { ask, doNow } from './dialogs.ts';
 import { growthOf, outRateOf, queueKey, rateOf, remember } from './figures.ts';
@@ -8,7 +9,7 @@ import { Find } from './find.ts';
 import { byteSize, count, counted, dash, duration, type Known, rate } from './format.ts';
 import { html } from './html.ts';
 import { useLive } from './live.ts';
-import { type Message, Messages } from './messages.ts';
+import { Messages } from './messages.ts';
 import { moveMessages } from './moving.ts';
 import { publishTo } from './publish.ts';
 import { Bindings, describe, Replicas } from './queue-parts.ts';
@@ -20,7 +21,6 @@ import { Settings } from './settings.ts';
 import { StreamPage } from './stream.ts';
 import { Table } from './table.ts';
 import { historyQuery, Traffic } from './traffic.ts';
-import type { Binding, Consumer, Queue } from './types.ts';
 
 export function QueuePage({ route }: { route: Route }) {
   const [vhost, name] = route.names as [string, string];

@@ -1,6 +1,7 @@
 // The page that lists all queues, with filters. Streams are in the list of topics.
 
 import { useEffect } from 'preact/hooks';
+import type { Page, Queue } from '../../../../http-answers/index.ts';
 import { ask, readTable } from './dialogs.ts';
 import { html } from './html.ts';
 import { listingOf } from './listing.ts';
@@ -10,7 +11,6 @@ import { queueColumns, rowFields, rowKey, toRow } from './queue-rows.ts';
 import { apiPath, put } from './requests.ts';
 import { go, linkTo, type Route, setQuery } from './router.ts';
 import { Table } from './table.ts';
-import type { Page, Queue } from './types.ts';
 import { useVhosts, VhostChoice, vhostField } from './vhosts.ts';
 
 /** Filters. `only`: the filter's name in the API. */

@@ -1,12 +1,12 @@
 // The records of a stream, from any offset or time on.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Message, Queue } from '../../../../http-answers/index.ts';
 import { html } from './html.ts';
-import { type Message, Messages } from './messages.ts';
+import { Messages } from './messages.ts';
 import { apiPath, ask as get } from './requests.ts';
 import { type Route, setQuery } from './router.ts';
 import { withZone } from './times.ts';
-import type { Queue } from './types.ts';
 
 const shownRecords = 10;
 const shownBytes = 65_536;

@@ -1,11 +1,11 @@
 // Redrives: all messages of a queue go back to the queues that they came from, or to another one. The cluster does this by itself, so the user may close
 // the page meanwhile.
 
+import type { Queue, Redrive } from '../../../../http-answers/index.ts';
 import { ask, doNow } from './dialogs.ts';
 import { count, counted } from './format.ts';
 import { html } from './html.ts';
 import { post, remove } from './requests.ts';
-import type { Queue, Redrive } from './types.ts';
 
 export function redriveQueue(path: string, name: string): void {
   ask({

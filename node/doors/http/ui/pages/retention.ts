@@ -1,7 +1,7 @@
 // How long a topic keeps its records: in words, and as the fields of a form. Pure.
 
+import type { Retention } from '../../../../http-answers/index.ts';
 import { byteSize, counted, duration } from './format.ts';
-import type { Retention } from './types.ts';
 
 export const millisecondsOf = { days: 86_400_000, hours: 3_600_000, minutes: 60_000, seconds: 1000 } as const;
 type Unit = keyof typeof millisecondsOf;

@@ -1,6 +1,6 @@
 // Tests which bindings of an exchange match a routing key. Pure.
 
-import type { Binding, Exchange } from './types.ts';
+import type { Binding, Exchange } from '../../../../http-answers/index.ts';
 
 /** Tells whether a message fits a binding. Null: this type of exchange does not route by keys. */
 export function fits({ type }: Pick<Exchange, 'type'>, { routing_key: pattern }: Binding, key: string): boolean | null {

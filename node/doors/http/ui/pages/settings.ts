@@ -1,8 +1,8 @@
 // The settings that a queue has, and the source of each: its declaration, or a policy.
 
+import type { Queue } from '../../../../http-answers/index.ts';
 import { byteSize, count, dash, duration } from './format.ts';
 import { html } from './html.ts';
-import type { Queue } from './types.ts';
 
 const titles: Readonly<Record<string, string>> = {
   'max-length': 'Max length',

@@ -1,5 +1,6 @@
 // The page of one stream: how far back it goes, how fast it grows, which reader is behind, and its records at any offset or time.
 
+import type { Binding, Queue, StreamGroup, StreamReader } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { queueKey, rateOf } from './figures.ts';
 import { byteSize, count, counted, dash, duration, type Known, rate } from './format.ts';
@@ -15,7 +16,6 @@ import { Settings } from './settings.ts';
 import { Table } from './table.ts';
 import { lagText, linkToRecord } from './topic-readers.ts';
 import { Traffic } from './traffic.ts';
-import type { Binding, Queue, Reader, StreamGroup } from './types.ts';
 
 interface Props {
   readonly route: Route;
@@ -46,7 +46,7 @@ export function StreamPage({ route, path, stream, at, bindings }: Props) {
       </div></div></section>`;
 }
 
-const nameOf = ({ client, name }: Reader): string => visibleName(client ?? name);
+const nameOf = ({ client, name }: StreamReader): string => visibleName(client ?? name);
 
 /** The reader or group with the greatest lag. `most`: see `StreamGroup.behind_max`. */
 function slowestOf({ readers = [], groups = [] }: Queue) {
@@ -108,7 +108,7 @@ const isLimited = ({ retention }: Queue): boolean =>
 /** A reader that is less behind than this many seconds of records has no problem. */
 const behindSeconds = 5;
 
-function problemOf(reader: Reader, published: Known<number>): string | null {
+function problemOf(reader: StreamReader, published: Known<number>): string | null {
   const { connection, behind, ack_rate: reads } = reader;
   if (!behind) return null;
   if (connection === null) return `Reader ${nameOf(reader)} is not connected, and misses ${counted(behind, 'record')}.`;
@@ -117,24 +117,24 @@ function problemOf(reader: Reader, published: Known<number>): string | null {
   return `Reader ${nameOf(reader)} falls further behind: it reads ${rate(reads)} records a second, and ${rate(published)} come.`;
 }
 
-function Readers({ readers }: { readers: readonly Reader[] }) {
+function Readers({ readers }: { readers: readonly StreamReader[] }) {
   const columns = [
     {
       title: 'Reader',
       kind: 'name',
-      cell: (reader: Reader) => {
+      cell: (reader: StreamReader) => {
         const { name, connection, client } = reader;
         if (connection === null) return html`${nameOf(reader)} <span class="tag">Not connected</span>`;
         const link = `${linkTo('connections')}?name=${encodeURIComponent(connection)}`;
         return html`<a href=${link}>${nameOf(reader)}</a>${client && html`<small>${visibleName(name)}</small>`}`;
       },
     },
-    { title: 'User', kind: 'w2', cell: ({ user }: Reader) => user ?? dash },
-    { title: 'Node', kind: 'w2', cell: ({ node }: Reader) => node ?? dash },
-    { title: 'Behind', kind: 'n', cell: ({ behind }: Reader) => count(behind) },
-    { title: 'Reads/s', kind: 'n', cell: ({ ack_rate: reads }: Reader) => rate(reads) },
+    { title: 'User', kind: 'w2', cell: ({ user }: StreamReader) => user ?? dash },
+    { title: 'Node', kind: 'w2', cell: ({ node }: StreamReader) => node ?? dash },
+    { title: 'Behind', kind: 'n', cell: ({ behind }: StreamReader) => count(behind) },
+    { title: 'Reads/s', kind: 'n', cell: ({ ack_rate: reads }: StreamReader) => rate(reads) },
   ];
-  const keyOf = ({ name, channel }: Reader) => `${channel} ${name}`;
+  const keyOf = ({ name, channel }: StreamReader) => `${channel} ${name}`;
   return html`<div class="panel"><h2>Readers</h2><${Table} label="Readers" columns=${columns} rows=${readers} empty="No readers." keyOf=${keyOf} /></div>`;
 }
 

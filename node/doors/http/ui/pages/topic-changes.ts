@@ -1,5 +1,6 @@
 // The dialogs that make, change and delete a topic. A change that loses records asks for the topic's name.
 
+import type { Retention, Topic } from '../../../../http-answers/index.ts';
 import { ask, doNow, type Field } from './dialogs.ts';
 import { counted } from './format.ts';
 import { visibleName } from './queue-rows.ts';
@@ -14,7 +15,6 @@ import {
   settingsFor,
 } from './retention.ts';
 import { go, linkTo } from './router.ts';
-import type { Retention, Topic } from './types.ts';
 import { vhostField } from './vhosts.ts';
 
 const usual: Retention = { milliseconds: 7 * millisecondsOf.days, bytes: null, compacted: false };
@@ -125,5 +125,5 @@ export function deleteTopic(topic: Topic): void {
   });
 }
 
-export const isUnused = ({ records, readers, readers_complete: isComplete }: Topic): boolean =>
+export const isUnused = ({ records, readers = [], readers_complete: isComplete = false }: Topic): boolean =>
   records === 0 && readers.length === 0 && isComplete;

@@ -1,11 +1,14 @@
 // The readers of a topic, by any protocol. A reader's lag leads to the record that it reads next.
 
+import type { Topic, TopicReader } from '../../../../http-answers/index.ts';
 import { count, counted, dash } from './format.ts';
 import { html } from './html.ts';
 import { visibleName } from './queue-rows.ts';
 import { linkTo, setQuery } from './router.ts';
 import { type Column, Table } from './table.ts';
-import type { Topic, TopicReader } from './types.ts';
+
+/** A topic as its page asks for it: with its readers and history. */
+export type ShownTopic = Topic & { readonly [Name in 'readers' | 'history']: NonNullable<Topic[Name]> };
 
 /** The name of a reader in the API's queries. */
 export const readerKey = ({ protocol, name }: TopicReader): string => `${protocol}:${name}`;
@@ -35,7 +38,7 @@ function linkOf(vhost: string, reader: TopicReader) {
   return html`<a href=${`${linkTo('connections')}?name=${encodeURIComponent(connection)}`}>${readerName(reader)}</a>`;
 }
 
-export function TopicReaders({ topic }: { topic: Topic }) {
+export function TopicReaders({ topic }: { topic: ShownTopic }) {
   const { vhost, name, readers, history } = topic;
   const columns: readonly Column<TopicReader>[] = [
     { title: 'Reader', kind: 'name', cell: (reader) => linkOf(vhost, reader) },

@@ -1,5 +1,6 @@
 // The page of one topic: which reader is behind, then its traffic, readers, records and partitions. Changes that cannot be undone come last.
 
+import type { Queue, Samples } from '../../../../http-answers/index.ts';
 import { Chart, type Points } from './chart.ts';
 import { historyOf, queueKey, rateOf, remember } from './figures.ts';
 import { Find } from './find.ts';
@@ -15,8 +16,7 @@ import { retentionText } from './retention.ts';
 import { linkTo, type Route, setQuery } from './router.ts';
 import { type Column, Table } from './table.ts';
 import { addPartitions, changeRetention, deleteTopic, isUnused } from './topic-changes.ts';
-import { lagText, readerKey, readerName, TopicReaders } from './topic-readers.ts';
-import type { Queue, Samples, Topic } from './types.ts';
+import { lagText, readerKey, readerName, type ShownTopic, TopicReaders } from './topic-readers.ts';
 
 const partitionsShown = 20;
 const chartSeconds = 600;
@@ -29,7 +29,7 @@ export function TopicPage({ route }: { route: Route }) {
     ...{ readers: 'true', history: 'true', reader: route.query.get('reader') ?? '' },
     ...{ streams_from: `${first}`, streams_count: `${partitionsShown}` },
   });
-  const answer = useLast(useLive<Topic>(`${apiPath('topics', vhost, name)}?${query}`));
+  const answer = useLast(useLive<ShownTopic>(`${apiPath('topics', vhost, name)}?${query}`));
   const back = html`<a href=${linkTo('topics')}>Topics</a>`;
   if (answer?.status !== 200)
     return html`<section data-page="topic"><div>${back}<h1>${visibleName(name)}</h1></div>
@@ -54,7 +54,7 @@ export function TopicPage({ route }: { route: Route }) {
           <button class="btn danger" onClick=${() => deleteTopic(topic)}>Delete topic${!isUnused(topic) && '…'}</button></div></div></div></section>`;
 }
 
-function headlineOf({ records, readers, readers_complete: isComplete }: Topic): string {
+function headlineOf({ records, readers, readers_complete: isComplete }: ShownTopic): string {
   const [slowest] = readers;
   if (records === null) return 'A partition does not answer';
   if (slowest?.lag_max) {
@@ -66,7 +66,7 @@ function headlineOf({ records, readers, readers_complete: isComplete }: Topic): 
   return records === 0 ? 'There are no records' : 'No group or consumer reads this topic';
 }
 
-function Summary({ topic, at }: { topic: Topic; at: number }) {
+function Summary({ topic, at }: { topic: ShownTopic; at: number }) {
   const { records, bytes, first_time: since, retention, readers } = topic;
   const oldest = since === null ? '' : `the oldest record is ${duration(Math.max(0, at - since) / 1000)} old`;
   const [limit, ...limits] = retentionText({ ...retention, compacted: false }).split(', ');
@@ -87,7 +87,7 @@ function Summary({ topic, at }: { topic: Topic; at: number }) {
     )}</ol></div>`;
 }
 
-function Charts({ topic, at }: { topic: Topic; at: number }) {
+function Charts({ topic, at }: { topic: ShownTopic; at: number }) {
   const { history, readers, publish_rate: written, read_rate: read } = topic;
   const pointsOf = (what: string, samples: Samples, now: number | null): Points =>
     historyOf(
@@ -113,7 +113,7 @@ function Charts({ topic, at }: { topic: Topic; at: number }) {
 }
 
 /** Choosing a partition shows its records. `first`: the number from which partitions are listed. */
-function Partitions({ topic, chosen, first }: { topic: Topic; chosen: number; first: number }) {
+function Partitions({ topic, chosen, first }: { topic: ShownTopic; chosen: number; first: number }) {
   const choose = (partition: number, from: string | null = null) => setQuery({ partition: `${partition}`, from });
   const columns: readonly Column<Queue>[] = [
     {
@@ -148,7 +148,7 @@ function Partitions({ topic, chosen, first }: { topic: Topic; chosen: number; fi
 /** Retention shows the effect of these settings. */
 const ofRetention = ['retention.ms', 'retention.bytes', 'cleanup.policy'];
 
-function Settings({ topic: { retention, settings } }: { topic: Topic }) {
+function Settings({ topic: { retention, settings } }: { topic: ShownTopic }) {
   const others = Object.entries(settings).filter(([name]) => !ofRetention.includes(name));
   return html`<div class="panel"><h2>Settings</h2><dl class="kv"><dt>Retention</dt><dd>${retentionText(retention)}</dd>
     ${others.map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl></div>`;

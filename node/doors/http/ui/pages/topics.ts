@@ -1,5 +1,6 @@
 // The page that lists all topics. A plain stream is a topic too.
 
+import type { ListedTopic } from '../../../../http-answers/index.ts';
 import { byteSize, count, rate } from './format.ts';
 import { html } from './html.ts';
 import { PagedList } from './paged-list.ts';
@@ -8,7 +9,6 @@ import { retentionText } from './retention.ts';
 import { linkTo, type Route } from './router.ts';
 import type { Column } from './table.ts';
 import { makeTopic } from './topic-changes.ts';
-import type { ListedTopic } from './types.ts';
 import { useVhosts } from './vhosts.ts';
 
 const columns = (showsVhost: boolean): readonly Column<ListedTopic>[] => [

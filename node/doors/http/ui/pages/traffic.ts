@@ -1,11 +1,11 @@
 // Two charts over time, for the whole cluster or one queue: messages per second, and messages in queues.
 
+import type { Counts, QueueTotals } from '../../../../http-answers/index.ts';
 import { Chart } from './chart.ts';
 import { alongside, historyOf, levelPoints, outPoints, outRateOf, publishPoints, rateOf, remember } from './figures.ts';
 import { count, type Known, rate } from './format.ts';
 import { html } from './html.ts';
 import { type Route, setQuery } from './router.ts';
-import type { Details, Stats } from './types.ts';
 
 const ranges: readonly (readonly [name: string, seconds: number])[] = [
   ['10 min', 600],
@@ -27,20 +27,13 @@ export function historyQuery(route: Route): string {
   return `lengths_age=${age}&lengths_incr=${step}&msg_rates_age=${age}&msg_rates_incr=${step}`;
 }
 
-interface Totals {
-  readonly messages_ready?: Known<number>;
-  readonly messages_unacknowledged?: Known<number>;
-  readonly messages_ready_details?: Details;
-  readonly messages_unacknowledged_details?: Details;
-}
-
 interface Props {
   readonly route: Route;
   /** Name of the object shown. The page stores its last figures under it. */
   readonly name: string;
   readonly at: number;
-  readonly stats: Stats;
-  readonly totals: Totals;
+  readonly stats: Counts;
+  readonly totals: QueueTotals;
   readonly levelsTitle: string;
   /** For a stream, which nothing leaves: records that its last reader has not acknowledged; null: it has no reader. */
   readonly behind?: number | null;

@@ -1,24 +1,12 @@
 // Users, their tags, and their permissions in each virtual host.
 
+import type { Permission, User } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { html } from './html.ts';
 import { type Looked, useLookup } from './lookup.ts';
 import { apiPath, put, remove, session } from './requests.ts';
 import { Table } from './table.ts';
 import { useVhosts } from './vhosts.ts';
-
-interface User {
-  readonly name: string;
-  readonly tags: readonly string[];
-}
-
-interface Permission {
-  readonly user: string;
-  readonly vhost: string;
-  readonly configure: string;
-  readonly write: string;
-  readonly read: string;
-}
 
 const tagsHelp =
   'management opens this UI; monitoring sees all; policymaker changes policies; administrator may do everything. Separate several tags with commas.';

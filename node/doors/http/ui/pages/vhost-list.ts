@@ -1,5 +1,6 @@
 // The page of virtual hosts: creates, changes and deletes them.
 
+import type { Vhost } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { html } from './html.ts';
 import { type Looked, useLookup } from './lookup.ts';
@@ -7,13 +8,6 @@ import { apiPath, hasTag, put, remove } from './requests.ts';
 import { linkTo } from './router.ts';
 import { Table } from './table.ts';
 import { loadVhosts } from './vhosts.ts';
-
-interface Vhost {
-  readonly name: string;
-  readonly description?: string;
-  readonly tags?: readonly string[];
-  readonly default_queue_type?: string;
-}
 
 const unset = 'chosen by the client';
 

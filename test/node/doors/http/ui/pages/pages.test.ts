@@ -6,6 +6,7 @@ import { diagnose, type Facts } from '../../../../../../node/doors/http/ui/pages
 import { byteSize, count, counted, duration, rate, short } from '../../../../../../node/doors/http/ui/pages/format.ts';
 import { hexDump, indentJson } from '../../../../../../node/doors/http/ui/pages/payload.ts';
 import { fits } from '../../../../../../node/doors/http/ui/pages/routing.ts';
+import type { Queue } from '../../../../../../node/http-answers/index.ts';
 
 describe('figures', () => {
   it('are a dash when unknown, and never 0', () => {
@@ -38,7 +39,7 @@ describe('the cause', () => {
   const slow = { messages_ready: 184_220, messages_unacknowledged: 300, consumers: 3, state: 'running' };
   const because = (queue: object, facts: Partial<Facts> = {}) =>
     diagnose({
-      queue: { name: 'q', vhost: '/', ...queue },
+      queue: { name: 'q', vhost: '/', ...queue } as Queue,
       growth: undefined,
       publishRate: undefined,
       outRate: undefined,
