@@ -17,6 +17,7 @@ import type { Context } from './context.ts';
 import { exchangeBody, readExchange } from './declarations.ts';
 import { exchangeKind } from './objects.ts';
 import { checkHeaders, propertiesField, readProperties } from './properties.ts';
+import { traceHeaders, tracing } from './trace-context.ts';
 
 /** Maximum of messages in one request. */
 const messagesMax = 1_000;
@@ -130,7 +131,12 @@ export function exchangeRoutes(context: Context): Route[] {
     route(
       'POST',
       'exchanges/:vhost/:exchange/publish',
-      { about: 'publishes a message', body: publishBody, answers: { 200: anyOf(Routed, RoutedBatch) } },
+      {
+        about: 'publishes a message',
+        headers: traceHeaders,
+        body: publishBody,
+        answers: { 200: anyOf(Routed, RoutedBatch) },
+      },
       (request, { vhost, exchange }) => publish(context, request, vhost, context.exchange(vhost, exchange).name),
     ),
   ];
@@ -158,14 +164,17 @@ async function publish(
     options,
     turns,
   } = context;
+  const traced = tracing(request);
+  const read = (given: f.Output<typeof oneMessage>, what = ''): OutgoingMessage => {
+    const message = readMessage(given, options.headerValuesMax, what);
+    return { ...message, exchange, mandatory: true, properties: traced(message.properties) };
+  };
   if (messages === undefined) {
-    const message = readMessage(f.check(oneMessage, body), exchange, options.headerValuesMax);
+    const message = read(f.check(oneMessage, body));
     if (alarm !== null) throw alarmed(alarm);
     return ok({ routed: await context.admin.as(request, vhost, (client) => client.publish(message)) });
   }
-  const all = messages.map((message, at) =>
-    readMessage(message, exchange, options.headerValuesMax, `messages[${at}].`),
-  );
+  const all = messages.map((message, at) => read(message, `messages[${at}].`));
   if (alarm !== null) throw alarmed(alarm);
   // Publishes of one client stay in order, and those of one turn share log entries.
   const outcomes = await context.admin.as(request, vhost, (client) =>
@@ -175,17 +184,12 @@ async function publish(
 }
 
 /** Reads a message to publish. `what`: put before names in errors. */
-function readMessage(
-  given: f.Output<typeof oneMessage>,
-  exchange: string,
-  headerValuesMax: number,
-  what = '',
-): OutgoingMessage {
+function readMessage(given: f.Output<typeof oneMessage>, headerValuesMax: number, what: string) {
   const { routing_key: routingKey, properties, payload, payload_encoding: encoding } = given;
   const fields = readProperties(properties, `${what}properties`);
   checkHeaders(fields, headerValuesMax);
   const body = encoding === 'string' ? Buffer.from(payload) : readBase64(payload, `${what}payload`);
-  return { exchange, routingKey, mandatory: true, properties: fields, body };
+  return { routingKey, properties: fields, body };
 }
 
 function describeOutcome(outcome: PromiseSettledResult<boolean>) {

@@ -16,6 +16,7 @@ import { ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
 import { checkHeaders } from '../api/properties.ts';
+import { traceHeaders, tracing } from '../api/trace-context.ts';
 import { batchBody, type Incoming, propertiesIn, publishHeaders, readIncoming } from './incoming.ts';
 import { idOf } from './message-id.ts';
 import { answerAll } from './outcomes.ts';
@@ -43,14 +44,16 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
       {
         about: '[publishes](http-messages.md#publish) the body as a message',
         query: { batch: f.about(f.queryFlag, 'the body has a list of messages') },
-        headers: publishHeaders,
+        headers: { ...publishHeaders, ...traceHeaders },
         content: { 'application/json': batchBody, 'application/octet-stream': null },
         answers: { 200: anyOf(Published, PublishedBatch), default: BatchProblem },
       },
       async (request, { vhost, queue }) => {
         const body = await request.bytes(memory);
         try {
-          const send = (message: Incoming) => publish(context, clients, request, vhost, queue, message);
+          const traced = tracing(request);
+          const send = (message: Incoming) =>
+            publish(context, clients, request, vhost, queue, { ...message, properties: traced(message.properties) });
           if (!request.query.batch) return ok(await send({ properties: propertiesIn(request.header), body }));
           return await answerAll('messages', await readBatch(context, body, limits), send, context.turns);
         } finally {
