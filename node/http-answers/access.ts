@@ -23,11 +23,11 @@ export type Permission = Shape<typeof Permission>;
 export const TopicPermission = v.object({ user: text, vhost: text, exchange: text, write: text, read: text });
 export type TopicPermission = Shape<typeof TopicPermission>;
 
-export const UserLimits = v.object({ user: text, value: limits });
-export type UserLimits = Shape<typeof UserLimits>;
+export const LimitsOfUser = v.object({ user: text, value: limits });
+export type LimitsOfUser = Shape<typeof LimitsOfUser>;
 
-export const VhostLimits = v.object({ vhost: text, value: limits });
-export type VhostLimits = Shape<typeof VhostLimits>;
+export const LimitsOfVhost = v.object({ vhost: text, value: limits });
+export type LimitsOfVhost = Shape<typeof LimitsOfVhost>;
 
 export const Vhost = v.object({
   name: text,

@@ -14,13 +14,16 @@ function takes(route: DescribedRoute): string {
   const { names = {}, query = {}, headers = {} } = route.description;
   const { inQuery, inBody } = route.path === '/' ? { inQuery: [], inBody: [] } : fieldsOf(route);
   const isList = 'page' in query;
-  const explained = (name: string, about?: string) => `\`${name}\`${about === undefined ? '' : ` (${about})`}`;
+  const explained = (name: string, about?: string, usual?: unknown) =>
+    `\`${name}\`${usual ? ` = ${usual}` : ''}${about === undefined ? '' : ` (${about})`}`;
   return [
     ...(isList ? ['[list](#lists-pages-and-columns)'] : []),
     ...Object.entries(names).map(([name, about]) => explained(`:${name}`, about)),
-    ...inQuery.filter(({ name }) => !(name in listQuery)).map(({ name, about }) => explained(`?${name}`, about)),
+    ...inQuery
+      .filter(({ name }) => !(name in listQuery))
+      .map(({ name, about, usual }) => explained(`?${name}`, about, usual)),
     ...Object.keys(headers).map((name) => `header \`${name}\``),
-    ...inBody.map(({ name, about }) => explained(name, about)),
+    ...inBody.map(({ name, about, usual }) => explained(name, about, usual)),
   ].join(', ');
 }
 
@@ -76,7 +79,7 @@ A list takes \`sort\` and \`sort_reverse=true\`. With \`page\` the answer is an 
 
 ### Routes
 
-Under "takes", \`?name\` is a parameter of the query, and a plain \`name\` is a field of the JSON body.
+Under "takes", \`?name\` is a parameter of the query, and a plain \`name\` is a field of the JSON body. Defaults follow an equals sign.
 
 ${table(managed)}
 

@@ -23,6 +23,8 @@ export const operationOf = ({ method, path }: Pick<DescribedRoute, 'method' | 'p
 interface Field {
   readonly name: string;
   readonly about: string | undefined;
+  /** The default. */
+  readonly usual: unknown;
 }
 
 /** The parameters of a route's query, and the fields of its body that are not deprecated. */
@@ -30,8 +32,12 @@ export function fieldsOf(route: DescribedRoute): { readonly inQuery: Field[]; re
   const { parameters, requestBody } = operationOf(route);
   const { properties = {} } = requestBody?.content['application/json']?.schema ?? {};
   const bodyFields = Object.keys(properties).map((name) => ({ name, ...properties[name] }));
-  type Shown = { name: string; description?: string; anyOf?: Shown[] };
-  const fieldOf = ({ name, description, anyOf }: Shown) => ({ name, about: description ?? anyOf?.[0]?.description });
+  type Shown = { name: string; description?: string; default?: unknown; anyOf?: Shown[]; schema?: Shown };
+  const fieldOf = (shown: Shown): Field => ({
+    name: shown.name,
+    about: shown.description ?? shown.anyOf?.[0]?.description,
+    usual: (shown.schema ?? shown).default,
+  });
   return {
     inQuery: parameters.filter((one: { in: string }) => one.in === 'query').map(fieldOf),
     inBody: bodyFields.filter(({ deprecated }) => !deprecated).map(fieldOf),

@@ -1,12 +1,12 @@
 // `warren limits`.
 
 import { readSize, sizesAllowed } from '../../base/quantities.ts';
-import type { UserLimits, VhostLimits } from '../../http-answers/index.ts';
+import type { LimitsOfUser, LimitsOfVhost } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Given, Programs } from '../command.ts';
 import { usageError } from '../errors.ts';
 
-type Limited = Partial<UserLimits & VhostLimits> & Pick<UserLimits, 'value'>;
+type Limited = Partial<LimitsOfUser & LimitsOfVhost> & Pick<LimitsOfUser, 'value'>;
 
 /** Returns the path of a limit, and its owner for messages. */
 function ownerOf(given: Given, limit: string): { readonly path: string; readonly owner: string } {

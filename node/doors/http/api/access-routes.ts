@@ -18,7 +18,7 @@ import {
 } from '../../../access/passwords.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect } from '../../../base/turns.ts';
-import { Permission, TopicPermission, User, UserLimits } from '../../../http-answers/index.ts';
+import { LimitsOfUser, Permission, TopicPermission, User } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
 import * as f from '../../http-kit/fields.ts';
 import type { ListQuery } from '../../http-kit/lists.ts';
@@ -116,7 +116,7 @@ export function accessRoutes(context: Context): Route[] {
       throw new BrokerError('not-found', `user '${names.user}' has no topic permissions at exchange '${exchange}'`);
     return found;
   };
-  const limited = (records: Iterable<UserRecord>): UserLimits[] =>
+  const limited = (records: Iterable<UserRecord>): LimitsOfUser[] =>
     [...records]
       .filter(({ limits }) => Object.keys(limits).length > 0)
       .map(({ name, limits }) => ({ user: name, value: limits }));
@@ -277,13 +277,13 @@ export function accessRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('GET', 'user-limits', { about: 'limits of all users', answers: { 200: arrayOf(UserLimits) } }, () =>
+    route('GET', 'user-limits', { about: 'limits of all users', answers: { 200: arrayOf(LimitsOfUser) } }, () =>
       ok(limited(access().users())),
     ),
     route(
       'GET',
       'user-limits/:user',
-      { about: 'limits of a user', answers: { 200: arrayOf(UserLimits) } },
+      { about: 'limits of a user', answers: { 200: arrayOf(LimitsOfUser) } },
       (_, names) => ok(limited([user(names.user)])),
     ),
     route(

@@ -21,7 +21,7 @@ import { checkOffset, readPlace } from './places.ts';
 const moveBody = f.exactObject({
   to: f.unchecked({
     type: ['string', 'integer'],
-    description: '`earliest`, `latest`, an offset, [a time or an age](operate.md#times-ages-and-sizes)',
+    description: '`earliest`, `latest`, an offset, a time or an age',
   }),
   topic: f.optional(f.about(f.text, 'only in this topic')),
   partition: f.optional(f.about(f.wholeNumber(), 'only in this partition of `topic`')),

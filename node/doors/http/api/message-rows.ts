@@ -8,13 +8,16 @@ import { textOfBytes } from '../../http-kit/long-text.ts';
 import type { Unwritten } from '../../http-kit/routes.ts';
 import { propertiesAsJson } from './properties.ts';
 
+export const truncateField = f.about(
+  f.numeric(f.number(0, Number.POSITIVE_INFINITY, 'must be a number of bytes')),
+  'bytes of each payload',
+);
+
 /** How many messages a request wants, and how much of each payload. `usualCount`: if it does not say. */
 export const extentFields = (usualCount: number) => ({
   count: f.optional(f.numeric(f.wholeNumber(1, 1000)), usualCount),
   encoding: f.optional(f.oneOf('auto', 'base64'), 'auto'),
-  truncate: f.nullish(
-    f.about(f.numeric(f.number(0, Number.POSITIVE_INFINITY, 'must be a number of bytes')), 'bytes of each payload'),
-  ),
+  truncate: f.optional(truncateField),
 });
 
 export interface Extent {
@@ -24,7 +27,9 @@ export interface Extent {
   readonly shownBytes: number;
 }
 
-export const readExtent = ({ count, encoding, truncate }: f.Values<ReturnType<typeof extentFields>>): Extent => ({
+type GivenExtent = { readonly count: number; readonly encoding: string; readonly truncate?: number | null | undefined };
+
+export const readExtent = ({ count, encoding, truncate }: GivenExtent): Extent => ({
   count,
   mayBeText: encoding === 'auto',
   shownBytes: truncate ?? Number.POSITIVE_INFINITY,

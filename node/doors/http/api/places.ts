@@ -5,7 +5,7 @@ import * as f from '../../http-kit/fields.ts';
 import { badRequest } from '../../http-kit/values.ts';
 
 /** A parameter for `readTime`. */
-export const timeField = f.optional(f.about(f.text, '[a time or an age](operate.md#times-ages-and-sizes)'));
+export const timeField = f.optional(f.about(f.text, timesAllowed));
 
 export type Place = number | { readonly time: number };
 

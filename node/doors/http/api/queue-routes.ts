@@ -15,7 +15,7 @@ import { consumersOf } from './client-routes.ts';
 import type { Context } from './context.ts';
 import { queueBody, readQueue } from './declarations.ts';
 import { queueHistory, rangeOf, rangeQuery } from './figures.ts';
-import { describeMessage, extentFields, readExtent } from './message-rows.ts';
+import { describeMessage, extentFields, readExtent, truncateField } from './message-rows.ts';
 import { queueKind } from './objects.ts';
 import { choose } from './queue-choice.ts';
 import { readStream, streamQuery } from './stream-routes.ts';
@@ -30,6 +30,7 @@ const settlements = {
 
 const getBody = f.object({
   ...extentFields(1),
+  truncate: f.nullish(truncateField),
   ackmode: f.optional(f.oneOf(...(Object.keys(settlements) as (keyof typeof settlements)[])), 'ack_requeue_true'),
 });
 const lookQuery = { ...extentFields(20), ...streamQuery };

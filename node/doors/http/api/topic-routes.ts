@@ -25,7 +25,7 @@ import { showTopic, topicKind, topicQuery } from './topic-rows.ts';
 
 const topicBody = f.exactObject({
   partitions: partitionsField,
-  settings: f.optional(f.about(f.anyObject, 'sets those that are named; null removes one')),
+  settings: f.unchecked({ type: 'object', description: 'sets those that are named; null removes one' }),
   if: f.optional(f.about(f.oneOf('absent', 'present'), '`absent`: only makes it; `present`: only changes it')),
 });
 

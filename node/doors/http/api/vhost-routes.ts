@@ -8,7 +8,7 @@ import {
   vhostLimits,
 } from '../../../../cluster/index.ts';
 import { hasTag, visibleVhosts } from '../../../access/roles.ts';
-import { Permission, TopicPermission, Vhost, VhostLimits, Whoami } from '../../../http-answers/index.ts';
+import { LimitsOfVhost, Permission, TopicPermission, Vhost, Whoami } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
 import { statusByNode } from '../../../observe/statistics/nodes.ts';
 import * as f from '../../http-kit/fields.ts';
@@ -90,7 +90,7 @@ export function vhostRoutes(context: Context): Route[] {
       statusByNode(admin.status()).nodes.map((node) => [node.name, node.up ? 'running' : 'nodedown']),
     ),
   });
-  const limited = (records: Iterable<VhostRecord>): VhostLimits[] =>
+  const limited = (records: Iterable<VhostRecord>): LimitsOfVhost[] =>
     [...records]
       .filter(({ limits }) => Object.keys(limits).length > 0)
       .map(({ name, limits }) => ({ vhost: name, value: limits }));
@@ -156,7 +156,7 @@ export function vhostRoutes(context: Context): Route[] {
     route(
       'GET',
       'vhost-limits',
-      { about: 'limits of all virtual hosts', answers: { 200: arrayOf(VhostLimits) } },
+      { about: 'limits of all virtual hosts', answers: { 200: arrayOf(LimitsOfVhost) } },
       ({ principal }) => {
         const isVisible = visibleVhosts(metadata.access, principal);
         return ok(limited(metadata.vhostRecords()).filter(({ vhost }) => isVisible(vhost)));
@@ -165,7 +165,7 @@ export function vhostRoutes(context: Context): Route[] {
     route(
       'GET',
       'vhost-limits/:vhost',
-      { about: 'limits of a virtual host', answers: { 200: arrayOf(VhostLimits) } },
+      { about: 'limits of a virtual host', answers: { 200: arrayOf(LimitsOfVhost) } },
       (_, { vhost }) => ok(limited([record(vhost)])),
     ),
     route(
