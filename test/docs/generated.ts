@@ -16,7 +16,9 @@ import { doors as allDoors } from '../../node/doors/index.ts';
 import { allowedText, formerNames, type KeySpec, owners } from '../../node/settings/index.ts';
 import { textBy } from '../../node/settings/spec.ts';
 import { root } from '../support/root.ts';
+import { findingsPage } from './findings.ts';
 import { httpPage, whoText } from './http-page.ts';
+import { metricsPage } from './metrics.ts';
 
 /** The generated files, by their path below the root. */
 export const generated: Readonly<Record<string, () => string>> = {
@@ -25,6 +27,8 @@ export const generated: Readonly<Record<string, () => string>> = {
   'node/docs/rights.md': rightsPage,
   'node/docs/queues.md': queuesPage,
   'node/docs/commands.md': commandsPage,
+  'node/docs/metrics.md': metricsPage,
+  'node/docs/findings.md': findingsPage,
   'node/compose.env': composeVariables,
 };
 

@@ -95,7 +95,8 @@ describe.each(pages)('%s', (path) => {
   });
 
   it('names settings that exist', () => {
-    if (path.endsWith('/rabbitmq.md') || path in generated) return;
+    const isAllGenerated = path in generated && !text.includes('<!-- end -->');
+    if (path.endsWith('/rabbitmq.md') || isAllGenerated) return;
     const prefixes = new Set(Object.keys(keys).map((key) => key.split('.')[0]));
     const named = [...text.matchAll(/`([a-z]+(?:\.[a-z]+)+)(?: = [^`]*)?`/g)].map((match) => match[1]!);
     const asked = named.filter((name) => prefixes.has(name.split('.')[0]) && !/\.[jt]s$/.test(name));

@@ -111,9 +111,13 @@ const exchangeFamilies: Readonly<Record<string, readonly Series<CountRow>[]>> = 
   ],
 };
 
-export const families = [queueFamilies, readerFamilies, countFamilies, exchangeFamilies].flatMap((of) =>
-  Object.keys(of),
-);
+export const seriesByFamily: Readonly<Record<string, readonly Series<never>[]>> = {
+  ...queueFamilies,
+  ...readerFamilies,
+  ...countFamilies,
+  ...exchangeFamilies,
+};
+export const families = Object.keys(seriesByFamily);
 
 export interface ObjectQuery {
   /** Names of `families`. */

@@ -85,7 +85,7 @@ function courseOf(group: GroupLag, before: Course | undefined, now: number, seco
   return { group, lag, pace, growsSince };
 }
 
-function findingOfGroup({ group, lag, pace, growsSince }: Course): Finding {
+export function findingOfGroup({ group, lag, pace, growsSince }: Course): Finding {
   const { vhost, name, protocol, live, partitions } = group;
   const growth = Math.max(1, Math.round(pace.reduce((sum, one) => sum + one, 0) / intervalsJudged));
   const members = live?.members.length ?? null;

@@ -1,5 +1,6 @@
 // GET /metrics has every series of RabbitMQ's reference, or a reason why not: an alert on a missing series never fires.
 
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ownLags } from '../../../../node/broker/reader-sums.ts';
 import { renderMetrics } from '../../../../node/observe/metrics/metrics.ts';
@@ -7,6 +8,7 @@ import { ProcessWatch } from '../../../../node/observe/statistics/measures.ts';
 import { NodeStatistics } from '../../../../node/observe/statistics/node-statistics.ts';
 import { AmqpWorld, declareQueue } from '../../../support/amqp-world.ts';
 import { strictBulkhead } from '../../../support/bulkhead.ts';
+import { root } from '../../../support/root.ts';
 
 /** Series below `rabbitmq_`, as RabbitMQ 3.10 and its reference for 4 have them on /metrics. */
 const reference = {
@@ -158,6 +160,12 @@ it('has every series of the reference, except those of what Warren does not have
     const missing = names.filter((name) => !series.has(name));
     expect(missing, part).toEqual(part.startsWith('absent') ? names : []);
   }
+});
+
+it('has only series that the manual lists', async () => {
+  const page = readFileSync(`${root}node/docs/metrics.md`, 'utf8');
+  const names = [...(await seriesOf()).keys()].map((name) => name.replace(/_(bucket|sum|count)$/, ''));
+  expect(names.filter((name) => !page.includes(`\`rabbitmq_${name}\``))).toEqual([]);
 });
 
 it('counts what channels hold, logins, and dead letters by their reason', async () => {
