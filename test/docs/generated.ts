@@ -18,6 +18,7 @@ import { textBy } from '../../node/settings/spec.ts';
 import { root } from '../support/root.ts';
 import { findingsPage } from './findings.ts';
 import { httpPage, whoText } from './http-page.ts';
+import { limitsPage } from './limits.ts';
 import { metricsPage } from './metrics.ts';
 
 /** The generated files, by their path below the root. */
@@ -27,6 +28,7 @@ export const generated: Readonly<Record<string, () => string>> = {
   'node/docs/rights.md': rightsPage,
   'node/docs/queues.md': queuesPage,
   'node/docs/commands.md': commandsPage,
+  'node/docs/limits.md': limitsPage,
   'node/docs/metrics.md': metricsPage,
   'node/docs/findings.md': findingsPage,
   'node/compose.env': composeVariables,

@@ -82,8 +82,10 @@ const versionsPerTerm = 2 ** 20;
 export const nextVersion = (version: number, term: number): number => Math.max(version + 1, term * versionsPerTerm);
 const firstOfTerm = (version: number): number => version - (version % versionsPerTerm);
 
-const groupsMax = 10_000;
-const offsetsMax = 100_000;
+/** Consumer groups that one Raft group stores. */
+export const groupsMax = 10_000;
+/** Committed offsets of one consumer group. */
+export const offsetsMax = 100_000;
 
 export class ConsumerGroups {
   readonly #groups = new Map<string, Group>();

@@ -1,0 +1,93 @@
+// The manual's tables of limits, with the numbers of the code and the defaults of settings.
+
+import { nameBytesMax } from '../../cluster/machine/metadata/checks.ts';
+import { tenantLimits } from '../../cluster/machine/metadata/tenant-limits.ts';
+import { topicBounds } from '../../cluster/machine/metadata/topic-limits.ts';
+import { repeatsMax } from '../../cluster/machine/queue/features.ts';
+import { streamBounds } from '../../cluster/machine/streams/bounds.ts';
+import { groupsMax, offsetsMax } from '../../cluster/machine/streams/consumer-groups.ts';
+import { metadataVersions } from '../../cluster/machine/versions.ts';
+import { leaseMillisecondsMax, receivedMax } from '../../node/broker/consume/timed-leases.ts';
+import { delayMillisecondsMax } from '../../node/message/extras.ts';
+import { expirationMillisecondsMax } from '../../node/message/properties.ts';
+import { tableDepthMax } from '../../node/message/table.ts';
+import { type Key, type KeySpec, keys } from '../../node/settings/index.ts';
+import { KiB, MiB } from '../../node/settings/spec.ts';
+import { pageWith, tableOf } from './marked-tables.ts';
+
+export function limitsPage(): string {
+  const table = (rows: readonly Row[]) => tableOf(['what', 'limit', 'setting'], rows);
+  return pageWith('node/docs/limits.md', {
+    messages: table(ofMessages),
+    clients: table(ofClients),
+    streams: table(ofStreams),
+    cluster: table(ofCluster),
+  });
+}
+
+type Row = readonly [what: string, limit: string, setting: string];
+
+const numberText = (number: number): string => number.toLocaleString('en-US');
+const sizeText = (bytes: number): string => (bytes >= MiB ? `${bytes / MiB} MiB` : `${bytes / KiB} KiB`);
+const hourMilliseconds = 3_600_000;
+const daysText = (milliseconds: number): string => `${numberText(milliseconds / (24 * hourMilliseconds))} days`;
+
+const fixed = (what: string, limit: number | string): Row => [
+  what,
+  typeof limit === 'number' ? numberText(limit) : limit,
+  '',
+];
+
+function set(what: string, key: Key): Row {
+  const spec: KeySpec = keys[key];
+  if (spec.kind !== 'bytes' && spec.kind !== 'integer') throw new Error(`${key} is no number`);
+  return [what, spec.kind === 'bytes' ? sizeText(spec.default) : numberText(spec.default), `\`${key}\``];
+}
+
+const ofMessages = [
+  set('maximum message size: the body, by AMQP', 'amqp.message.bytes.max'),
+  set('a request by HTTP', 'http.body.bytes.max'),
+  set('a request of a Kafka client', 'kafka.request.bytes.max'),
+  set('an AMQP frame, which must hold all properties and headers of a message', 'amqp.frame.bytes.max'),
+  fixed('levels of tables and arrays in headers', tableDepthMax),
+  fixed('a name of a queue or exchange, or a routing key', `${nameBytesMax} bytes`),
+  set('the arguments of a queue, exchange or binding', 'arguments.bytes.max'),
+  fixed('the delay of a message', daysText(delayMillisecondsMax)),
+  fixed('the `expiration` of a message', daysText(expirationMillisecondsMax)),
+  fixed('deduplication ids that a queue remembers at a time', repeatsMax),
+  fixed('messages in one receive by HTTP', receivedMax),
+  fixed('a lease by HTTP, or a visibility timeout of SQS', `${leaseMillisecondsMax / hourMilliseconds} hours`),
+];
+
+const ofClients = [
+  set('AMQP connections to a node', 'amqp.connections.max'),
+  set('channels on a connection', 'amqp.channels.max'),
+  set('consumers on a channel', 'amqp.consumers.max'),
+  set("connections of Kafka's clients to a node", 'kafka.connections.max'),
+  set('HTTP connections to each address of a node', 'http.connections.max'),
+  set('a token of OAuth 2', 'oauth.token.bytes.max'),
+];
+
+const ofStreams = [
+  fixed('the body of a record; a larger one gets a nack', sizeText(streamBounds.bodyBytesMax)),
+  fixed('topics in a cluster, without plain ones that have no settings', topicBounds.topics),
+  fixed('partitions that a topic is made with, or grows to', topicBounds.partitions),
+  fixed("names and values of a topic's settings", sizeText(topicBounds.settingsBytes)),
+  fixed('named readers of a stream; a further one replaces the one that was silent longest', streamBounds.placesMax),
+  fixed('named readers that have acknowledged nothing yet, in the same way', streamBounds.placesMax),
+  fixed('idempotent producers of a partition', streamBounds.producersMax),
+  fixed('further ones, for all partitions of a Raft group', streamBounds.borrowedProducersMax),
+  fixed('consumer groups that one Raft group stores', groupsMax),
+  set('members of a consumer group', 'kafka.group.members.max'),
+  fixed('committed offsets of a consumer group', offsetsMax),
+];
+
+const ofCluster = [
+  fixed('nodes; each further process of a node counts as one', metadataVersions.at(-1)!.membersMax!),
+  fixed('virtual hosts', tenantLimits.vhosts),
+  fixed('users', tenantLimits.users),
+  fixed('access keys of a user', tenantLimits.accessKeys),
+  fixed('policies in a virtual host, and as many operator policies', tenantLimits.policies),
+  fixed('parameters in a virtual host, and as many global ones', tenantLimits.parameters),
+  fixed('topic permissions of a user in a virtual host', tenantLimits.topicPermissions),
+];
