@@ -87,7 +87,7 @@ export const queueArguments = {
     of: 'queues and streams',
     policy: 'lower',
     about:
-      'the same for the bytes of their bodies. A stream removes its oldest records, and [a policy replaces](topics.md#how-long-records-stay) its declared value',
+      'the same for the bytes of their bodies. A stream removes its oldest records, and [a policy replaces](topics.md#retention-how-long-records-stay) its declared value',
   },
   'x-max-age': {
     value: age,
