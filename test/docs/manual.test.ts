@@ -133,6 +133,12 @@ it('the README lists every page of the manual', () => {
   expect(manual.filter((path) => !text.includes(`](${path})`))).toEqual([]);
 });
 
+it('the index of the manual lists every other page', () => {
+  const [, byPage = ''] = read('node/docs/README.md').split('\n## By page\n');
+  const manual = readdirSync(join(root, 'node/docs')).filter((name) => name.endsWith('.md') && name !== 'README.md');
+  expect(manual.filter((name) => !byPage.includes(`](${name})`))).toEqual([]);
+});
+
 it('the README fits on a screen or two', () => {
   expect(read('README.md').split(/\s+/).length).toBeLessThan(700);
 });
