@@ -74,19 +74,12 @@ function settingsPage(): string {
   return `# Settings
 
 \`\`\`ini
-# /etc/warren.conf, the same on three machines. Each starts its node with: npx warren node --config /etc/warren.conf --node.name n1
-cluster.nodes = 1=n1@10.0.0.1:25672,2=n2@10.0.0.2:25672,3=n3@10.0.0.3:25672
-cluster.secret.file = /etc/warren.secret
-default.user = admin
 default.password = "with a # in it"
-peer.host = 0.0.0.0
-amqp.host = 0.0.0.0
-http.host = 0.0.0.0
 data.folder = /srv/warren          # a comment may stand behind a value and a space
 log.cache.bytes = 500MB
 \`\`\`
 
-A node takes each setting from the first of these places that has it:
+[Start](start.md#in-production-three-machines) has a whole file for three machines. A node takes each setting from the first of these places that has it:
 
 1. a flag: \`npx warren node --amqp.port 5672\`
 2. an environment variable: \`WARREN_AMQP_PORT=5672\`
