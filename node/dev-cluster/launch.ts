@@ -1,34 +1,27 @@
 // `warren start`: a whole cluster on this machine, one process per node, for first steps, development and tests.
 //
-//   check everything → make the folder and the secret → start the nodes → wait for /health of all → "ready" → start again what dies → stop
+//   `prepare.ts` → start the nodes → wait for /health of all → "ready" → start again what dies → stop
 //
-// State owned: the child processes, the secret file, the temporary folder of --ephemeral, and the note by which other commands find the cluster.
-// Invariants: nothing is created or started before all flags, data folders and ports are checked. No child outlives `done`; if this process is
-// killed, the children see their IPC channel close and stop by themselves.
+// State owned: the child processes, the temporary folder of --ephemeral, and the note by which other commands find the cluster.
+// Invariants: no child outlives `done`; if this process is killed, the children see their IPC channel close and stop by themselves.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { ExitCode } from '../base/exit-codes.ts';
 import { createPrettifier } from '../base/logger.ts';
 import { announceCluster } from '../base/started-clusters.ts';
-import { decodeText, printable, withoutHidden } from '../base/text.ts';
-import { environmentName } from '../config/variables.ts';
-import { clientsOf, schemeOf } from '../doors/addresses.ts';
-import type { DoorPort } from '../doors/door.ts';
+import { printable, withoutHidden } from '../base/text.ts';
+import { schemeOf } from '../doors/addresses.ts';
 import { doorPorts } from '../doors/index.ts';
-import { checkDataFolder, makeFolder, replaceFile } from '../server/data-folder.ts';
-import { untilLastRunEnded } from '../server/last-run.ts';
-import { findBusyAddress } from '../server/listen-check.ts';
-import type { Key } from '../settings/index.ts';
 import { askNode, reachableHost } from '../supervisor/ask.ts';
 import type { Order } from '../supervisor/orders.ts';
 import { type KeyInput, type KeyTarget, keysHelp, LaunchKeys } from './keys.ts';
 import type { LaunchOptions } from './options.ts';
-import { type PlannedNode, planNodes } from './plan.ts';
+import type { Environment, PlannedNode } from './plan.ts';
+import { prepare, warrenCommand } from './prepare.ts';
 
 /**
  * Garbage collection: a broker has a small heap and many buffers, and by default every 64 MiB of buffers may start a collection. Collect on one
@@ -51,7 +44,7 @@ const nodeFlags = ['--single-threaded-gc', '--heap-growing-percent=300', '--max-
 export interface LaunchSurroundings {
   /** The script of a child: `node SCRIPT node FLAGS`. */
   readonly script: string;
-  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly environment: Environment;
   /** Prints one line, without its end, for the user. */
   readonly print: (line: string) => void;
   readonly printError: (line: string) => void;
@@ -111,9 +104,6 @@ interface Member extends PlannedNode {
 }
 
 const logLineBytesMax = 64 * 1024;
-/** Step between the ports that are tried when others are busy. */
-const portStep = 100;
-const portTriesMax = 20;
 
 export function launch(options: LaunchOptions, surroundings: LaunchSurroundings): Launch {
   const launcher = new Launcher(options, surroundings);
@@ -126,7 +116,7 @@ class Launcher {
   readonly #times: LaunchTimes;
   readonly #begun = performance.now();
   #members: Member[] = [];
-  #environment: LaunchSurroundings['environment'] = {};
+  #environment: Environment = {};
   #prettify: ((line: string) => string) | null = null;
   #ready = false;
   #stopping = false;
@@ -146,11 +136,16 @@ class Launcher {
     const temporary = this.#options.dataFolder === null ? mkdtempSync(join(tmpdir(), 'warren-')) : null;
     let withdraw: () => void = () => {};
     try {
-      const refused = await this.#prepare(temporary ?? this.#options.dataFolder ?? '');
-      if (refused !== null) {
-        this.#surroundings.printError(`warren: ${refused}`);
+      const dataFolder = temporary ?? this.#options.dataFolder ?? '';
+      const prepared = await prepare(this.#options, dataFolder, this.#surroundings.environment, () => this.#stopping);
+      if (prepared === null) return 0;
+      if (!prepared.ok) {
+        this.#surroundings.printError(`warren: ${prepared.error}`);
         return 1;
       }
+      for (const note of prepared.notes) this.#print(note);
+      this.#environment = prepared.environment;
+      this.#members = prepared.nodes.map((node) => createMember(node, this.#times.restart));
       if (this.#surroundings.isTerminal) this.#prettify = await createPrettifier(this.#surroundings.colours);
       if (this.#stopping) return 0;
       const finished = new Promise<void>((resolve) => {
@@ -182,76 +177,6 @@ class Launcher {
     }
     this.#killTimer = setTimeout(() => this.#kill(), boundMilliseconds + this.#times.stopSlack);
     this.#finishIfAllEnded();
-  }
-
-  /** Checks everything, then creates what the nodes need. Returns the reason why they cannot run, or null. */
-  async #prepare(dataFolder: string): Promise<string | null> {
-    const { environment } = this.#surroundings;
-    const secret = readSecret(dataFolder);
-    if (!secret.ok) return secret.error;
-    const whole = planNodes(this.#options, dataFolder, secret.value, environment);
-    if (!whole.ok) return whole.error;
-    for (const { config } of whole.nodes) {
-      const ending = await untilLastRunEnded(config, () => this.#stopping);
-      if (ending !== null || this.#stopping) return ending;
-    }
-    const taken = await findTaken(whole.nodes, whole.optional);
-    const closed = taken.map(({ key }) => key);
-    const plan = closed.length === 0 ? whole : planNodes(this.#options, dataFolder, secret.value, environment, closed);
-    if (!plan.ok) return plan.error;
-    for (const { config } of plan.nodes) {
-      const refused = checkDataFolder(config);
-      if (refused !== null) return `${refused}; --data DIR names another folder, and --ephemeral takes a temporary one`;
-    }
-    for (const { config } of plan.nodes) {
-      const busy = await findBusyAddress(config);
-      if (busy === null) continue;
-      const why = busy.code === 'EADDRINUSE' ? 'is used by another program' : `cannot be used (${busy.code})`;
-      const free = await this.#findFreePort(dataFolder, secret.value);
-      const way =
-        free === null ? 'choose others with --port' : `try other ports: ${startCommand(environment)} --port ${free}`;
-      return `port ${busy.port} on ${busy.host} ${why}, and ${config.name} needs it (${busy.key}); ${way}`;
-    }
-    try {
-      makeFolder(dataFolder);
-      if (secret.isNew) replaceFile(dataFolder, 'secret', `${secret.value}\n`, 0o600);
-    } catch (error) {
-      return `--data = "${dataFolder}": ${(error as Error).message}`;
-    }
-    for (const one of taken)
-      this.#print(
-        `port ${one.port} is taken, so ${clientsOf(one)} cannot connect: ${environmentName(one.key)}=PORT chooses another for the first node`,
-      );
-    this.#environment = plan.environment;
-    this.#members = plan.nodes.map((node) => ({
-      ...node,
-      name: node.config.name,
-      child: null,
-      startedAt: 0,
-      restartMilliseconds: this.#times.restart,
-      timer: null,
-      healthy: false,
-      everHealthy: false,
-      isolated: false,
-      reasons: ['does not answer'],
-      lastError: '',
-    }));
-    return null;
-  }
-
-  /** Finds a `--port` with which all nodes could start. Null: none found nearby. */
-  async #findFreePort(dataFolder: string, secret: string): Promise<number | null> {
-    for (
-      let port = this.#options.port + portStep;
-      port <= this.#options.port + portTriesMax * portStep;
-      port += portStep
-    ) {
-      const plan = planNodes({ ...this.#options, port }, dataFolder, secret, this.#surroundings.environment);
-      if (!plan.ok) return null;
-      const busy = await Promise.all(plan.nodes.map(({ config }) => findBusyAddress(config)));
-      if (busy.every((address) => address === null)) return port;
-    }
-    return null;
   }
 
   #start(member: Member): void {
@@ -425,41 +350,25 @@ class Launcher {
   }
 }
 
+function createMember(node: PlannedNode, restartMilliseconds: number): Member {
+  return {
+    ...node,
+    name: node.config.name,
+    child: null,
+    startedAt: 0,
+    restartMilliseconds,
+    timer: null,
+    healthy: false,
+    everHealthy: false,
+    isolated: false,
+    reasons: ['does not answer'],
+    lastError: '',
+  };
+}
+
 function give({ child }: Member, order: Order): void {
   // The callback ignores errors: the process may have just died.
   if (child?.connected === true) child.send(order, () => {});
-}
-
-/** Returns the command that started this cluster. */
-function startCommand(environment: LaunchSurroundings['environment']): string {
-  return environment.npm_lifecycle_event === 'start' ? 'npm start --' : `${warrenCommand(environment)} start`;
-}
-
-/** The command as users type it: without npx, a shell finds only what is installed for all projects. */
-const warrenCommand = ({ npm_command: started }: LaunchSurroundings['environment']): string =>
-  started === undefined ? 'warren' : 'npx warren';
-
-type Secret =
-  | { readonly ok: true; readonly value: string; readonly isNew: boolean }
-  | { readonly ok: false; readonly error: string };
-
-/** Returns the nodes' shared secret from the data folder, or a new one that is not written yet. */
-function readSecret(dataFolder: string): Secret {
-  const file = join(dataFolder, 'secret');
-  try {
-    const text = decodeText(readFileSync(file));
-    if (!text.ok) return { ok: false, error: `${file}: ${text.error}` };
-    const value = text.value.trim();
-    if (/^\S{16,256}$/.test(value)) return { ok: true, value, isNew: false };
-    return {
-      ok: false,
-      error: `${file}: damaged; the nodes' shared secret must be 16 to 256 characters (delete it for a new one)`,
-    };
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT') return { ok: true, value: randomBytes(32).toString('hex'), isNew: true };
-    return { ok: false, error: `--data = "${dataFolder}": ${(error as Error).message}` };
-  }
 }
 
 function reasonsIn(value: unknown): readonly string[] {
@@ -487,18 +396,6 @@ const amqpAddress = ({ config: { settings } }: Member): string =>
   `${shownHost(settings['amqp.host'][0])}:${settings['amqp.port']}`;
 const httpAddress = ({ config: { settings } }: Member): string =>
   `${shownHost(settings['http.host'][0])}:${settings['http.port']}`;
-
-/** Returns the optional ports that another program has, for any node: one for each setting. */
-async function findTaken(nodes: readonly PlannedNode[], optional: readonly Key[]): Promise<DoorPort[]> {
-  const all = nodes.flatMap(({ config }) => doorPorts(config.settings));
-  const taken: DoorPort[] = [];
-  for (const key of optional) {
-    const ports = all.filter((port) => port.key === key).map((port) => ({ ...port, isOptional: false }));
-    const busy = await findBusyAddress({ ports });
-    if (busy !== null) taken.push({ ...ports[0]!, port: busy.port });
-  }
-  return taken;
-}
 
 function describe(member: Member): string {
   const { settings, peerListen, dataFolder } = member.config;

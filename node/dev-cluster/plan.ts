@@ -15,9 +15,9 @@ export interface PlannedNode {
   readonly flags: readonly string[];
 }
 
-type Environment = Readonly<Record<string, string | undefined>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
 
-type Plan =
+export type Plan =
   | {
       readonly ok: true;
       readonly nodes: readonly PlannedNode[];
