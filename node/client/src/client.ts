@@ -1,4 +1,4 @@
-// The client: publishes to queues and receives from them, through all nodes of a cluster.
+// The client: declares queues, publishes to them and receives from them, through all nodes of a cluster.
 //
 // State owned: the connections, and the running consumers.
 
@@ -8,7 +8,7 @@ import { errorOf, WarrenError } from './errors.ts';
 import { Nodes, type Request } from './nodes.ts';
 import { bodyOf, headersOf, itemOf } from './outgoing.ts';
 import type { Description, ReceivedMessage } from './received.ts';
-import type { Body, Published, PublishOptions } from './types.ts';
+import type { Body, Published, PublishOptions, QueueOptions } from './types.ts';
 
 export interface ClientOptions {
   /** The HTTP ports of the nodes, as `http://10.0.0.1:15672`. One is enough, but then the client depends on that node. */
@@ -52,6 +52,15 @@ export class WarrenClient {
     this.#nodes = new Nodes({ urls, timeoutMilliseconds, connections, ca });
     this.#queues = `/api/queues/${encodeURIComponent(vhost)}`;
     this.#authorization = `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`;
+  }
+
+  /** Creates the queue unless it exists. Rejects with `bad-request` if it exists with other options. */
+  async declareQueue(
+    queue: string,
+    { durable = true, autoDelete = false, signal, ...more }: QueueOptions & { readonly signal?: AbortSignal } = {},
+  ): Promise<void> {
+    const declaration = { durable, auto_delete: autoDelete, arguments: more.arguments ?? {} };
+    await this.#askJson(queue, '', declaration, { method: 'PUT', signal });
   }
 
   /** Resolves when the message is on the disks of a majority. It is stored once, however often the request had to be sent. */
@@ -150,6 +159,7 @@ export class WarrenClient {
     return this.#ask(queue, path, JSON.stringify(body), { ...more, headers: { 'content-type': 'application/json' } });
   }
 
+  /** `path`: below the queue; '': the queue itself. */
   #ask(
     queue: string,
     path: string,
@@ -161,7 +171,7 @@ export class WarrenClient {
     if (queue === '') return Promise.reject(new WarrenError('bad-request', 'the name of the queue is empty'));
     const all = { ...headers, authorization: this.#authorization };
     return this.#nodes.ask({
-      path: `${this.#queues}/${encodeURIComponent(queue)}/${path}`,
+      path: `${this.#queues}/${encodeURIComponent(queue)}${path === '' ? '' : `/${path}`}`,
       body,
       headers: all,
       ...more,

@@ -9,7 +9,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Pool } from 'undici';
 import { errorOf, WarrenError } from './errors.ts';
 
+/** The statuses of a request that succeeded, by its method. */
+const successes = { POST: [200], PUT: [201, 204] };
+
 export interface Request {
+  /** Default: POST. */
+  readonly method?: keyof typeof successes;
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array;
@@ -76,12 +81,15 @@ export class Nodes {
     }
   }
 
-  async #try({ path, headers, body, signal, waitMilliseconds }: Request, until: number): Promise<unknown> {
+  async #try(
+    { method = 'POST', path, headers, body, signal, waitMilliseconds }: Request,
+    until: number,
+  ): Promise<unknown> {
     const node = this.#next();
     const patience = Math.min(answerMillisecondsMax + (waitMilliseconds ?? 0), Math.max(1, until - performance.now()));
     try {
       const answer = await (waitMilliseconds === undefined ? node.quick : node.waiting).request({
-        method: 'POST',
+        method,
         path,
         headers,
         body,
@@ -91,7 +99,7 @@ export class Nodes {
       });
       const text = await answer.body.text();
       node.restsUntil = 0;
-      return answer.statusCode === 200 ? parse(text) : errorOf(answer.statusCode, parse(text));
+      return successes[method].includes(answer.statusCode) ? parse(text) : errorOf(answer.statusCode, parse(text));
     } catch (error) {
       signal?.throwIfAborted();
       node.restsUntil = performance.now() + restMilliseconds;

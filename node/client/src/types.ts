@@ -1,4 +1,13 @@
-// Types of messages, for programs.
+// Types of queues and messages, for programs.
+
+export interface QueueOptions {
+  /** The queue is replicated, and outlives its nodes' restarts. Default: true. */
+  readonly durable?: boolean | undefined;
+  /** The queue is deleted after its last consumer. Default: false. */
+  readonly autoDelete?: boolean | undefined;
+  /** The queue's arguments, as AMQP clients give them: `{ 'x-max-priority': 5 }`. */
+  readonly arguments?: Readonly<Record<string, unknown>> | undefined;
+}
 
 /** Text is sent as UTF-8, bytes as they are, anything else as JSON. */
 export type Body = string | Uint8Array | object | number | boolean | null;

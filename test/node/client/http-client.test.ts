@@ -29,6 +29,40 @@ async function take(queue: string, count: number): Promise<ReceivedMessage[]> {
   return taken;
 }
 
+describe('declareQueue', () => {
+  it('creates a durable queue, and keeps its messages when it is called again', async () => {
+    await client.declareQueue('new/für');
+    await client.publish('new/für', 'kept');
+    await client.declareQueue('new/für');
+    expect((await take('new/für', 1))[0]!.text()).toBe('kept');
+    expect((await world.ask('PUT', encodeURIComponent('new/für'), { durable: true })).status).toBe(204);
+  });
+
+  it('passes its options on, and names the one that differs from an existing queue', async () => {
+    const options = { durable: false, autoDelete: true, arguments: { 'x-max-priority': 5 } };
+    await client.declareQueue('special', options);
+    const others = {
+      durable: { durable: true },
+      auto_delete: { autoDelete: false },
+      'x-max-priority': { arguments: {} },
+    };
+    for (const [name, other] of Object.entries(others))
+      await expect(client.declareQueue('special', { ...options, ...other })).rejects.toMatchObject({
+        code: 'bad-request',
+        message: expect.stringContaining(name),
+      });
+  });
+
+  it('asks another node when one gives no answer', async () => {
+    const patient = new WarrenClient({ urls: ['http://127.0.0.1:1', world.urls[0]!] });
+    // The client takes the nodes in turn, so one of the calls begins at the closed port.
+    for (const queue of ['first', 'second']) await patient.declareQueue(queue);
+    await patient.close();
+    for (const queue of ['first', 'second'])
+      expect((await world.ask('PUT', queue, { durable: true })).status).toBe(204);
+  });
+});
+
 describe('messages', () => {
   it('arrive as they were published: JSON, text and bytes, with their properties', async () => {
     const bytes = new Uint8Array([0, 255]);
