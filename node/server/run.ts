@@ -169,6 +169,8 @@ export async function runProcess(
     },
     'the node accepts clients',
   );
+  // The modules of Testcontainers for RabbitMQ wait for these words.
+  log.info('Server startup complete');
 }
 
 /** Prints a line for each problem. */
