@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { CommandExit } from './base/exit-codes.ts';
 import { nearest } from './base/nearest.ts';
+import type { NodeConfig } from './config/config.ts';
 
 async function main(command: string | undefined, flags: readonly string[]): Promise<void> {
   const wantsHelp = flags.includes('--help') || flags.includes('-h');
@@ -80,10 +81,11 @@ async function chaos(flags: readonly string[]): Promise<void> {
 const waitingOutputBytesMax = 1024 * 1024;
 
 async function start(flags: readonly string[]): Promise<void> {
-  const [{ launch }, { parseLaunchFlags }, { terminalInput }, { openOutput }] = await Promise.all([
+  const [{ launch }, { parseLaunchFlags }, { terminalInput }, { describeCluster }, { openOutput }] = await Promise.all([
     import('./dev-cluster/launch.ts'),
     import('./dev-cluster/options.ts'),
     import('./dev-cluster/keys.ts'),
+    import('./dev-cluster/addresses.ts'),
     import('./base/output.ts'),
   ]);
   const parsed = parseLaunchFlags(flags);
@@ -94,20 +96,25 @@ async function start(flags: readonly string[]): Promise<void> {
   }
   // A reader that has ended (a closed terminal, `| head`) ends the printing, not the cluster.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
-  const isTerminal = process.stdout.isTTY === true;
+  const { options, printsJson } = parsed;
+  const isTerminal = (printsJson ? process.stderr : process.stdout).isTTY === true;
   const waiting = {
     waitingBytesMax: waitingOutputBytesMax,
     dropped: (lines: number) => `warren: ${lines} lines were dropped, because the reader of the log was too slow\n`,
   };
   const [out, errors] = [openOutput(1, waiting), openOutput(2, waiting)];
-  const launched = launch(parsed.options, {
+  // A wrapper such as npx is another process, so a program needs this one's id for its signal.
+  const onReady = (nodes: readonly NodeConfig[]) =>
+    out.write(`${JSON.stringify({ pid: process.pid, ...describeCluster(nodes, false) })}\n`);
+  const launched = launch(options, {
     script: fileURLToPath(import.meta.url),
     environment: process.env,
-    print: (line) => out.write(`${line}\n`),
+    print: (line) => (printsJson ? errors : out).write(`${line}\n`),
     printError: (line) => errors.write(`${line}\n`),
     isTerminal,
     colours: isTerminal && process.env.NO_COLOR === undefined,
-    keys: isTerminal ? terminalInput() : null,
+    keys: isTerminal && !printsJson ? terminalInput() : null,
+    ...(printsJson ? { onReady } : {}),
   });
   // Ctrl-C may arrive twice, from the terminal and from npm; `stop` accepts repeated calls.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => launched.stop());

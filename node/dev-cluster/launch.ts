@@ -14,10 +14,10 @@ import { ExitCode } from '../base/exit-codes.ts';
 import { createPrettifier } from '../base/logger.ts';
 import { announceCluster } from '../base/started-clusters.ts';
 import { printable, withoutHidden } from '../base/text.ts';
-import { schemeOf } from '../doors/addresses.ts';
-import { doorPorts } from '../doors/index.ts';
-import { askNode, reachableHost } from '../supervisor/ask.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { askNode } from '../supervisor/ask.ts';
 import type { Order } from '../supervisor/orders.ts';
+import { findUnannounced, listenersOf } from './addresses.ts';
 import { type KeyInput, type KeyTarget, keysHelp, LaunchKeys } from './keys.ts';
 import type { LaunchOptions } from './options.ts';
 import type { Environment, PlannedNode } from './plan.ts';
@@ -53,6 +53,8 @@ export interface LaunchSurroundings {
   readonly colours: boolean;
   /** Source of pressed keys; omitted or null: keys are ignored. */
   readonly keys?: KeyInput | null;
+  /** Called once, when every node serves clients and tells them the addresses of all nodes. */
+  readonly onReady?: (nodes: readonly NodeConfig[]) => void;
   readonly times?: Partial<LaunchTimes>;
 }
 
@@ -135,6 +137,7 @@ class Launcher {
   async run(): Promise<number> {
     const temporary = this.#options.dataFolder === null ? mkdtempSync(join(tmpdir(), 'warren-')) : null;
     let withdraw: () => void = () => {};
+    let releasePorts: (() => void) | undefined;
     try {
       const dataFolder = temporary ?? this.#options.dataFolder ?? '';
       const prepared = await prepare(this.#options, dataFolder, this.#surroundings.environment, () => this.#stopping);
@@ -143,6 +146,7 @@ class Launcher {
         this.#surroundings.printError(`warren: ${prepared.error}`);
         return 1;
       }
+      releasePorts = prepared.release;
       for (const note of prepared.notes) this.#print(note);
       this.#environment = prepared.environment;
       this.#members = prepared.nodes.map((node) => createMember(node, this.#times.restart));
@@ -160,6 +164,7 @@ class Launcher {
     } finally {
       this.#keys?.end();
       withdraw();
+      releasePorts?.();
       if (temporary !== null) rmSync(temporary, { recursive: true, force: true });
     }
   }
@@ -218,15 +223,31 @@ class Launcher {
   /** Asks the node for its health until it is healthy, or has ended. */
   #poll(member: Member, child: ChildProcess): void {
     if (this.#stopping || member.child !== child) return;
-    void askNode(member.config.settings, '/health').then((answer) => {
+    void this.#askWhyNotReady(member).then((reasons) => {
       if (this.#stopping || member.child !== child) return;
-      if (answer?.statusCode === 200) {
+      if (reasons === null) {
         this.#healthy(member);
         return;
       }
-      member.reasons = answer === null ? ['does not answer'] : reasonsIn(answer.value);
+      member.reasons = reasons;
       member.timer = setTimeout(() => this.#poll(member, child), this.#times.healthPoll);
     });
+  }
+
+  /** Returns null if the node is ready. */
+  async #askWhyNotReady({ config }: Member): Promise<readonly string[] | null> {
+    const answer = await askNode(config.settings, '/health');
+    if (answer === null) return ['does not answer'];
+    if (answer.statusCode !== 200) return reasonsIn(answer.value);
+    // A healthy node learns the addresses a moment later. A program connects at once, and `--port 0` may have moved the nodes since their last run.
+    const needsAddresses = this.#options.port === 0 || this.#surroundings.onReady !== undefined;
+    if (this.#ready || !needsAddresses) return null;
+    const missing = await findUnannounced(config, this.#configs());
+    return missing.length === 0 ? null : [`lacks the addresses of ${missing.join(', ')}`];
+  }
+
+  #configs(): NodeConfig[] {
+    return this.#members.map(({ config }) => config);
   }
 
   #healthy(member: Member): void {
@@ -243,6 +264,7 @@ class Launcher {
     this.#ready = true;
     if (this.#patience !== null) clearTimeout(this.#patience);
     this.#printReady();
+    this.#surroundings.onReady?.(this.#configs());
   }
 
   #ended(member: Member, child: ChildProcess, how: string, code: number | null): void {
@@ -376,11 +398,6 @@ function reasonsIn(value: unknown): readonly string[] {
   return Array.isArray(reasons) ? reasons.map(String) : [];
 }
 
-function shownHost(host: string | undefined): string {
-  const reachable = reachableHost(host);
-  return reachable.includes(':') ? `[${reachable}]` : reachable;
-}
-
 /** Returns a relative path if it is below the current folder. */
 function shownPath(path: string): string {
   const short = relative('.', path);
@@ -392,18 +409,14 @@ const shownAsIs = (line: string): string => (line.startsWith('{') ? withoutHidde
 
 const seconds = (since: number): string => `${((performance.now() - since) / 1000).toFixed(1)} s`;
 
-const amqpAddress = ({ config: { settings } }: Member): string =>
-  `${shownHost(settings['amqp.host'][0])}:${settings['amqp.port']}`;
-const httpAddress = ({ config: { settings } }: Member): string =>
-  `${shownHost(settings['http.host'][0])}:${settings['http.port']}`;
+const amqpAddress = ({ config }: Member): string => listenersOf(config).amqp!;
+const httpAddress = ({ config }: Member): string => listenersOf(config).http!;
 
 function describe(member: Member): string {
-  const { settings, peerListen, dataFolder } = member.config;
+  const { peerListen, dataFolder } = member.config;
+  const { amqp, http, ...others } = listenersOf(member.config);
   // Scripts read these two first.
-  const first = [`amqp ${amqpAddress(member)}`, `http ${httpAddress(member)}`];
-  const others = doorPorts(settings)
-    .filter(({ key, port }) => port !== 0 && key !== 'amqp.port' && key !== 'http.port')
-    .map((port) => `${schemeOf(port)} ${shownHost(port.hosts[0])}:${port.port}`);
+  const doors = Object.entries({ amqp, http, ...others }).map(([scheme, address]) => `${scheme} ${address}`);
   const last = [`peers ${peerListen.host}:${peerListen.port}`, `data ${shownPath(dataFolder)}`];
-  return [member.name, `pid ${member.child?.pid}`, ...first, ...others, ...last].join('  ');
+  return [member.name, `pid ${member.child?.pid}`, ...doors, ...last].join('  ');
 }

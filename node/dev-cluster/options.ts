@@ -8,12 +8,12 @@ export interface LaunchOptions {
   readonly nodesCount: number;
   /** The folder for the nodes' data; null: a temporary one, removed at the end. */
   readonly dataFolder: string | null;
-  /** AMQP port of the first node; all other ports follow from it. */
+  /** AMQP port of the first node; all other ports follow from it. 0: the launcher chooses free ports. */
   readonly port: number;
 }
 
 export type LaunchOptionsResult =
-  | { readonly ok: true; readonly options: LaunchOptions }
+  | { readonly ok: true; readonly options: LaunchOptions; readonly printsJson: boolean }
   | { readonly ok: false; readonly error: string };
 
 const nodesAllowed: readonly string[] = ['1', '3', '5'];
@@ -24,7 +24,7 @@ export const httpPortOffset = 10_000;
 export const peerPortOffset = 20_000;
 const portMax = 65535 - peerPortOffset - (nodesMax - 1);
 
-export const launchHelp = `usage: warren start [--nodes 1|3|5] [--data DIR | --ephemeral] [--port PORT]
+export const launchHelp = `usage: warren start [--nodes 1|3|5] [--data DIR | --ephemeral] [--port PORT] [--json]
        npm start -- [the same]
 
 Runs a whole cluster on this machine until Ctrl-C and restarts nodes that die.
@@ -34,6 +34,8 @@ Runs a whole cluster on this machine until Ctrl-C and restarts nodes that die.
   --ephemeral    keeps the data in a temporary folder, removed at the end
   --port PORT    AMQP port of the first node; default 5672. Node i takes PORT+i-1 for AMQP, PORT+${httpPortOffset}+i-1 for HTTP and
                  PORT+${peerPortOffset}+i-1 for its peers. The default ports of other protocols, such as 9092 for Kafka, move along with PORT.
+                 0 takes free ports: those of the data folder's last run, if they are free.
+  --json         prints one line of JSON with the addresses when the cluster is ready, and all other lines to standard error
 
 Keys, on a terminal: k kills the node that leads most shards (kill -9; it restarts), p cuts that node off from the others, r reconnects it,
 q quits.
@@ -43,7 +45,7 @@ warnings and errors; WARREN_LOG_LEVEL=info shows more. A port set in this way is
 
 export function parseLaunchFlags(flags: readonly string[]): LaunchOptionsResult {
   const fail = (error: string): LaunchOptionsResult => ({ ok: false, error });
-  let values: { nodes?: string; data?: string; port?: string; ephemeral?: boolean };
+  let values: { nodes?: string; data?: string; port?: string; ephemeral?: boolean; json?: boolean };
   try {
     values = parseArgs({
       args: [...flags],
@@ -52,21 +54,23 @@ export function parseLaunchFlags(flags: readonly string[]): LaunchOptionsResult 
         data: { type: 'string' },
         port: { type: 'string' },
         ephemeral: { type: 'boolean' },
+        json: { type: 'boolean' },
       },
     }).values;
   } catch (error) {
     return fail(`${(error as Error).message.split('. ', 1)[0]}: "warren start --help" lists the flags`);
   }
-  const { nodes = '3', port = `${usualPort}`, data, ephemeral = false } = values;
+  const { nodes = '3', port = `${usualPort}`, data, ephemeral = false, json = false } = values;
   if (!nodesAllowed.includes(nodes)) return fail(`--nodes = "${nodes}": must be one of ${nodesAllowed.join(', ')}`);
-  if (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > portMax) {
-    return fail(`--port = "${port}": must be an integer from 1 to ${portMax}`);
+  if (!/^[0-9]{1,5}$/.test(port) || Number(port) > portMax) {
+    return fail(`--port = "${port}": must be an integer from 1 to ${portMax}, or 0 for free ports`);
   }
   if (data === '') return fail('--data = "": must be a path');
   if (ephemeral && data !== undefined) return fail('--ephemeral and --data: must not be given together');
   return {
     ok: true,
     options: { nodesCount: Number(nodes), port: Number(port), dataFolder: ephemeral ? null : folderOf(data) },
+    printsJson: json,
   };
 }
 

@@ -14,6 +14,8 @@ import { checkDataFolder, makeFolder, replaceFile } from '../server/data-folder.
 import { untilLastRunEnded } from '../server/last-run.ts';
 import { findBusyAddress } from '../server/listen-check.ts';
 import type { Key } from '../settings/index.ts';
+import { processesWithData } from '../supervisor/parent.ts';
+import { reserveFreePorts } from './free-ports.ts';
 import type { LaunchOptions } from './options.ts';
 import { type Environment, type Plan, type PlannedNode, planNodes } from './plan.ts';
 
@@ -25,12 +27,16 @@ type Prepared =
       readonly environment: Environment;
       /** Lines for the user. */
       readonly notes: readonly string[];
+      /** Releases the ports of `--port 0`, once the nodes have ended. */
+      readonly release?: () => void;
     }
   | { readonly ok: false; readonly error: string };
 
 /** Step between the ports that are tried when others are busy. */
 const portStep = 100;
 const portTriesMax = 20;
+/** The file of the data folder with the choice of `--port 0`. */
+const portFile = 'port';
 
 /** Returns the nodes to start, or the reason why they cannot run. Null: the start was cancelled. */
 export async function prepare(
@@ -39,9 +45,61 @@ export async function prepare(
   environment: Environment,
   isCancelled: () => boolean,
 ): Promise<Prepared | null> {
-  const fail = (error: string): Prepared => ({ ok: false, error });
   const secret = readSecret(dataFolder);
   if (!secret.ok) return secret;
+  if (options.port !== 0) return prepareAt(options, dataFolder, secret, environment, isCancelled);
+  const former = readFormerPort(dataFolder);
+  const planAt = (port: number) => planNodes({ ...options, port }, dataFolder, secret.value, environment);
+  const reserved = await reserveFreePorts(planAt, former);
+  if (!reserved.ok) return reserved;
+  const { port, release } = reserved;
+  let prepared = await prepareAt({ ...options, port }, dataFolder, secret, environment, isCancelled);
+  const error =
+    prepared?.ok === true && port !== former ? recordNewPort(dataFolder, prepared.nodes, port, former) : null;
+  if (error !== null) prepared = { ok: false, error };
+  if (prepared?.ok === true) return { ...prepared, release };
+  release();
+  return prepared;
+}
+
+/** Returns the port that `--port 0` chose for this folder last time, or null. */
+function readFormerPort(dataFolder: string): number | null {
+  try {
+    const text = readFileSync(join(dataFolder, portFile), 'utf8');
+    return /^[1-9][0-9]{0,4}\n$/.test(text) ? Number(text) : null;
+  } catch {
+    return null;
+  }
+}
+
+/** Writes the chosen port for the next start. Returns the reason why the nodes cannot move to it, or null. */
+function recordNewPort(
+  dataFolder: string,
+  nodes: readonly PlannedNode[],
+  port: number,
+  former: number | null,
+): string | null {
+  // Further processes find their cluster by the addresses that they stored when they joined.
+  if (nodes.some(({ config }) => processesWithData(config.dataFolder).length > 0)) {
+    const way = former === null ? 'give the --port of their last run' : `free the ports of --port ${former}`;
+    return `--port 0: the nodes in ${dataFolder} have several processes, and cannot move to other ports; ${way}`;
+  }
+  try {
+    replaceFile(dataFolder, portFile, `${port}\n`);
+    return null;
+  } catch (error) {
+    return `--data = "${dataFolder}": ${(error as Error).message}`;
+  }
+}
+
+async function prepareAt(
+  options: LaunchOptions,
+  dataFolder: string,
+  secret: Extract<Secret, { ok: true }>,
+  environment: Environment,
+  isCancelled: () => boolean,
+): Promise<Prepared | null> {
+  const fail = (error: string): Prepared => ({ ok: false, error });
   const planAt = (port: number, closed: readonly Key[] = []) =>
     planNodes({ ...options, port }, dataFolder, secret.value, environment, closed);
   const { port } = options;

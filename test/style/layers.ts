@@ -6,7 +6,7 @@
 /** The layers of each folder that has folders, from the bottom. A layer is a list of names; `*` stands for every other name. */
 const layers: Readonly<Record<string, readonly string[]>> = {
   node: [
-    'base client http-answers',
+    'base client http-answers library',
     'settings message',
     'access',
     'broker',

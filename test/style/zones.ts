@@ -32,6 +32,7 @@ type ZoneName =
   | 'broker'
   | 'started'
   | 'client'
+  | 'library'
   | 'plain'
   | 'process'
   | 'history'
@@ -275,14 +276,35 @@ const zones: readonly Zone[] = [
     modules: 'all',
     globals: 'all',
   },
-  { name: 'process', files: /^node\//, imports: [...inNode, 'cli'], modules: 'all', globals: 'all' },
+  // Runs in the processes of other programs.
+  { name: 'library', files: /^node\/library\//, imports: [], modules: 'all', globals: 'all' },
+  {
+    name: 'process',
+    files: /^node\//,
+    imports: [...inNode, 'cli'],
+    types: ['library'],
+    modules: 'all',
+    globals: 'all',
+  },
   { name: 'history', files: /^test\/history(\.ts$|\/)/, imports: ['history'], modules: 'none', globals: 'pure' },
   // Uses public protocols only, and the checker of client histories.
   { name: 'chaos', files: /^chaos\//, imports: ['chaos', 'history', 'started'], modules: 'all', globals: 'all' },
   {
     name: 'test',
     files: /^test\//,
-    imports: [...inCluster, ...inNode, 'client', 'pages', 'os', 'cli', 'migration', 'history', 'chaos', 'test'],
+    imports: [
+      ...inCluster,
+      ...inNode,
+      'client',
+      'library',
+      'pages',
+      'os',
+      'cli',
+      'migration',
+      'history',
+      'chaos',
+      'test',
+    ],
     modules: 'all',
     globals: 'all',
   },

@@ -82,7 +82,12 @@ function lives(pid: number): boolean {
 
 describe('the flags of warren start', () => {
   it('have defaults', () => {
-    expect(parseLaunchFlags([])).toEqual({ ok: true, options: { nodesCount: 3, port: 5672, dataFolder: './data' } });
+    expect(parseLaunchFlags([])).toEqual({
+      ok: true,
+      options: { nodesCount: 3, port: 5672, dataFolder: './data' },
+      printsJson: false,
+    });
+    expect(parseLaunchFlags(['--port', '0', '--json'])).toMatchObject({ options: { port: 0 }, printsJson: true });
     expect(parseLaunchFlags(['--ephemeral', '--nodes', '1'])).toMatchObject({
       options: { nodesCount: 1, dataFolder: null },
     });
