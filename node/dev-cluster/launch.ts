@@ -53,6 +53,8 @@ export interface LaunchSurroundings {
   readonly colours: boolean;
   /** Source of pressed keys; omitted or null: keys are ignored. */
   readonly keys?: KeyInput | null;
+  /** Other commands do not find the cluster by themselves, so they cannot mistake it for the user's own. */
+  readonly isHidden?: boolean;
   /** Called once, when every node serves clients and tells them the addresses of all nodes. */
   readonly onReady?: (nodes: readonly NodeConfig[]) => void;
   readonly times?: Partial<LaunchTimes>;
@@ -156,7 +158,8 @@ class Launcher {
         this.#finish = resolve;
       });
       for (const member of this.#members) this.#start(member);
-      withdraw = announceCluster(this.#members.map(amqpAddress), this.#members.map(httpAddress));
+      if (this.#surroundings.isHidden !== true)
+        withdraw = announceCluster(this.#members.map(amqpAddress), this.#members.map(httpAddress));
       for (const member of this.#members) this.#print(describe(member));
       this.#patience = setTimeout(() => this.#printMissing(), this.#times.patience);
       await finished;

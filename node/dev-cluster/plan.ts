@@ -74,6 +74,16 @@ export function planNodes(
 
 type Values = Readonly<Record<string, string | number>>;
 
+/** The settings that the launcher decides, whatever the environment says. */
+export const launcherKeys: readonly string[] = [
+  'amqp.port',
+  'http.port',
+  // `ownValues` leaves out the settings that give way to this variable.
+  ...Object.keys(
+    ownValues({ nodesCount: 1, dataFolder: null, port: usualPort }, '', { WARREN_NODE_PROCESSES: '1' }, 1),
+  ),
+];
+
 /** The settings that the launcher decides, without the ports of doors. */
 function ownValues(
   { nodesCount, port }: LaunchOptions,

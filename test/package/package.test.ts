@@ -4,7 +4,7 @@
 // with a message.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import process from 'node:process';
@@ -133,6 +133,13 @@ async function publishAndConsume(port: number): Promise<void> {
   await Promise.all([near.close(), far.close()]);
 }
 
+const caller = `import { type StartOptions, startWarren } from 'warren';
+// @ts-expect-error
+const wrong: StartOptions = { nodes: 2 };
+await using warren = await startWarren();
+console.log((await fetch(warren.httpUrl + '/health')).status);
+`;
+
 /** Returns all files below a folder, by their relative paths. */
 const filesIn = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((path) => statSync(join(folder, path)).isFile());
@@ -176,6 +183,7 @@ describe('the package', () => {
     expect(other.sort()).toEqual([
       'LICENSE',
       'README.md',
+      'dist/node/library/index.d.ts',
       'node/doors/http/ui/static/icon.svg',
       'node/doors/http/ui/static/style.css',
       'node/requirements.js',
@@ -188,6 +196,16 @@ describe('the package', () => {
     // Packages for tests and tools are installed in the checkout only.
     for (const name of ['typescript', 'vitest', 'amqplib', 'undici', 'raft-ts'])
       expect(existsSync(join(folder, 'node_modules', name)), name).toBe(false);
+  });
+
+  it('exports `startWarren` with its types, and keeps deep imports', () => {
+    const folder = install('library', own, tarball);
+    writeFileSync(join(folder, 'caller.mts'), caller);
+    const strict = ['--strict', '--module', 'nodenext', '--target', 'es2022', '--types', ''];
+    run(folder, own, [join(checkout, 'node_modules/.bin/tsc'), ...strict, 'caller.mts']);
+    expect(run(folder, own, ['node', 'caller.mjs'])).toBe('200');
+    const deep = "console.log((await import('warren/dist/node/base/version.js')).readVersion())";
+    expect(run(folder, own, ['node', '--input-type=module', '-e', deep])).toMatch(/^\d+\.\d+\.\d+$/);
   });
 
   it('has a client beside it, an own package that needs undici alone', () => {
