@@ -4,7 +4,16 @@
 // with a message.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import process from 'node:process';
@@ -169,6 +178,24 @@ describe.each(versions)('the packed tarball on Node.js $name', (version) => {
     } finally {
       await cluster.stop();
     }
+  });
+});
+
+describe('the script `prepare` of a checkout', () => {
+  it.each([
+    ['exec', true, ''],
+    ['exec', false, 'compiled'],
+    ['ci', true, 'compiled'],
+    ['pack', true, 'compiled'],
+  ])('under npm %s, with a compiled program %s, prints "%s"', (command, isCompiled, printed) => {
+    const folder = mkdtempSync(join(work, 'prepare-'));
+    for (const path of ['node/requirements.js', ...(isCompiled ? ['dist/node/main.js'] : [])]) {
+      mkdirSync(dirname(join(folder, path)), { recursive: true });
+      writeFileSync(join(folder, path), '');
+    }
+    const { prepare } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).scripts;
+    const script = `tsc() { echo compiled; }; export npm_command=${command}; ${prepare}`;
+    expect(run(folder, own, ['sh', '-c', script])).toBe(printed);
   });
 });
 
