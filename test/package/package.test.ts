@@ -200,8 +200,12 @@ describe('the script `prepare` of a checkout', () => {
 });
 
 describe('the package', () => {
+  let installed: string | undefined;
+  /** One installation for the tests that do not change it. */
+  const sharedFolder = () => (installed ??= install('shared', own, tarball));
+
   it('has the files that a node needs, and few others', () => {
-    const folder = install('content', own, tarball);
+    const folder = sharedFolder();
     const files = filesIn(join(folder, 'node_modules/warren'));
     const program = /^(dist\/(node|cluster)|cluster\/raft-ts\/dist)\/.*\.js$/;
     const other = files.filter(
@@ -226,7 +230,7 @@ describe('the package', () => {
   });
 
   it('exports `startWarren` with its types, and keeps deep imports', () => {
-    const folder = install('library', own, tarball);
+    const folder = sharedFolder();
     writeFileSync(join(folder, 'caller.mts'), caller);
     const strict = ['--strict', '--module', 'nodenext', '--target', 'es2022', '--types', ''];
     run(folder, own, [join(checkout, 'node_modules/.bin/tsc'), ...strict, 'caller.mts']);
@@ -259,7 +263,7 @@ describe('the package', () => {
 
   const busybox = { command: 'busybox', args: ['true'] };
   it.skipIf(isMissing('busybox', busybox))('has a command that works in the shell of busybox, as on Alpine', () => {
-    const folder = install('busybox', own, tarball);
+    const folder = sharedFolder();
     const command = join(folder, 'node_modules/.bin/warren');
     expect(run(folder, own, ['busybox', 'sh', command, 'version'])).toMatch(/^\d+\.\d+\.\d+$/);
     expect(run(folder, own, [command, 'node', '--help'])).toContain('amqp.port = 5672');
