@@ -326,6 +326,14 @@ describe('a launcher', () => {
     expect(await line(/the fake runs/)).toMatch(/^n1 \[\d\d:\d\d:\d\d\.\d{3}\] INFO: the fake runs$/);
   });
 
+  it('with --port 0 is not ready while a healthy node does not advertise the addresses', async () => {
+    start({ nodesCount: 1, dataFolder: root, port: 0 }, { times: { patience: 2_000 } });
+    // On a busy machine the reason may still be that the node does not answer.
+    expect(await line(/^ready|is not ready yet/)).toMatch(
+      /^n1 is not ready yet: (lacks the addresses of n1|does not answer)$/,
+    );
+  });
+
   it('prints the reasons while nodes do not become ready', async () => {
     const port = await freeBasePort();
     start({ nodesCount: 1, dataFolder: root, port }, { times: { patience: 1 } });
