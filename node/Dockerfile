@@ -17,10 +17,10 @@ RUN npm ci --ignore-scripts
 COPY tsconfig.json ./
 COPY cluster cluster
 COPY node node
-# The client package, and what it needs, is for programs.
+# The client package, and what it needs, is for programs. TypeScript is an optional peer of valibot.
 RUN npx tsc -b && npm prune --omit=dev --omit=optional --ignore-scripts && rm -rf node_modules/warren-client node_modules/undici
 
-FROM ${BASE} AS runtime
+FROM ${BASE}
 ENV NODE_ENV=production \
     WARREN_DATA_FOLDER=/data \
     WARREN_AMQP_HOST=0.0.0.0 \
@@ -45,13 +45,3 @@ HEALTHCHECK --interval=5s --timeout=10s --start-period=20s --retries=3 \
   CMD ["node", "-e", "process.env.WARREN_HTTP_PORT === '0' ? import('/warren/dist/node/probe.js') : http.get('http://127.0.0.1:' + (process.env.WARREN_HTTP_PORT ?? 15672) + '/health', (answer) => process.exit(answer.statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
 ENTRYPOINT ["warren"]
 CMD ["node"]
-
-# For tests only: docker build -f node/Dockerfile --target tests -t warren:tests .
-# The modules of Testcontainers for RabbitMQ log in as guest from outside the container, and name a config file and a port by RabbitMQ's variables.
-FROM runtime AS tests
-ENV WARREN_LOOPBACK_USERS=""
-ENTRYPOINT ["/bin/sh", "-c", "exec env ${RABBITMQ_CONFIG_FILE:+\"WARREN_CONFIG=$RABBITMQ_CONFIG_FILE\"} ${RABBITMQ_NODE_PORT:+\"WARREN_AMQP_PORT=$RABBITMQ_NODE_PORT\"} warren \"$@\"", "warren"]
-CMD ["node"]
-
-# A build without --target makes the last stage, which must not be the one for tests.
-FROM runtime

@@ -42,7 +42,7 @@ finish() {
   if [ ${#compose[@]} -gt 0 ]; then
     [ $code -eq 0 ] || run logs --tail=30 2>&1 | tail -n 150
     run --profile chaos --profile monitoring down -v --remove-orphans >"$work/down.log" 2>&1 || cat "$work/down.log"
-    docker image rm "$NODE_IMAGE-tests" "$NODE_IMAGE" "${made[@]}" >/dev/null 2>&1
+    docker image rm "$NODE_IMAGE" "${made[@]}" >/dev/null 2>&1
   fi
   if [ -n "$engine_pid" ]; then
     kill "$engine_pid" 2>/dev/null
@@ -180,8 +180,6 @@ must 'docker compose build' timeout --foreground 900 "${compose[@]}" --env-file 
 bytes() { docker image inspect --format '{{.Size}}' "$1"; }
 say "built in $((SECONDS - at)) s: $(($(bytes "$NODE_IMAGE") / 1000000)) MB, of which $((($(bytes "$NODE_IMAGE") - $(bytes "$base")) / 1000)) kB are Warren"
 [ "$(docker image inspect --format '{{.Config.User}}' "$NODE_IMAGE")" = node ] || fail 'the image does not run as the user node'
-must 'the image for tests' timeout --foreground 900 docker build --network host --build-arg BASE="$base" --build-arg BUILDER="$builder" \
-  -f node/Dockerfile --target tests -t "$NODE_IMAGE-tests" .
 
 # ---- what the tests say
 
@@ -243,8 +241,8 @@ at=$SECONDS
 node dist/test/compose/pods.js "$NODE_IMAGE" || fail 'the pods of node/kubernetes'
 say "the pods of node/kubernetes, in $((SECONDS - at)) s"
 
-must 'the images under the modules of Testcontainers' node dist/test/compose/testcontainers.js "$NODE_IMAGE" "$NODE_IMAGE-tests"
-say 'Testcontainers: guest gets into the image for tests, and not into the other one'
+must 'the image under the modules of Testcontainers' node dist/test/compose/testcontainers.js "$NODE_IMAGE"
+say 'Testcontainers: guest gets in from outside if RABBITMQ_DEFAULT_USER names it, and not otherwise'
 
 up 'docker compose up' run
 for node in 1 2 3; do must "publish through node $node" publish $node "first-$node:300"; done

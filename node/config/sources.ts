@@ -89,7 +89,7 @@ export function readConfig(sources: ConfigSources): ConfigResult {
       ...notesOfProcesses(config),
       ...notesOfKafkaVariables(sources.environment),
     ];
-    return { ok: true, ...inFormerFolder(config, given, notes) };
+    return { ok: true, ...inFormerFolder({ ...config, isUserOfImage: reader.isUserOfImage }, given, notes) };
   }
   return fail(
     config.map(({ key, allowed }) => {
@@ -130,6 +130,7 @@ function fail(problems: readonly string[]): ConfigResult {
 /** Gathers what each source says, by key. */
 class Reader {
   readonly problems: string[] = [];
+  isUserOfImage = false;
   readonly notes: Note[] = [];
   /** Files that secrets were read from. */
   readonly secretFiles = new Set<string>();
@@ -149,9 +150,10 @@ class Reader {
     const path = configFile ?? this.#sources.environment.WARREN_CONFIG;
     const file = path === undefined ? new Map() : this.#readConfigFile(inHome(withoutLineEnd(path)), outside);
     const all: Values = new Map([...file, ...outside]);
-    // RabbitMQ's image lets its first user in from everywhere. Here that takes a password of one's own.
+    // RabbitMQ's image lets its first user in from everywhere. Here that takes a password of one's own, or see `loopbackUsersOf`.
     const password = ofImage.get('default.password');
     if (password === undefined || all.get('default.password') !== password || all.has('loopback.users')) return all;
+    this.isUserOfImage = ofImage.has('default.user') && all.get('default.user') === ofImage.get('default.user');
     if (password.value !== defaultSettings()['default.password'])
       all.set('loopback.users', { ...password, value: '', written: '' });
     return all;

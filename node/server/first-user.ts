@@ -14,6 +14,8 @@ import type { NodeConfig } from '../config/config.ts';
 import { doorPorts } from '../doors/index.ts';
 
 export const passwordFile = 'first-password';
+/** Marks the data folder of a node that has been open to `guest` from its first start on. */
+const openFile = 'open-to-guest';
 const retryMilliseconds = 1_000;
 
 export interface FirstUser {
@@ -40,6 +42,25 @@ export function chooseFirstUser(config: NodeConfig, folder: string, isNew: boole
   const password = randomBytes(18).toString('base64url');
   writeFileSync(file, `user ${user}\npassword ${password}\n`, { mode: 0o600 });
   return { user, password, file };
+}
+
+/**
+ * Returns the users that may connect from this machine only. The modules of Testcontainers name `guest` by the variables of RabbitMQ's image, and log in
+ * from outside the container. So these variables open a node that is a whole cluster, and that has had them since its first start. An upgrade never opens
+ * one.
+ */
+export function loopbackUsersOf(config: NodeConfig, folder: string, isNew: boolean, log: Pick<Log, 'warn'>) {
+  const { 'loopback.users': users, 'default.user': user } = config.settings;
+  const isAlone = config.nodes.length === 1 && config.processes === 1;
+  if (config.isUserOfImage !== true || !isAlone || !users.includes(user)) return users;
+  const file = join(folder, openFile);
+  if (isNew) writeFileSync(file, '');
+  if (!existsSync(file)) return users;
+  log.warn(
+    { user },
+    'RABBITMQ_DEFAULT_USER lets this user in from every address, with a well-known password. That is for tests only: loopback.users = guest prevents it',
+  );
+  return [];
 }
 
 /** Proposes the first user until the cluster has a user. */

@@ -62,7 +62,7 @@ import { tokenBytesMax } from '../settings/oauth.ts';
 import { readPort } from '../settings/ports.ts';
 import { NewNode } from './awaited-replicas.ts';
 import { type Identity, storeFolder } from './data-folder.ts';
-import { chooseFirstUser, type FirstUser, proposeFirstUser } from './first-user.ts';
+import { chooseFirstUser, type FirstUser, loopbackUsersOf, proposeFirstUser } from './first-user.ts';
 import type { OpenDoors } from './open-doors.ts';
 import { openPeerNet } from './peer-tls.ts';
 import type { CreateParts, NodeContext, NodeParts } from './server.ts';
@@ -96,6 +96,7 @@ class Parts implements NodeParts {
   readonly #ports;
   readonly #peerNet: ReturnType<typeof openPeerNet>;
   readonly #firstUser: FirstUser;
+  readonly #loopbackUsers: readonly string[];
   #siblings: Siblings | null = null;
   #definitions: DefinitionsFile | null = null;
   #formation: Formation | null = null;
@@ -109,7 +110,9 @@ class Parts implements NodeParts {
     const { config, folder } = context;
     this.#peerNet = openPeerNet(config.settings, config.name, context.log);
     this.#ports = createPorts(join(folder.path, storeFolder), this.#peerNet?.net);
-    this.#firstUser = chooseFirstUser(config, folder.path, folder.identity?.committed !== true);
+    const isNew = folder.identity?.committed !== true;
+    this.#firstUser = chooseFirstUser(config, folder.path, isNew);
+    this.#loopbackUsers = loopbackUsersOf(config, folder.path, isNew, context.log);
   }
 
   async form(): Promise<void> {
@@ -241,7 +244,7 @@ class Parts implements NodeParts {
     const users = {
       defaultUser: first.user,
       defaultPassword: first.password,
-      loopbackUsers: settings['loopback.users'],
+      loopbackUsers: this.#loopbackUsers,
       takesUsers: settings['auth.backends'].includes('internal'),
     };
     const tokens = createTokens(settings, ports.clock, log);
@@ -301,7 +304,7 @@ class Parts implements NodeParts {
     const authentication = new Authentication(
       broker,
       sessions,
-      settings['loopback.users'],
+      this.#loopbackUsers,
       log,
       createProviderLogin(settings, tokens),
       audit?.note,

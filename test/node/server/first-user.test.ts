@@ -1,8 +1,11 @@
 // What a new cluster begins with: its first user, and the virtual host that the settings name.
 
-import { expect, it } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { readConfig } from '../../../node/config/sources.ts';
-import { chooseFirstUser, proposeFirstUser } from '../../../node/server/first-user.ts';
+import { chooseFirstUser, loopbackUsersOf, proposeFirstUser } from '../../../node/server/first-user.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 import { quietLog } from '../doors/amqp/harness.ts';
 
@@ -26,4 +29,43 @@ it('a new cluster has the virtual host of the settings, and its first user may d
     )
     .toEqual(['/', 'orders']);
   expect([...metadata.vhosts()]).toEqual(['/', 'orders']);
+});
+
+describe('guest, with the password that all know', () => {
+  const ofImage = { RABBITMQ_DEFAULT_USER: 'guest', RABBITMQ_DEFAULT_PASS: 'guest' };
+  let folder: string;
+  let warnings: number;
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'warren-first-user-'));
+    warnings = 0;
+  });
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  function start(environment: Record<string, string>, isNew: boolean): readonly string[] {
+    const read = readConfig({ flags: [], environment });
+    if (!read.ok) throw new Error(read.error);
+    return loopbackUsersOf(read.config, folder, isNew, { warn: () => void warnings++ });
+  }
+
+  it("may come from everywhere to a single node that was made with RabbitMQ's variables, while it has them", () => {
+    expect([start(ofImage, true), start(ofImage, false), start({}, false)]).toEqual([[], [], ['guest']]);
+    expect(warnings).toBe(2);
+  });
+
+  it('stays on the machine of a node that has run before, as in an upgrade', () => {
+    expect(start(ofImage, false)).toEqual(['guest']);
+  });
+
+  const secret = { WARREN_CLUSTER_SECRET: 'x'.repeat(32) };
+  it.each([
+    { RABBITMQ_DEFAULT_USER: '' },
+    { WARREN_DEFAULT_USER: 'guest' },
+    { WARREN_DEFAULT_PASSWORD: 'guest' },
+    { WARREN_LOOPBACK_USERS: 'guest' },
+    { ...secret, WARREN_NODE_PROCESSES: '2' },
+    { ...secret, WARREN_CLUSTER_JOIN: '127.0.0.1:1', WARREN_NODE_NAME: 'n4' },
+    { ...secret, WARREN_CLUSTER_NODES: '1=n1@127.0.0.1:1,2=n2@127.0.0.1:2,3=n3@127.0.0.1:3', WARREN_NODE_NAME: 'n1' },
+  ])('stays on the machine of a new node with %o', (more) => {
+    expect(start({ ...ofImage, ...more } as Record<string, string>, true)).toEqual(['guest']);
+  });
 });
