@@ -5,7 +5,7 @@ import * as f from '../../http-kit/fields.ts';
 import { badRequest } from '../../http-kit/values.ts';
 
 /** A parameter for `readTime`. */
-export const timeField = f.optional(f.about(f.text, timesAllowed));
+export const timeField = f.optional(f.about(f.text, 'a time in ISO 8601, or an age such as `2h`'));
 
 export type Place = number | { readonly time: number };
 
