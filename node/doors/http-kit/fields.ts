@@ -139,7 +139,7 @@ export const object = <const Entries extends Fields>(fields: Entries) =>
 
 /** An object that has no other fields than these. */
 export function exactObject<const Entries extends Fields>(fields: Entries) {
-  // A misspelt field is reported before the one that is missing for it.
+  // A misspelt field is reported before the one that is missing for it. The issue's message lists the known names, for `check`.
   const isKnown = v.rawCheck<Description>(({ dataset, addIssue }) => {
     const unknown = dataset.typed ? Object.keys(dataset.value).find((name) => !Object.hasOwn(fields, name)) : undefined;
     if (unknown !== undefined) addIssue({ input: unknown, message: Object.keys(fields).join(' ') });

@@ -3,8 +3,7 @@
 import type { KeySealer } from '../../access/access-keys.ts';
 import type { SharedClients } from '../../broker/shared-clients.ts';
 import * as f from '../http-kit/fields.ts';
-import type { DescribedRoute, Route } from '../http-kit/routes.ts';
-import { ok, route } from '../http-kit/routes.ts';
+import { type DescribedRoute, ok, type Route, route } from '../http-kit/routes.ts';
 import type { Description } from '../http-kit/values.ts';
 import { accessKeyRoutes } from './api/access-key-routes.ts';
 import { accessRoutes } from './api/access-routes.ts';

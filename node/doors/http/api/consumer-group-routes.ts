@@ -10,8 +10,7 @@ import type { BrokerTopics, Topic, TopicPartition } from '../../../broker/topics
 import { Group, ListedGroup, MovedOffset } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
 import * as f from '../../http-kit/fields.ts';
-import type { ListQuery } from '../../http-kit/lists.ts';
-import { type Kind, list, listing } from '../../http-kit/lists.ts';
+import { type Kind, type ListQuery, list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
 import { badRequest } from '../../http-kit/values.ts';

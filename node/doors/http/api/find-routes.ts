@@ -9,8 +9,7 @@ import { type FoundMessage, Replayed, SearchStep } from '../../../http-answers/i
 import * as f from '../../http-kit/fields.ts';
 import { listQuery } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
-import type { Unwritten } from '../../http-kit/routes.ts';
-import { ok, type Route, route } from '../../http-kit/routes.ts';
+import { ok, type Route, route, type Unwritten } from '../../http-kit/routes.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { originOf } from './dead-letter-routes.ts';

@@ -23,8 +23,7 @@ import { type Depth, messagesIn } from '../../../observe/statistics/counts.ts';
 import type { Kind } from '../../http-kit/lists.ts';
 import { argumentsAsJson, encodeName } from '../../http-kit/values.ts';
 import { countedColumn, depthFields, exchangeStats, queueStats } from './figures.ts';
-import type { QueueState } from './stream-rows.ts';
-import { describeStream } from './stream-rows.ts';
+import { describeStream, type QueueState } from './stream-rows.ts';
 
 /** Fields that only a queue's shard knows, here or on other nodes, and the place of that shard. */
 const statusFields: ReadonlySet<string> = new Set([

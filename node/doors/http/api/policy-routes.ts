@@ -14,8 +14,7 @@ import { GlobalParameter, Parameter, Policy } from '../../../http-answers/index.
 import { arrayOf } from '../../../http-answers/parts.ts';
 import { clusterNameParameter, shownClusterName } from '../../../observe/cluster-name.ts';
 import * as f from '../../http-kit/fields.ts';
-import type { Kind } from '../../http-kit/lists.ts';
-import { list, listing } from '../../http-kit/lists.ts';
+import { type Kind, list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
 import { badRequest, type PatternLimits, patternText, shortText } from '../../http-kit/values.ts';

@@ -15,8 +15,7 @@ import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.t
 import { releaseFindings } from '../../../observe/statistics/releases.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
-import type { RangeQuery } from './figures.ts';
-import { clusterSums, queueTotals, rangeOf, rangeQuery } from './figures.ts';
+import { clusterSums, queueTotals, type RangeQuery, rangeOf, rangeQuery } from './figures.ts';
 import { listenersOf, ratesMode } from './nodes.ts';
 
 export function statisticsRoutes(context: Context): Route[] {

@@ -2,8 +2,7 @@
 
 import { useRef, useState } from 'preact/hooks';
 import type { Page } from '../../../../http-answers/index.ts';
-import type { Content } from './html.ts';
-import { html } from './html.ts';
+import { type Content, html } from './html.ts';
 import { listingOf } from './listing.ts';
 import { useLast, useLive } from './live.ts';
 import { type Route, setQuery } from './router.ts';
