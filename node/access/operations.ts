@@ -53,7 +53,7 @@ export const operations = {
     on: { exchange: 'write' },
     requests: {
       api: ['POST exchanges/:vhost/:exchange/publish'],
-      messages: ['POST queues/:vhost/:queue/messages'],
+      messages: ['POST queues/:vhost/:queue/messages', 'POST queues/:vhost/:queue/batch'],
       sqs: ['SendMessage', 'SendMessageBatch'],
       cli: ['publish'],
     },

@@ -14,8 +14,8 @@ export type Whoami = Shape<typeof Whoami>;
 export const AccessKey = v.object({ id: text });
 export type AccessKey = Shape<typeof AccessKey>;
 
-export const NewAccessKey = v.object({ id: text, secret: text });
-export type NewAccessKey = Shape<typeof NewAccessKey>;
+export const CreatedAccessKey = v.object({ id: text, secret: text });
+export type CreatedAccessKey = Shape<typeof CreatedAccessKey>;
 
 export const Permission = v.object({ user: text, vhost: text, configure: text, write: text, read: text });
 export type Permission = Shape<typeof Permission>;

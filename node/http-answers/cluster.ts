@@ -2,7 +2,7 @@
 
 import * as v from 'valibot';
 import { Counts, MissingNode } from './common.ts';
-import { about, flag, integer, isoTime, number, optional, type Shape, text, texts, time } from './parts.ts';
+import { about, flag, integer, isoTime, number, open, optional, type Shape, text, texts, time } from './parts.ts';
 import { QueueTotals } from './queues.ts';
 
 export const Listener = v.object({ node: text, protocol: text, ip_address: text, port: integer });
@@ -50,11 +50,13 @@ export const ClusterNode = v.object({
 export type ClusterNode = Shape<typeof ClusterNode>;
 
 export const NodeMemory = v.object({
-  memory: v.looseObject({
-    other_proc: about(integer, 'the heap, in bytes'),
-    binary: about(integer, 'buffers outside of the heap'),
-    total: v.object({ rss: integer, allocated: integer, erlang: integer }),
-  }),
+  memory: open(
+    v.looseObject({
+      other_proc: about(integer, 'the heap, in bytes'),
+      binary: about(integer, 'buffers outside of the heap'),
+      total: v.object({ rss: integer, allocated: integer, erlang: integer }),
+    }),
+  ),
 });
 export type NodeMemory = Shape<typeof NodeMemory>;
 
@@ -132,28 +134,32 @@ const member = { node: integer, name: text, state: text, up: flag, peer: text };
 const voters = about(v.array(integer), 'numbers of nodes');
 
 export const ClusterView = about(
-  v.object({
-    ...{ clusterName: text, clusterId: text, node: integer, name: text },
-    alarm: about(v.nullable(text), 'why publishers are paused'),
-    nodes: v.array(
-      v.object({
-        ...{ ...member, amqp: text, http: text },
-        ...optional({
-          zone: text,
-          doors: about(v.record(text, text), 'the address of each protocol'),
-          processes: about(v.array(v.object(member)), 'if the node has several'),
+  open(
+    v.object({
+      ...{ clusterName: text, clusterId: text, node: integer, name: text },
+      alarm: about(v.nullable(text), 'why publishers are paused'),
+      nodes: v.array(
+        open(
+          v.object({
+            ...{ ...member, amqp: text, http: text },
+            ...optional({
+              zone: text,
+              doors: about(v.record(text, text), 'the address of each protocol'),
+              processes: about(v.array(open(v.object(member))), 'if the node has several'),
+            }),
+          }),
+        ),
+      ),
+      placements: v.array(
+        v.object({
+          group: integer,
+          voters,
+          target: about(v.nullable(voters), 'null: no replica is being moved'),
+          leader: about(integer, '0: none is known'),
         }),
-      }),
-    ),
-    placements: v.array(
-      v.object({
-        group: integer,
-        voters,
-        target: about(v.nullable(voters), 'null: no replica is being moved'),
-        leader: about(integer, '0: none is known'),
-      }),
-    ),
-  }),
+      ),
+    }),
+  ),
   'Has more fields, about the groups, the log and the disk of this node.',
 );
 export type ClusterView = Shape<typeof ClusterView>;

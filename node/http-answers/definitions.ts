@@ -51,8 +51,14 @@ const sections = Object.fromEntries(Object.entries(item).map(([name, one]) => [n
   [Name in keyof typeof item]: v.ArraySchema<(typeof item)[Name], undefined>;
 };
 
+/** A generated client would add empty lists and objects for the fields that a topic does not have, and these have a meaning. So it gets no fields. */
+const topics = v.pipe(
+  sections.topics,
+  v.metadata({ items: { type: 'object', additionalProperties: true, description: 'as an export has it' } }),
+);
+
 export const Definitions = v.object(
-  optional({ rabbitmq_version: text, product_name: text, product_version: text, ...sections }),
+  optional({ rabbitmq_version: text, product_name: text, product_version: text, ...sections, topics }),
 );
 export type Definitions = Shape<typeof Definitions>;
 

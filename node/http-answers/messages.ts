@@ -2,12 +2,12 @@
 
 import * as v from 'valibot';
 import { Problem } from './common.ts';
-import { about, flag, integer, optional, type Shape, table, text, texts, time } from './parts.ts';
+import { about, flag, integer, number, optional, type Shape, table, text, texts, time } from './parts.ts';
 
 export const Properties = v.object(
   optional({
     ...{ content_type: text, content_encoding: text, headers: table, delivery_mode: integer, priority: integer },
-    ...{ correlation_id: text, reply_to: text, expiration: text, message_id: text, timestamp: integer },
+    ...{ correlation_id: text, reply_to: text, expiration: text, message_id: text, timestamp: number },
     ...{ type: text, user_id: text, app_id: text, cluster_id: text },
   }),
 );

@@ -21,6 +21,10 @@ export const isoTime = v.pipe(text, v.metadata({ format: 'date-time' }));
 /** An object with any fields. */
 export const table = v.record(text, v.unknown());
 
+/** Marks an object that has more fields than its schema. Some generated clients refuse further ones unless the schema allows them. */
+export const open = <Schema extends v.GenericSchema>(schema: Schema) =>
+  v.pipe(schema, v.metadata<v.InferOutput<Schema>, { additionalProperties: true }>({ additionalProperties: true }));
+
 /** Makes each of these fields one that an answer may leave out. */
 export const optional = <Entries extends v.ObjectEntries>(entries: Entries) =>
   Object.fromEntries(

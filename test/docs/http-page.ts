@@ -75,7 +75,7 @@ The document shows the plain form of each value. A node also takes what tools of
 ### Lists, pages and columns
 
 A list takes \`sort\` and \`sort_reverse=true\`. With \`page\` the answer is an object with the \`items\` of that page, and the list also takes \`page_size\` (100, at most 500), \`name\` and
-\`use_regex=true\`. \`columns=name,message_stats.publish\` leaves out all other fields, also of a single object: such an answer lacks fields that a generated client expects.
+\`use_regex=true\`. \`columns=name,message_stats.publish\` leaves out all other fields, also of a single object. These change the form of an answer, so generated clients have only whole lists.
 
 ### Routes
 

@@ -173,6 +173,7 @@ const variants: readonly (readonly [RegExp, ...Variant[]])[] = [
     })),
     () => ({ query: { batch: true }, body: { messages: [{ payload: 'AAAA', payload_encoding: 'base64' }] } }),
   ],
+  [/\/batch$/, () => ({ body: { messages: [{ payload: 'text', properties }] } })],
   [/^GET .*\/messages$/, () => ({}), () => ({ names: { queue: 'log' }, query: { offset: 'first' } })],
   [/\/publish$/, () => ({}), () => ({ body: { messages: [{ routing_key: 'key', payload: 'text' }] } })],
   [/\/receive$/, () => ({}), () => ({ body: { count: 1, encoding: 'raw' } })],
@@ -206,7 +207,7 @@ function usualTree({ method, path, inQuery, inBody }: Described, live: Live): Re
   };
   const valuesOf = (named: readonly string[]) =>
     Object.fromEntries(named.filter((name) => name in fieldValues).map((name) => [name, fieldValues[name]]));
-  const shown = inQuery.includes('page_size')
+  const shown = inQuery.includes('sort_reverse')
     ? listQuery
     : method === 'GET' && !path.startsWith('/ui')
       ? { columns: 'name' }

@@ -145,6 +145,7 @@ describe('an answer has the fields of its schema, and no others', () => {
     const message = { routing_key: 'key', payload: 'text' };
     await post(`${queue}/messages`, 'text');
     await post(`${queue}/messages`, { messages: [{ payload: 'text' }] }, {}, '?batch=true');
+    await post(`${queue}/batch`, { messages: [{ payload: 'text' }] });
     for (const body of [message, { messages: [message] }]) await post('/api/exchanges/:vhost/:exchange/publish', body);
     const [{ handle }] = (await post(`${queue}/receive`, { wait_seconds: 10 })).messages;
     for (const step of ['extend', 'nack']) await post(`${queue}/${step}`, { handles: [handle] });

@@ -28,7 +28,7 @@ export function check<Of extends Schema>(schema: Of, value: unknown, what = ''):
 }
 
 /** Brings other ways to write a value into the form that the schema checks. */
-const lenient = <Of extends Schema>(convert: (value: unknown) => unknown, schema: Of) =>
+export const lenient = <Of extends Schema>(convert: (value: unknown) => unknown, schema: Of) =>
   v.pipe(v.unknown(), v.transform(convert), schema as v.GenericSchema<unknown, Output<Of>>);
 
 /** Any value, for a field that the handler checks or ignores. `shown`: what `/api/openapi` says of it, as JSON Schema. */
@@ -147,10 +147,6 @@ export function exactObject<const Entries extends Fields>(fields: Entries) {
   const schema = v.strictObject(fields, missingOf(fields)) as v.GenericSchema<Description, Values<Entries>>;
   return v.pipe(anyObject, isKnown, schema);
 }
-
-/** If an object has the field `name`, the schema gets only that one. */
-export const aloneWith = <Of extends Schema>(name: string, schema: Of) =>
-  lenient((given) => (isObject(given) && given[name] !== undefined ? { [name]: given[name] } : given), schema);
 
 /** What the fields of an object, or the parameters of a query, are read as. */
 export type Values<Entries extends Fields> = v.InferOutput<v.ObjectSchema<Entries, undefined>>;

@@ -69,6 +69,7 @@ export const listing = <Row extends f.Schema>(about: string, row: Row) => ({
   about,
   query: listQuery,
   answers: { 200: anyOf(arrayOf(row), pageOf(row)) },
+  otherForms: { parameters: ['columns', 'page', 'page_size', 'name', 'use_regex'], plain: arrayOf(row) },
 });
 
 /** Records described together: other nodes may have to be asked for their status. */

@@ -47,6 +47,11 @@ export interface RouteDescription {
   readonly content?: Readonly<Record<string, Schema | null>>;
   /** The JSON of each status; null: no body. `default`: of errors, if it is more than a `Problem`. */
   readonly answers: { readonly [status: number]: Schema | null; readonly default?: Schema };
+  /**
+   * Parameters that give the answer another form, and the answer with status 200 without them. `/api/openapi` has only that one, and names them in words:
+   * generated clients have one type for an answer.
+   */
+  readonly otherForms?: { readonly parameters: readonly string[]; readonly plain: Schema };
   /** The content type of an answer with status 200 that is no JSON. */
   readonly otherType?: string;
   readonly answerHeaders?: Explained;

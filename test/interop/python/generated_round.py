@@ -8,6 +8,7 @@ from warren_client.api.default import (
     get_queues,
     get_queues_vhost_queue,
     post_queues_vhost_queue_ack,
+    post_queues_vhost_queue_batch,
     post_queues_vhost_queue_messages,
     post_queues_vhost_queue_receive,
     put_queues_vhost_queue,
@@ -25,8 +26,8 @@ for _ in range(2):
     body = File(payload=io.BytesIO(b"first"))
     published = post_queues_vhost_queue_messages.sync(*queue, client=one, body=body, idempotency_key="k")
     print("published, repeat", published.repeat)
-batch = models.PostQueuesVhostQueueMessagesJsonBody.from_dict({"messages": [{"payload": {"n": 2}}, {"payload": "third"}]})
-published = post_queues_vhost_queue_messages.sync(*queue, client=one, body=batch, batch=True)
+batch = models.PostQueuesVhostQueueBatchBody.from_dict({"messages": [{"payload": {"n": 2}}, {"payload": "third"}]})
+published = post_queues_vhost_queue_batch.sync(*queue, client=one, body=batch)
 print("batch", *(message.status for message in published.messages))
 
 messages = []
@@ -38,5 +39,5 @@ print("received", *(message.payload for message in messages))
 handles = models.PostQueuesVhostQueueAckBody(handles=[message.handle for message in messages])
 print("acknowledged", len(post_queues_vhost_queue_ack.sync(*queue, client=other, body=handles).leases))
 print("left", get_queues_vhost_queue.sync(*queue, client=other).messages)
-print("listed", *(row.name for row in get_queues.sync(client=one, page=1, name="generated").items))
+print("listed", *(row.name for row in get_queues.sync(client=one) if row.name == "generated"))
 print("refused:", post_queues_vhost_queue_receive.sync("/", "missing", client=one).reason)

@@ -30,8 +30,9 @@ def send(case):
     counts["requests"] += 1
     counts["successes"] += answer.status_code < 300
     assert answer.status_code != 500, f"{case.as_curl_command()}\n{answer.text}"
-    is_whole = "columns" not in (case.query or {}) and "warren-handle" not in answer.headers
-    case.validate_response(answer, checks=conformance + [checks.response_schema_conformance] * is_whole)
+    # A raw message can be any JSON.
+    is_described = "warren-handle" not in answer.headers
+    case.validate_response(answer, checks=conformance + [checks.response_schema_conformance] * is_described)
 
 
 operations = [result.ok() for result in schema.get_all_operations()]

@@ -2,7 +2,7 @@
 
 import { type KeySealer, keyCommand } from '../../../access/access-keys.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { AccessKey, NewAccessKey } from '../../../http-answers/index.ts';
+import { AccessKey, CreatedAccessKey } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
 import { created, done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
@@ -26,7 +26,7 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
       'users/:user/access-keys',
       {
         about: 'makes an access key for Amazon SQS. The answer has its `secret`, which is not shown again',
-        answers: { 201: NewAccessKey },
+        answers: { 201: CreatedAccessKey },
       },
       async (request, { user }) => {
         const record = userOf(user);

@@ -12,7 +12,7 @@ import * as f from '../../http-kit/fields.ts';
 import { list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
-import { badRequest, readArguments, readBase64 } from '../../http-kit/values.ts';
+import { badRequest, isNothing, isObject, readArguments, readBase64 } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { exchangeBody, readExchange } from './declarations.ts';
 import { exchangeKind } from './objects.ts';
@@ -29,15 +29,23 @@ const outgoing = {
   payload_encoding: f.optional(f.oneOf('string', 'base64'), 'string'),
 };
 const oneMessage = f.object(outgoing);
-const publishBody = f.aloneWith(
-  'messages',
+const unlessSeveral = 'needed, unless `messages` has some';
+const publishBody = f.lenient(
+  oneOrSeveral,
   f.object({
     ...outgoing,
-    routing_key: f.optional(outgoing.routing_key),
-    payload: f.optional(outgoing.payload),
+    routing_key: f.optional(f.about(outgoing.routing_key, unlessSeveral)),
+    payload: f.optional(f.about(outgoing.payload, unlessSeveral)),
     messages: f.optional(f.about(f.list(oneMessage, 0, messagesMax, 'objects'), 'several in order, in place of one')),
   }),
 );
+
+/** Keeps either the list `messages`, or the fields of one message. Generated clients send an empty list beside a payload. */
+function oneOrSeveral(given: unknown): unknown {
+  if (!isObject(given) || given.messages === undefined) return given;
+  const { messages, ...one } = given;
+  return isNothing(messages) && one.payload !== undefined ? one : { messages };
+}
 
 export function exchangeRoutes(context: Context): Route[] {
   const { admin, options, statistics, turns } = context;

@@ -30,7 +30,13 @@ const searchQuery = {
   columns: listQuery.columns,
 };
 type SearchQuery = f.Values<typeof searchQuery>;
-const searching = (about: string) => ({ about, query: searchQuery, isQueryExact: true, answers: { 200: SearchStep } });
+const searching = (about: string) => ({
+  about,
+  query: searchQuery,
+  isQueryExact: true,
+  answers: { 200: SearchStep },
+  otherForms: { parameters: ['columns'], plain: SearchStep },
+});
 
 const matchId = f.matching(/^\d{1,15}-\d{1,15}-\d{1,5}$/, 'must be the id of a match, such as "12-345-0"');
 const replayBody = f.exactObject({

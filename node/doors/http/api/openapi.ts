@@ -21,7 +21,8 @@ const usualNames: Readonly<Record<string, string>> = {
   exchange: '`amq.default` is the default exchange',
 };
 
-export function openApiOf(routes: readonly DescribedRoute[], version: string) {
+export function openApiOf(all: readonly DescribedRoute[], version: string) {
+  const routes = all.map((route) => ({ ...route, description: plainFormOf(route.description) }));
   const { named, jsonOf } = convert(routes.flatMap(({ description }) => schemasIn(description)));
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) {
@@ -30,11 +31,7 @@ export function openApiOf(routes: readonly DescribedRoute[], version: string) {
   }
   return {
     openapi: '3.1.0',
-    info: {
-      title: 'Warren',
-      version,
-      description: 'With the parameter `columns` an answer has only those fields, even if its schema requires others.',
-    },
+    info: { title: 'Warren', version },
     security: [{ password: [] }, { token: [] }],
     paths,
     components: {
@@ -42,6 +39,13 @@ export function openApiOf(routes: readonly DescribedRoute[], version: string) {
       schemas: named,
     },
   };
+}
+
+function plainFormOf(description: RouteDescription): RouteDescription {
+  const { otherForms, query = {}, answers } = description;
+  if (otherForms === undefined) return description;
+  const kept = Object.entries(query).filter(([name]) => !otherForms.parameters.includes(name));
+  return { ...description, query: Object.fromEntries(kept), answers: { ...answers, 200: otherForms.plain } };
 }
 
 const schemasIn = ({ query = {}, body, content = {}, answers }: RouteDescription): Schema[] =>
@@ -68,9 +72,11 @@ function convert(schemas: readonly Schema[]) {
 function operationOf({ method, path, description, access: { who } }: DescribedRoute, jsonOf: JsonOf) {
   const words = path.replace(/^\/(api\/)?/, '').split('/');
   const needs = who === 'user' ? 'permissions in the virtual host' : `the tag \`${who}\``;
+  const others = description.otherForms?.parameters.map((name) => `\`${name}\``).join(', ');
+  const also = others === undefined ? '' : ` The query also takes ${others}; the answer then has another form.`;
   return {
     summary: withoutLinks(description.about),
-    ...(who === 'anybody' ? { security: [] } : { description: `Needs ${needs}.` }),
+    ...(who === 'anybody' ? { security: [] } : { description: `Needs ${needs}.${also}` }),
     operationId: [method.toLowerCase(), ...(path.startsWith('/api/') ? [] : ['port']), ...words]
       .join('-')
       .replace(/[^\w-]/g, ''),

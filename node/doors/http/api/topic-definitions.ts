@@ -31,7 +31,15 @@ import { validSettings } from '../../../broker/topics/settings.ts';
 import { differentExchange } from '../../../broker/topology/topology.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';
-import { argumentsAsJson, asNumber, badRequest, type Description, isObject, shortText } from '../../http-kit/values.ts';
+import {
+  argumentsAsJson,
+  asNumber,
+  badRequest,
+  type Description,
+  isNothing,
+  isObject,
+  shortText,
+} from '../../http-kit/values.ts';
 
 type TopicDefinition = Omit<NonNullable<Definitions['topics']>[number], 'vhost'>;
 
@@ -159,8 +167,10 @@ export const partitionsField = f.unchecked({ type: 'integer', minimum: 1 });
 
 /** Reads `partitions` or `binding-keys` of a request, or of definitions. */
 export function readPartitions({ partitions, 'binding-keys': given }: Description): NewTopic['partitions'] {
-  if (partitions !== undefined && given !== undefined) throw badRequest('give partitions or binding-keys, not both');
-  if (given === undefined) return asNumber(partitions ?? partitionsUsual);
+  // Generated clients send an empty list beside the number.
+  if (given === undefined || (partitions !== undefined && isNothing(given)))
+    return asNumber(partitions ?? partitionsUsual);
+  if (partitions !== undefined) throw badRequest('give partitions or binding-keys, not both');
   const keys = typeof given === 'string' ? given.split(',').map((key) => key.trim()) : given;
   const texts = Array.isArray(keys) ? keys.map((key) => shortText(key, 'a key in binding-keys')) : [];
   if (texts.length === 0 || texts.includes('') || new Set(texts).size < texts.length)

@@ -74,7 +74,7 @@ const item = f.exactObject({
   idempotency_key: f.optional(f.nonEmpty('must be a text')),
 });
 /** A batch may be long, so `readIncoming` checks its items one by one. */
-export const batchBody = f.object({ messages: f.about(arrayOf(item), 'with `batch=true`') });
+export const batchBody = f.object({ messages: arrayOf(item) });
 
 /** Reads one message of a batch. `what` names it in errors. */
 export function readIncoming(unchecked: unknown, what: string): Incoming {

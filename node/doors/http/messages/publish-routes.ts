@@ -35,31 +35,58 @@ export interface PublishLimits {
   readonly rawPropertiesBytesMax: number;
 }
 
+type Send = (message: Incoming) => Promise<Published>;
+
 export function publishRoutes(context: Context, clients: SharedClients, limits: PublishLimits): Route[] {
   const memory = new BodyMemory(limits.publishBytesMax);
+  /** Calls `answer` with the body, and a function that publishes a message. */
+  async function withBody<Answer>(
+    request: ApiRequest,
+    { vhost, queue }: { readonly vhost: string; readonly queue: string },
+    answer: (body: Buffer, send: Send) => Promise<Answer>,
+  ): Promise<Answer> {
+    const body = await request.bytes(memory);
+    try {
+      const traced = tracing(request);
+      return await answer(body, (message) =>
+        publish(context, clients, request, vhost, queue, { ...message, properties: traced(message.properties) }),
+      );
+    } finally {
+      memory.free(body.length);
+    }
+  }
+  const publishBatch = async (body: Buffer, send: Send) =>
+    answerAll('messages', await readBatch(context, body, limits), send, context.turns);
   return [
     route(
       'POST',
       'queues/:vhost/:queue/messages',
       {
-        about: '[publishes](http-messages.md#publish) the body as a message',
-        query: { batch: f.about(f.queryFlag, 'the body has a list of messages') },
+        about:
+          '[publishes](http-messages.md#publish) the body as a message; with `?batch=true` it is the route `batch`',
+        query: { batch: f.queryFlag },
         headers: { ...publishHeaders, ...traceHeaders },
-        content: { 'application/json': batchBody, 'application/octet-stream': null },
+        content: { 'application/octet-stream': null },
         answers: { 200: anyOf(Published, PublishedBatch), default: BatchProblem },
+        otherForms: { parameters: ['batch'], plain: Published },
       },
-      async (request, { vhost, queue }) => {
-        const body = await request.bytes(memory);
-        try {
-          const traced = tracing(request);
-          const send = (message: Incoming) =>
-            publish(context, clients, request, vhost, queue, { ...message, properties: traced(message.properties) });
-          if (!request.query.batch) return ok(await send({ properties: propertiesIn(request.header), body }));
-          return await answerAll('messages', await readBatch(context, body, limits), send, context.turns);
-        } finally {
-          memory.free(body.length);
-        }
+      (request, names) =>
+        request.query.batch
+          ? withBody(request, names, publishBatch)
+          : withBody(request, names, async (body, send) =>
+              ok(await send({ properties: propertiesIn(request.header), body })),
+            ),
+    ),
+    route(
+      'POST',
+      'queues/:vhost/:queue/batch',
+      {
+        about: 'publishes several messages in order, each with its own properties and idempotency key',
+        headers: traceHeaders,
+        content: { 'application/json': batchBody },
+        answers: { 200: PublishedBatch, default: BatchProblem },
       },
+      (request, names) => withBody(request, names, publishBatch),
     ),
   ];
 }

@@ -46,11 +46,29 @@ it.each([
   ['POST', 'queues/%2F/orders/receive', { wait_seconds: 0.0001, unknown: 1 }, 200],
   ['POST', 'queues/%2F/orders/messages?batch=true', { messages: [{ payload: null, properties: [] }], more: 1 }, 200],
   ['POST', 'exchanges/%2F//publish', { routing_key: '', payload: '', properties: { headers: [], type: null } }, 200],
-  ['POST', 'exchanges/%2F//publish', { messages: [], payload: 5, properties: 'none' }, 200],
+  [
+    'POST',
+    'exchanges/%2F//publish',
+    { messages: [{ routing_key: '', payload: '' }], payload: 5, properties: 'none' },
+    200,
+  ],
   ['POST', 'bindings/%2F/e/amq.direct/q/orders', { routing_key: null, arguments: [] }, 201],
   ['PUT', 'exchanges/%2F/plain', { type: null, internal: 'false' }, 201],
   ['PUT', 'topics/%2F/counted', { partitions: '2', settings: { 'retention.ms': 1000 } }, 201],
   ['PUT', 'stream/super-streams/%2F/keyed', { 'binding-keys': 'a, b', arguments: null }, 201],
 ])('%s %s takes %j', async (method, path, body, status) => {
   expect(await api(method, path, body)).toMatchObject({ status });
+});
+
+it('an empty list, which generated clients send for a field that is not set, hides no other field', async () => {
+  await world.ask('PUT', 'generated', { durable: true });
+  const published = await api('POST', 'exchanges/%2F//publish', {
+    routing_key: 'generated',
+    payload: 'kept',
+    messages: [],
+  });
+  expect(published.body).toEqual({ routed: true });
+  expect((await world.ask('POST', 'generated/get', {})).body).toMatchObject([{ payload: 'kept' }]);
+  const declared = await api('PUT', 'stream/super-streams/%2F/two', { partitions: 2, 'binding-keys': [] });
+  expect(declared.headers.get('x-added-partitions')).toBe('2');
 });

@@ -37,3 +37,17 @@ it('names the same properties in answers as in requests', () => {
     `it has no other; it may have ${Object.keys(all).join(', ')}`,
   );
 });
+
+it('has no component with the name that the generator for Go gives to the constructor of another one', () => {
+  expect(Object.keys(openApi.components.schemas).filter((name) => name.startsWith('New'))).toEqual([]);
+});
+
+it('gives a list one type, because generated clients for Java cannot read an empty one otherwise', () => {
+  const { parameters, responses, description } = operationOf({ method: 'GET', path: '/api/queues' });
+  expect(responses[200].content['application/json'].schema).toEqual({
+    type: 'array',
+    items: { $ref: '#/components/schemas/Queue' },
+  });
+  expect(parameters.map(({ name }: { name: string }) => name)).toEqual(['sort', 'sort_reverse', 'only']);
+  expect(description).toContain('`page`');
+});

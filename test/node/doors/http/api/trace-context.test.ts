@@ -35,7 +35,13 @@ describe.each(Object.entries(ways))('a publish to %s', (_, publish) => {
       { traceparent: own },
     ],
     ['ignores an invalid context', { a: 1 }, { traceparent: 'soon', tracestate: 'x=1' }, { a: 1 }],
-    ['drops a long state', {}, { traceparent, tracestate: `x=${'1'.repeat(511)}` }, { traceparent }],
+    ['ignores further fields of version 00', { a: 1 }, { traceparent: `${traceparent}-more` }, { a: 1 }],
+    [
+      'cuts a long state',
+      {},
+      { traceparent, tracestate: `x=1,y=${'2'.repeat(507)}` },
+      { traceparent, tracestate: 'x=1' },
+    ],
   ])('%s', async (_name, ofMessage, ofRequest, expected) => {
     expect((await publish(ofMessage, ofRequest)).status).toBe(200);
     const [got] = (await world.ask('POST', 'orders/get', { ackmode: 'ack_requeue_false' })).body;
