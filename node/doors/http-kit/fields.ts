@@ -151,11 +151,14 @@ export function exactObject<const Entries extends Fields>(fields: Entries) {
 /** What the fields of an object, or the parameters of a query, are read as. */
 export type Values<Entries extends Fields> = v.InferOutput<v.ObjectSchema<Entries, undefined>>;
 
-/** The message for a missing field says what it must be, if it cannot be anything. */
+/** The message for a missing field says what it must be. A field that takes any value has only its description for that. */
 const missingOf =
   (fields: Fields) =>
-  ({ path }: v.BaseIssue<unknown>): string =>
-    v.safeParse(fields[`${path?.[0].key}`]!, undefined).issues?.[0].message ?? 'is missing';
+  ({ path }: v.BaseIssue<unknown>): string => {
+    const field = fields[`${path?.[0].key}`]!;
+    const about = v.getDescription(field);
+    return v.safeParse(field, undefined).issues?.[0].message ?? `is missing${about === undefined ? '' : `: ${about}`}`;
+  };
 
 /** `within`: the object's name; empty for the body. */
 const unknownField = (within: string, name: string, known: readonly string[]): string =>

@@ -18,10 +18,10 @@ import type { Context } from './context.ts';
 import { checkOffset, readPlace } from './places.ts';
 
 const moveBody = f.exactObject({
-  to: f.unchecked({
-    type: ['string', 'integer'],
-    description: '`earliest`, `latest`, an offset, a time or an age',
-  }).wrapped,
+  to: f.about(
+    f.unchecked({ type: ['string', 'integer'] }).wrapped,
+    '`earliest`, `latest`, an offset, a time or an age',
+  ),
   topic: f.optional(f.about(f.text, 'only in this topic')),
   partition: f.optional(f.about(f.wholeNumber(), 'only in this partition of `topic`')),
   protocol: f.optional(f.about(f.oneOf('kafka', 'amqp'), 'if a group and a reader share the name')),

@@ -240,7 +240,7 @@ describe('a consumer group', () => {
     [{ to: '1767225600' }, 'If it is the time 2026-01-01T00:00:00.000Z'],
     [{ to: 'latest', dry_run: 'true' }, 'dry_run must be true or false'],
     [{ to: 'latest', protocol: 'amqp' }, "no reader 'billing'"],
-    [{}, 'to is undefined, and not earliest'],
+    [{}, 'to is missing: `earliest`'],
     [{ to: 'latest', partition: 1 }, 'partition must be a whole number, beside topic'],
     [{ to: 'latest', topic: 'orders', partition: 7 }, "topic 'orders' has no partition 7: it has 2"],
     [{ to: 'latest', offset: 7 }, 'there is no field offset'],
