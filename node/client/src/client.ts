@@ -55,11 +55,15 @@ export class WarrenClient {
   }
 
   /** Creates the queue unless it exists. Rejects with `bad-request` if it exists with other options. */
-  async declareQueue(
-    queue: string,
-    { durable = true, autoDelete = false, signal, ...more }: QueueOptions & { readonly signal?: AbortSignal } = {},
-  ): Promise<void> {
-    const declaration = { durable, auto_delete: autoDelete, arguments: more.arguments ?? {} };
+  async declareQueue(queue: string, options: QueueOptions & { readonly signal?: AbortSignal } = {}): Promise<void> {
+    const { durable = true, autoDelete = false, arguments: table = {}, signal, ...others } = options;
+    const [unknown] = Object.keys(others);
+    if (unknown !== undefined)
+      throw new WarrenError(
+        'bad-request',
+        `there is no option ${unknown}: durable, autoDelete and arguments are possible`,
+      );
+    const declaration = { durable, auto_delete: autoDelete, arguments: table };
     await this.#askJson(queue, '', declaration, { method: 'PUT', signal });
   }
 

@@ -53,6 +53,10 @@ describe('declareQueue', () => {
       });
   });
 
+  it('refuses an option that would have no effect', async () => {
+    await expect(client.declareQueue('urgent', { maxPriority: 5 } as object)).rejects.toThrow('no option maxPriority');
+  });
+
   it('asks another node when one gives no answer', async () => {
     const patient = new WarrenClient({ urls: ['http://127.0.0.1:1', world.urls[0]!] });
     // The client takes the nodes in turn, so one of the calls begins at the closed port.
