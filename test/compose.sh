@@ -242,7 +242,7 @@ node dist/test/compose/pods.js "$NODE_IMAGE" || fail 'the pods of node/kubernete
 say "the pods of node/kubernetes, in $((SECONDS - at)) s"
 
 must 'the image under the modules of Testcontainers' node dist/test/compose/testcontainers.js "$NODE_IMAGE"
-say 'Testcontainers: guest gets in from outside if RABBITMQ_DEFAULT_USER names it, and not otherwise'
+say 'Testcontainers: guest gets in from outside by the variables of RabbitMQ, and not by those of Warren'
 
 up 'docker compose up' run
 for node in 1 2 3; do must "publish through node $node" publish $node "first-$node:300"; done

@@ -65,8 +65,8 @@ export interface NodeConfig {
   readonly dataFolder: string;
   /** The user has set `default.password`. */
   readonly isPasswordGiven: boolean;
-  /** The variables of RabbitMQ's image name the first user and its password, and nothing sets `loopback.users`. */
-  readonly isUserOfImage?: boolean;
+  /** `default.password` comes from the variable of RabbitMQ's image, and nothing sets `loopback.users`. */
+  readonly isPasswordOfImage?: boolean;
 }
 
 /** A key and its problem; the caller adds the source of the value. */

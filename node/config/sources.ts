@@ -89,7 +89,7 @@ export function readConfig(sources: ConfigSources): ConfigResult {
       ...notesOfProcesses(config),
       ...notesOfKafkaVariables(sources.environment),
     ];
-    return { ok: true, ...inFormerFolder({ ...config, isUserOfImage: reader.isUserOfImage }, given, notes) };
+    return { ok: true, ...inFormerFolder({ ...config, isPasswordOfImage: reader.isPasswordOfImage }, given, notes) };
   }
   return fail(
     config.map(({ key, allowed }) => {
@@ -130,7 +130,7 @@ function fail(problems: readonly string[]): ConfigResult {
 /** Gathers what each source says, by key. */
 class Reader {
   readonly problems: string[] = [];
-  isUserOfImage = false;
+  isPasswordOfImage = false;
   readonly notes: Note[] = [];
   /** Files that secrets were read from. */
   readonly secretFiles = new Set<string>();
@@ -153,7 +153,7 @@ class Reader {
     // RabbitMQ's image lets its first user in from everywhere. Here that takes a password of one's own, or see `loopbackUsersOf`.
     const password = ofImage.get('default.password');
     if (password === undefined || all.get('default.password') !== password || all.has('loopback.users')) return all;
-    this.isUserOfImage = ofImage.has('default.user') && all.get('default.user') === ofImage.get('default.user');
+    this.isPasswordOfImage = true;
     if (password.value !== defaultSettings()['default.password'])
       all.set('loopback.users', { ...password, value: '', written: '' });
     return all;

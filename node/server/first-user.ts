@@ -4,7 +4,7 @@
 // data folder that only the file's owner can read.
 
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Clock, type Cluster, isInForce, ResultCode } from '../../cluster/index.ts';
 import { hashPassword, isPassword } from '../access/passwords.ts';
@@ -45,20 +45,19 @@ export function chooseFirstUser(config: NodeConfig, folder: string, isNew: boole
 }
 
 /**
- * Returns the users that may connect from this machine only. The modules of Testcontainers name `guest` by the variables of RabbitMQ's image, and log in
- * from outside the container. So these variables open a node that is a whole cluster, and that has had them since its first start. An upgrade never opens
- * one.
+ * Returns the users that may connect from this machine only. The modules of Testcontainers set `guest`'s password by the variable of RabbitMQ's image, and
+ * log in from outside the container. So that variable opens a node that has had it at every start, and that cannot become a cluster, for lack of a
+ * secret. An upgrade never opens one.
  */
 export function loopbackUsersOf(config: NodeConfig, folder: string, isNew: boolean, log: Pick<Log, 'warn'>) {
-  const { 'loopback.users': users, 'default.user': user } = config.settings;
-  const isAlone = config.nodes.length === 1 && config.processes === 1;
-  if (config.isUserOfImage !== true || !isAlone || !users.includes(user)) return users;
+  const { 'loopback.users': users, 'default.user': user, 'cluster.secret': secret } = config.settings;
   const file = join(folder, openFile);
-  if (isNew) writeFileSync(file, '');
+  if (config.isPasswordOfImage !== true || secret !== '' || !users.includes(user)) rmSync(file, { force: true });
+  else if (isNew) writeFileSync(file, '');
   if (!existsSync(file)) return users;
   log.warn(
     { user },
-    'RABBITMQ_DEFAULT_USER lets this user in from every address, with a well-known password. That is for tests only: loopback.users = guest prevents it',
+    "RABBITMQ_DEFAULT_PASS lets this user in from every address with a well-known password, and Kafka's clients without a login. That is for tests only: loopback.users = guest prevents it",
   );
   return [];
 }

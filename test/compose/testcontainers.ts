@@ -34,7 +34,10 @@ async function start(...variables: string[]): Promise<string> {
 docker('network', 'create', network);
 try {
   const password = 'RABBITMQ_DEFAULT_PASS=guest';
-  const [open, closed] = await Promise.all([start('RABBITMQ_DEFAULT_USER=guest', password), start(password)]);
+  const [open, closed] = await Promise.all([
+    start('RABBITMQ_DEFAULT_USER=guest', password),
+    start('WARREN_DEFAULT_PASSWORD=guest'),
+  ]);
   await (await connect(open)).close();
   await assert.rejects(connect(closed), /403/);
 } finally {

@@ -47,9 +47,14 @@ describe('guest, with the password that all know', () => {
     return loopbackUsersOf(read.config, folder, isNew, { warn: () => void warnings++ });
   }
 
-  it("may come from everywhere to a single node that was made with RabbitMQ's variables, while it has them", () => {
-    expect([start(ofImage, true), start(ofImage, false), start({}, false)]).toEqual([[], [], ['guest']]);
+  it("may come from everywhere to a single node that was made with RabbitMQ's variables, until a start without them", () => {
+    const starts = [start(ofImage, true), start(ofImage, false), start({}, false), start(ofImage, false)];
+    expect(starts).toEqual([[], [], ['guest'], ['guest']]);
     expect(warnings).toBe(2);
+  });
+
+  it("may do so if only its password is named, as by older versions of Java's module", () => {
+    expect(start({ RABBITMQ_DEFAULT_PASS: 'guest' }, true)).toEqual([]);
   });
 
   it('stays on the machine of a node that has run before, as in an upgrade', () => {
@@ -58,8 +63,9 @@ describe('guest, with the password that all know', () => {
 
   const secret = { WARREN_CLUSTER_SECRET: 'x'.repeat(32) };
   it.each([
-    { RABBITMQ_DEFAULT_USER: '' },
-    { WARREN_DEFAULT_USER: 'guest' },
+    { RABBITMQ_DEFAULT_PASS: '' },
+    // Other nodes could join it.
+    secret,
     { WARREN_DEFAULT_PASSWORD: 'guest' },
     { WARREN_LOOPBACK_USERS: 'guest' },
     { ...secret, WARREN_NODE_PROCESSES: '2' },
