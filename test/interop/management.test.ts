@@ -341,6 +341,8 @@ describe('the management API', () => {
     expect(paths['/api/queues/{vhost}/{queue}'].delete.parameters.map(({ name }: { name: string }) => name)).toEqual([
       'vhost',
       'queue',
+      'if-empty',
+      'if-unused',
     ]);
     expect(paths['/api/queues/{vhost}/{queue}/receive'].post.description).toBe(
       'Needs permissions in the virtual host.',

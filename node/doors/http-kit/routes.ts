@@ -43,6 +43,8 @@ export interface RouteDescription {
   readonly headers?: Explained;
   /** The JSON that `request.body()` checks. */
   readonly body?: Schema;
+  /** What errors call the body: `queue` gives "queue.durable must be true or false". */
+  readonly bodyName?: string;
   /** For a handler that reads the body in another way, and checks it itself: its schemas by content type. Null: any bytes. */
   readonly content?: Readonly<Record<string, Schema | null>>;
   /** The JSON of each status; null: no body. `default`: of errors, if it is more than a `Problem`. */
@@ -112,7 +114,7 @@ export function route<Pattern extends string, Of extends RouteDescription>(
     (request: RequestOf<Of>, names: Readonly<Record<NamesIn<Pattern>, string>>) => AnswerOf<Of> | Promise<AnswerOf<Of>>
   >,
 ): Route {
-  const { query = {}, isQueryExact = false, body } = description;
+  const { query = {}, isQueryExact = false, body, bodyName } = description;
   const readQuery = queryReader(query);
   return {
     method,
@@ -122,7 +124,7 @@ export function route<Pattern extends string, Of extends RouteDescription>(
     access: accessOf(`${method} ${pattern}`, 'api', 'messages'),
     handle(raw, names) {
       if (isQueryExact) checkExact(query, raw.query);
-      const readBody = body === undefined ? raw.body : async () => check(body, await raw.body());
+      const readBody = body === undefined ? raw.body : async () => check(body, await raw.body(), bodyName);
       return handle({ ...raw, query: readQuery(raw.query), body: readBody } as RequestOf<Of>, names);
     },
   };

@@ -148,7 +148,7 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'PUT',
       'users/:user',
-      { about: 'makes or changes a user', body: userBody, answers: whenSet },
+      { about: 'makes or changes a user', body: userBody, bodyName: 'user', answers: whenSet },
       async (request, names) => {
         const name = shortText(names.user, 'user');
         const isNew = access().user(name) === undefined;
@@ -194,12 +194,17 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'PUT',
       'permissions/:vhost/:user',
-      { about: 'sets the permissions of a user in a virtual host', body: permissionBody, answers: whenSet },
+      {
+        about: 'sets the permissions of a user in a virtual host',
+        body: permissionBody,
+        bodyName: 'permission',
+        answers: whenSet,
+      },
       async (request, names) => {
         const { name } = user(names.user);
         const vhost = context.admin.vhost(names.vhost);
         const isNew = access().permission(name, vhost) === undefined;
-        const patterns = withValidPatterns(await request.body(), '', options);
+        const patterns = withValidPatterns(await request.body(), 'permission.', options);
         await context.admin.change(request, { kind: 'setPermission', user: name, vhost, ...patterns });
         return isNew ? created : done;
       },

@@ -106,13 +106,14 @@ export function bindingRoutes(context: Context): Route[] {
           {
             about: `binds ${article} to an exchange`,
             body: bindingBody,
+            bodyName: 'binding',
             answers: { 201: null },
             answerHeaders: { location: 'the destination and the key of the binding' },
           },
           async (request, { vhost, source, name }) => {
             const given = await request.body();
             const ends = { kind, name: nameOf({ vhost, source, name }) };
-            const binding = readBinding(context.exchange(vhost, source).name, ends, given);
+            const binding = readBinding(context.exchange(vhost, source).name, ends, given, 'binding.');
             await context.admin.as(request, vhost, (client) =>
               client.ask((channel, reply) => channel.bind(binding, reply)),
             );

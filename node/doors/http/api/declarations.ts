@@ -16,7 +16,7 @@ export const exchangeBody = f.object({
 export const bindingBody = f.object({ routing_key: f.nullish(f.shortText, ''), arguments: f.table });
 
 /** `within`: put before names in errors. */
-export function readQueue(name: unknown, given: f.Output<typeof queueBody>, within = ''): QueueDeclaration {
+export function readQueue(name: unknown, given: f.Output<typeof queueBody>, within: string): QueueDeclaration {
   const declaration = {
     name: withoutLineBreaks(shortText(name, `${within}name`)),
     durable: given.durable,
@@ -28,7 +28,7 @@ export function readQueue(name: unknown, given: f.Output<typeof queueBody>, with
   return declaration;
 }
 
-export function readExchange(name: unknown, given: f.Output<typeof exchangeBody>, within = ''): ExchangeDeclaration {
+export function readExchange(name: unknown, given: f.Output<typeof exchangeBody>, within: string): ExchangeDeclaration {
   const { type, durable, auto_delete: autoDelete, internal } = given;
   if (!isExchangeType(type))
     throw new Unsupported(`unknown exchange type '${type}': it must be one of ${exchangeTypes.join(', ')}`);
@@ -43,7 +43,7 @@ export function readBinding(
   source: unknown,
   { kind, name }: { readonly kind: 'queue' | 'exchange'; readonly name: unknown },
   given: f.Output<typeof bindingBody>,
-  within = '',
+  within: string,
 ): Binding {
   return {
     source: withoutLineBreaks(shortText(source, `${within}source`)),

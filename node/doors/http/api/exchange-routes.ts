@@ -89,9 +89,9 @@ export function exchangeRoutes(context: Context): Route[] {
     route(
       'PUT',
       'exchanges/:vhost/:exchange',
-      { about: 'declares an exchange', body: exchangeBody, answers: whenSet },
+      { about: 'declares an exchange', body: exchangeBody, bodyName: 'exchange', answers: whenSet },
       async (request, { vhost, exchange }) => {
-        const wanted = readExchange(context.exchangeName(exchange), await request.body());
+        const wanted = readExchange(context.exchangeName(exchange), await request.body(), 'exchange.');
         const isNew = metadata.exchange(vhost, wanted.name) === undefined;
         await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.declareExchange(wanted, reply)),

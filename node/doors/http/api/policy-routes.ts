@@ -117,12 +117,12 @@ function routesOf(
     route(
       'PUT',
       `${path}/:vhost/:policy`,
-      { about: `sets one of the ${what}`, body: policyBody, answers: whenSet },
+      { about: `sets one of the ${what}`, body: policyBody, bodyName: 'policy', answers: whenSet },
       async (request, names) => {
         const vhost = context.admin.vhost(names.vhost);
         const name = shortText(names.policy, 'policy');
         const isNew = metadata.policies.policy(vhost, name, isOperator) === undefined;
-        const wanted = readPolicy(await request.body(), isOperator, '', options);
+        const wanted = readPolicy(await request.body(), isOperator, 'policy.', options);
         await context.admin.change(request, { kind: 'setPolicy', vhost, name, ...wanted });
         return isNew ? created : done;
       },

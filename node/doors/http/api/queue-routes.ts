@@ -90,9 +90,9 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'PUT',
       'queues/:vhost/:queue',
-      { about: 'declares a queue', body: queueBody, answers: whenSet },
+      { about: 'declares a queue', body: queueBody, bodyName: 'queue', answers: whenSet },
       async (request, { vhost, queue }) => {
-        const wanted = readQueue(queue, await request.body());
+        const wanted = readQueue(queue, await request.body(), 'queue.');
         const isNew = metadata.queue(vhost, wanted.name) === undefined;
         await context.admin.as(request, vhost, (client) =>
           client.ask((channel, reply) => channel.declareQueue(wanted, reply)),
