@@ -658,7 +658,7 @@ export const commands: Readonly<Record<string, Command>> = {
         flags: { vhost, operator: { about: 'an operator policy' } },
       },
     },
-    examples: [['policies set retry "^orders$" dead-letter-exchange=,dead-letter-routing-key=failed', '']],
+    examples: [['policies set bounded "^orders$" max-length=100000,overflow=reject-publish', '']],
     load: async () => (await import('./commands/policies.ts')).policies,
   },
   vhosts: {
