@@ -50,6 +50,8 @@ export class SettingsUser implements Logins {
 export const identityOf = ({ user, uid, grant }: Principal): string =>
   grant === undefined || uid === null ? `${uid} ${user}` : `token ${user} ${grant.id}`;
 
+export const isWellKnown = (user: string, password: string | null): boolean => user === 'guest' && password === 'guest';
+
 /** Returns null if the user may connect from this address. */
 export const loopbackRefusal = (
   user: string,

@@ -20,6 +20,7 @@ import { Accounts } from '../access/accounts.ts';
 import { Audit } from '../access/audit.ts';
 import { Changes } from '../access/changes.ts';
 import { Entrance } from '../access/entrance.ts';
+import { isWellKnown } from '../access/logins.ts';
 import { PasswordExchange } from '../access/password-exchange.ts';
 import { sealAnew } from '../access/sealing.ts';
 import { createProviderLogin, createTokens } from '../access/tokens/create.ts';
@@ -245,6 +246,8 @@ class Parts implements NodeParts {
       defaultUser: first.user,
       defaultPassword: first.password,
       loopbackUsers: this.#loopbackUsers,
+      // The variable has emptied `loopback.users`, but the cluster may have had its users before.
+      isWellKnownLocal: this.#context.config.isPasswordOfImage === true && !isWellKnown('guest', first.password),
       takesUsers: settings['auth.backends'].includes('internal'),
     };
     const tokens = createTokens(settings, ports.clock, log);
@@ -308,6 +311,7 @@ class Parts implements NodeParts {
       log,
       createProviderLogin(settings, tokens),
       audit?.note,
+      users.isWellKnownLocal,
     );
     this.#access = { authentication, changes };
     const statistics = createStatistics(cluster, clock, broker, this.#doors, settings, version, {
