@@ -28,6 +28,7 @@ export interface Section {
 }
 
 const itemsAtOnce = 100;
+const objectStart = '{'.charCodeAt(0);
 
 /** Returns an object; {} without a body. */
 export async function readObject(request: IncomingMessage, limits: BodyLimits, turns: Turns): Promise<Given> {
@@ -48,7 +49,7 @@ export async function parseItems(
 ): Promise<unknown[]> {
   const bytes = decoded(given, 'the body');
   await checkBounds(bytes, 'the body', limits, turns);
-  if (bytes.length <= limits.valueBytesMax) {
+  if (bytes.length <= limits.valueBytesMax && !mayBeRounded(bytes)) {
     const list = parseWhole(bytes, turns)[name];
     if (!Array.isArray(list)) throw badRequest(`${name} must be a list`);
     checkCount(list.length);
@@ -61,24 +62,32 @@ export async function parseItems(
   for await (const some of parts.items(list, itemsAtOnce))
     for (const item of some) {
       checkCount(items.length + 1);
-      const isLong = item.end - item.start > limits.valueBytesMax;
+      const own = bytes.subarray(item.start, item.end);
+      const isInParts = own.length > limits.valueBytesMax || (own[0] === objectStart && mayBeRounded(own));
       if (turns.isOver) await turns.next();
-      items.push(isLong ? await parseFields(bytes.subarray(item.start, item.end), limits, turns) : parts.parse(item));
+      items.push(isInParts ? await parseFields(own, limits, turns) : parts.parse(item));
     }
   return items;
 }
 
-/** Parses a long object. Only the text of a message's `payload` may have any length. */
+/** Parses a long object. Only the text of a message's `payload` may have any length. Any other payload stays a `Buffer` if parsing could round its numbers. */
 async function parseFields(bytes: Buffer, limits: BodyLimits, turns: Turns): Promise<Given> {
   const parts = new JsonParts(bytes, turns, 'the body');
   const value: Record<string, unknown> = Object.create(null);
   for (const [name, part] of await parts.fields(limits.valueBytesMax)) {
-    if (name !== 'payload' || !parts.isText(part)) checkSize(part, name, limits);
+    const isText = parts.isText(part);
+    if (name !== 'payload' || !isText) checkSize(part, name, limits);
     if (turns.isOver) await turns.next();
     value[name] = parts.parse(part);
+    const sent = bytes.subarray(part.start, part.end);
+    if (name === 'payload' && !isText && mayBeRounded(sent)) value[name] = Buffer.from(`${sent}`.trim());
   }
   return value;
 }
+
+/** True if JSON may have a number that no double holds: one with many digits, or a large exponent. */
+const mayBeRounded = (json: Buffer): boolean =>
+  /(^|[:,[\s])-?([\d.]{16}|[\d.]{1,15}[eE][+-]?\d{3})/.test(json.toString('latin1'));
 
 /** Reads definitions as JSON, or from the field `file` of a form. */
 export async function readDocument(request: IncomingMessage, limits: BodyLimits, turns: Turns): Promise<Document> {

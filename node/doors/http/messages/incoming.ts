@@ -93,8 +93,9 @@ export function readIncoming(unchecked: unknown, what: string): Incoming {
   };
 }
 
-/** A payload that is no text is stored as JSON. */
+/** A payload that is no text is stored as JSON. A `Buffer` is JSON as it was sent (`parseItems`). */
 function bodyOf(payload: unknown, encoding: 'string' | 'base64', what: string): Buffer {
+  if (encoding === 'string' && Buffer.isBuffer(payload)) return payload;
   if (encoding === 'string') return Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload));
   return readBase64(payload, `${what}.payload`);
 }

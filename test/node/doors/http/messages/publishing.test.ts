@@ -148,6 +148,18 @@ describe('a batch', () => {
     ]);
   });
 
+  it.each([
+    ['{"id": 1234567890123456789}', ''],
+    ['[0.12345678901234567890123]', ''],
+    ['1e400', ''],
+    ['9007199254740993', `, {"payload": "${'long'.repeat(1000)}"}`],
+  ])('stores the payload %s as it was sent, because JavaScript would round it', async (payload, more) => {
+    const { body } = await world.ask('POST', 'orders/batch', `{"messages": [{"payload": ${payload}}${more}]}`);
+    const got = [];
+    for (const _ of body.messages) got.push(await next());
+    expect([`${got[0]!.body}`, got[0]!.properties.contentType]).toEqual([payload, 'application/json']);
+  });
+
   it('gives each message an outcome, and fails if one of them does', async () => {
     const { status, body } = await publish([
       { payload: 'good' },
