@@ -13,9 +13,9 @@ export const about = <Schema extends v.GenericSchema>(schema: Schema, descriptio
 export const text = v.string();
 export const texts = v.array(text);
 export const flag = v.boolean();
-export const number = v.number();
-/** Without the format, generators of clients take 32 bits. */
-export const integer = v.pipe(number, v.integer(), v.metadata({ format: 'int64' }));
+// Without a format, generators of clients take 32 bits.
+export const number = v.pipe(v.number(), v.metadata({ format: 'double' }));
+export const integer = v.pipe(v.number(), v.integer(), v.metadata({ format: 'int64' }));
 export const time = about(integer, 'milliseconds since 1970');
 export const isoTime = v.pipe(text, v.metadata({ format: 'date-time' }));
 /** An object with any fields. */

@@ -39,7 +39,7 @@ export function describeUser({ name, password, tags, limits }: UserRecord): User
 }
 
 export const userBody = f.object({
-  password: f.optional(f.about(f.text, 'if it is empty, no login with a password succeeds')),
+  password: f.optional(f.about(f.text, 'without it or a hash, the user has no password afterwards')),
   password_hash: f.nullish(f.about(f.text, 'in place of `password`')),
   hashing_algorithm: f.unchecked({ type: 'string', description: 'of `password_hash`' }),
   scram: f.optional(f.about(f.boolean, 'Kafka clients may log in by SCRAM'), false),
@@ -59,7 +59,7 @@ export async function readUser(
 ): Promise<{ readonly password: Password | null; readonly tags: readonly string[] }> {
   const { password, password_hash: hash, hashing_algorithm: algorithm, scram, tags } = given;
   if (scram && password === undefined) throw badRequest(`${what}.scram needs the password: its keys are made from it`);
-  if (password !== undefined && hash !== undefined)
+  if (password !== undefined && typeof hash === 'string')
     throw badRequest(`${what} has both password and password_hash: one of them is needed`);
   // With an empty password, logins with a password fail, as in RabbitMQ. Such a user logs in by certificate.
   if (password === '') return { password: null, tags };

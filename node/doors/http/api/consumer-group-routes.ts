@@ -19,7 +19,7 @@ import { checkOffset, readPlace } from './places.ts';
 
 const moveBody = f.exactObject({
   to: f.about(
-    f.unchecked({ type: ['string', 'integer'] }).wrapped,
+    f.unchecked({ anyOf: [{ type: 'string' }, { type: 'integer', format: 'int64' }] }).wrapped,
     '`earliest`, `latest`, an offset, a time or an age',
   ),
   topic: f.optional(f.about(f.text, 'only in this topic')),

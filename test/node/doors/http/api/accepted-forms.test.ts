@@ -60,6 +60,10 @@ it.each([
   expect(await api(method, path, body)).toMatchObject({ status });
 });
 
+it('a hash of null, which generated clients send beside a password, counts as none', async () => {
+  expect((await api('PUT', 'users/generated', { password: 'a', password_hash: null, tags: [] })).status).toBe(201);
+});
+
 it('an empty list, which generated clients send for a field that is not set, hides no other field', async () => {
   await world.ask('PUT', 'generated', { durable: true });
   const published = await api('POST', 'exchanges/%2F//publish', {
