@@ -28,7 +28,6 @@ export interface Section {
 }
 
 const itemsAtOnce = 100;
-const objectStart = '{'.charCodeAt(0);
 
 /** Returns an object; {} without a body. */
 export async function readObject(request: IncomingMessage, limits: BodyLimits, turns: Turns): Promise<Given> {
@@ -49,11 +48,11 @@ export async function parseItems(
 ): Promise<unknown[]> {
   const bytes = decoded(given, 'the body');
   await checkBounds(bytes, 'the body', limits, turns);
-  if (bytes.length <= limits.valueBytesMax && !mayBeRounded(bytes)) {
+  if (bytes.length <= limits.valueBytesMax) {
     const list = parseWhole(bytes, turns)[name];
     if (!Array.isArray(list)) throw badRequest(`${name} must be a list`);
     checkCount(list.length);
-    return list;
+    if (!list.some(hasJsonPayload) || !mayBeRounded(bytes)) return list;
   }
   const parts = new JsonParts(bytes, turns, 'the body');
   const list = new Map(await parts.fields(limits.valueBytesMax)).get(name);
@@ -63,9 +62,10 @@ export async function parseItems(
     for (const item of some) {
       checkCount(items.length + 1);
       const own = bytes.subarray(item.start, item.end);
-      const isInParts = own.length > limits.valueBytesMax || (own[0] === objectStart && mayBeRounded(own));
       if (turns.isOver) await turns.next();
-      items.push(isInParts ? await parseFields(own, limits, turns) : parts.parse(item));
+      const whole = own.length > limits.valueBytesMax ? undefined : parts.parse(item);
+      const isInParts = whole === undefined || (hasJsonPayload(whole) && mayBeRounded(own));
+      items.push(isInParts ? await parseFields(own, limits, turns) : whole);
     }
   return items;
 }
@@ -84,6 +84,8 @@ async function parseFields(bytes: Buffer, limits: BodyLimits, turns: Turns): Pro
   }
   return value;
 }
+
+const hasJsonPayload = (item: unknown): boolean => isObject(item) && typeof item.payload !== 'string';
 
 /** True if JSON may have a number that no double holds: one with many digits, or a large exponent. */
 const mayBeRounded = (json: Buffer): boolean =>

@@ -133,7 +133,10 @@ export class Management {
           if (!response.writableFinished) run();
         }),
       bytes: (memory, bytesMax = options.bodyBytesMax) => receive(request, bytesMax, memory),
-      header: (name) => [request.headers[name] ?? []].flat()[0],
+      header(name) {
+        const value = request.headers[name];
+        return Array.isArray(value) ? value[0] : value;
+      },
       body: () => readObject(request, options, turns),
       document: () => readDocument(request, options, turns),
     });
