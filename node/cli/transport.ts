@@ -1,6 +1,6 @@
 // The interface by which commands publish and take messages, and its implementation over the management API.
 
-import type { LeasedMessage, Message } from '../http-answers/index.ts';
+import type { Message, Received } from '../http-answers/index.ts';
 import { type Api, pathOf } from './api.ts';
 
 export interface OutgoingMessage {
@@ -107,7 +107,7 @@ export class HttpTransport implements MessageTransport {
       body: { count, wait_seconds: waitSeconds, lease_seconds: leaseSeconds, encoding: 'base64' },
       milliseconds: waitSeconds * 1000 + slackMilliseconds,
     });
-    const { messages } = value as { readonly messages: readonly LeasedMessage[] };
+    const { messages } = value as Received;
     const handles = messages.map(({ handle }) => handle);
     return { messages: messages.map(messageOf), settle: (settled) => this.#settle(path, handles, settled) };
   }

@@ -123,18 +123,8 @@ export const streams: Programs = {
 };
 
 /** Throws if there is no such queue, or it is no stream. */
-async function streamNamed(
-  api: Api,
-  vhost: string,
-  name: string,
-): Promise<
-  Queue & {
-    readonly type?: string;
-    readonly readers?: readonly StreamReader[];
-    readonly groups?: readonly StreamGroup[];
-  }
-> {
-  const queue = await api.read<Awaited<ReturnType<typeof streamNamed>>>(pathOf('queues', vhost, name));
+async function streamNamed(api: Api, vhost: string, name: string): Promise<Queue> {
+  const queue = await api.read<Queue>(pathOf('queues', vhost, name));
   if (queue.type !== 'stream') throw new CommandError(`queue '${name}' is no stream: warren queues works with it`);
   return queue;
 }

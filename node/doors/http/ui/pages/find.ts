@@ -3,7 +3,7 @@
 // State owned: the search. A search stops when the page asks for no further step.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { FoundMessage } from '../../../../http-answers/index.ts';
+import type { FoundMessage, SearchStep } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { type Progress, summaryOf } from './find-summary.ts';
 import { count, counted, dash } from './format.ts';
@@ -60,7 +60,7 @@ function Finder({ vhost, name, kind }: Props) {
     change(() => ({ isRunning: true, problem: null }));
     try {
       for (let cursor: string | null = from, left = matchesAtOnce; cursor !== null && left > 0; ) {
-        const step: Progress & { matches: FoundMessage[] } = await get(
+        const step: SearchStep = await get(
           `${path}/find?${query}&count=${left}&truncate=${shownBytes}&cursor=${cursor}`,
         );
         if (runs.current !== own) return;

@@ -54,11 +54,11 @@ const partitionColumns = (vhost: string): readonly Column<GroupPartition>[] => [
   },
   { title: 'End', kind: 'n w2', cell: ({ end }) => count(end ?? undefined) },
   { title: 'Behind', kind: 'n', cell: ({ lag }) => count(lag ?? undefined) },
-  { title: 'GroupMember', kind: 'w3', cell: ({ member }) => member ?? dash },
+  { title: 'Member', kind: 'w3', cell: ({ member }) => member ?? dash },
 ];
 
 const memberColumns: readonly Column<GroupMember>[] = [
-  { title: 'GroupMember', kind: 'name', cell: ({ id }) => id },
+  { title: 'Member', kind: 'name', cell: ({ id }) => id },
   { title: 'Client', kind: 'w2', cell: ({ client }) => client },
   { title: 'Address', kind: 'w2', cell: ({ host }) => host },
   { title: 'Partitions', kind: 'n', cell: ({ partitions }) => count(partitions.length) },
