@@ -18,14 +18,7 @@ import type { Outcome, Reply } from '../base/outcome.ts';
 import { type CheckLimits, Checks } from './checks.ts';
 import { Comparer } from './comparer.ts';
 import { KnownPasswords } from './known-passwords.ts';
-import {
-  isWellKnown,
-  type Logins,
-  loopbackRefusal,
-  refusedLogin,
-  SettingsUser,
-  type SettingsUserOptions,
-} from './logins.ts';
+import { type Logins, refusedLogin, SettingsUser, type SettingsUserOptions } from './logins.ts';
 import type { Principal, ScramChallenge, ScramDigest, ScramProof } from './principal.ts';
 import { Refusals } from './refusals.ts';
 import { checkScramProof, readScramKeys, scramRounds } from './scram.ts';
@@ -50,8 +43,6 @@ export interface AccountsContext extends SettingsUserOptions {
   readonly tokens?: Tokens | null;
   /** False: only holders of tokens may log in. */
   readonly takesUsers?: boolean;
-  /** `guest` counts as one of `loopbackUsers` when it logs in with the password that all know. */
-  readonly isWellKnownLocal?: boolean;
 }
 
 const firstUserMilliseconds = 5_000;
@@ -78,12 +69,10 @@ export class Accounts implements Logins {
   }
 
   login(name: string, password: string | null, remoteAddress: string, reply: Reply<Principal>): void {
-    const { tokens = null, takesUsers = true, isWellKnownLocal = false } = this.#context;
+    const { tokens = null, takesUsers = true } = this.#context;
     if (password !== null && tokens?.isToken(password) === true)
       return this.#answerLater(this.#checkToken(tokens, password, remoteAddress), reply);
     if (!takesUsers) return reply(noUsers);
-    const error = isWellKnownLocal && isWellKnown(name, password) ? loopbackRefusal(name, remoteAddress, [name]) : null;
-    if (error !== null) return reply({ ok: false, error });
     const access = this.#context.access();
     if (!access.hadUsers) return this.#loginWithoutUsers(name, password, remoteAddress, reply, firstUserMilliseconds);
     const record = access.user(name);

@@ -15,13 +15,13 @@ import type { Clock } from '../../cluster/index.ts';
 import { BrokerError, refusedLogin } from '../base/errors.ts';
 import type { Log } from '../base/logger.ts';
 import type { AuditEntry } from './audit-entry.ts';
-import { loopbackRefusal } from './logins.ts';
+import { type LoopbackUsers, loopbackRefusal } from './logins.ts';
 import type { Principal } from './principal.ts';
 import { Refusals } from './refusals.ts';
 
 export interface EntranceOptions {
   /** Users who may connect only from this machine. */
-  readonly loopbackUsers: readonly string[];
+  readonly loopbackUsers: LoopbackUsers;
   /** False: only holders of tokens may log in. */
   readonly takesUsers?: boolean;
 }

@@ -16,11 +16,16 @@ export interface Logins {
   ): void;
 }
 
+/** A list of names, or a rule. */
+export interface LoopbackUsers {
+  includes(user: string): boolean;
+}
+
 export interface SettingsUserOptions {
   readonly defaultUser: string;
   readonly defaultPassword: string;
   /** Users who may connect only from this machine. */
-  readonly loopbackUsers: readonly string[];
+  readonly loopbackUsers: LoopbackUsers;
 }
 
 export class SettingsUser implements Logins {
@@ -50,13 +55,11 @@ export class SettingsUser implements Logins {
 export const identityOf = ({ user, uid, grant }: Principal): string =>
   grant === undefined || uid === null ? `${uid} ${user}` : `token ${user} ${grant.id}`;
 
-export const isWellKnown = (user: string, password: string | null): boolean => user === 'guest' && password === 'guest';
-
 /** Returns null if the user may connect from this address. */
 export const loopbackRefusal = (
   user: string,
   remoteAddress: string,
-  loopbackUsers: readonly string[],
+  loopbackUsers: LoopbackUsers,
 ): BrokerError | null =>
   !loopbackUsers.includes(user) || isLoopback(remoteAddress)
     ? null

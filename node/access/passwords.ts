@@ -6,7 +6,7 @@
 // State owned: new passwords that wait for their hash. One is computed at a time, because hashes share the system's threads with the log's writes; the
 // order of comparisons is the caller's (`checks.ts`).
 
-import { createHash, randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:crypto';
+import { createHash, randomBytes, type ScryptOptions, scrypt, scryptSync, timingSafeEqual } from 'node:crypto';
 import type { Password } from '../../cluster/index.ts';
 import { makeScramKeys } from './scram.ts';
 
@@ -48,20 +48,36 @@ export async function hashPassword(password: string, hasScramKeys = false): Prom
 export const isSlow = ({ algorithm }: Password): boolean => algorithm === 'scrypt';
 
 /** Compares a password with a hash. False also for an unknown algorithm. */
-export async function isPassword(given: string, { algorithm, hash }: Password): Promise<boolean> {
-  const digest = rabbitAlgorithms.get(algorithm);
-  if (digest !== undefined) {
-    const stored = Buffer.from(hash, 'base64');
-    const salt = stored.subarray(0, rabbitSaltBytes);
-    const computed = createHash(digest).update(salt).update(given, 'utf8').digest();
-    return isSame(computed, stored.subarray(rabbitSaltBytes));
-  }
-  if (algorithm !== 'scrypt') return false;
-  const [cost, blockSize, parallelization, salt, key] = hash.split('$');
-  if (key === undefined) return false;
-  const stored = Buffer.from(key, 'base64');
+export async function isPassword(given: string, password: Password): Promise<boolean> {
+  const stored = readScrypt(password);
+  if (stored === null) return isRabbitPassword(given, password);
+  return isSame(await deriveScrypt(given, stored.salt, stored.key.length, stored.options), stored.key);
+}
+
+/** Like `isPassword`, but holds up the process for the time of the hash. Never call it for what a client sends. */
+export function isPasswordSync(given: string, password: Password): boolean {
+  const stored = readScrypt(password);
+  if (stored === null) return isRabbitPassword(given, password);
+  return isSame(
+    scryptSync(given, stored.salt, stored.key.length, { ...stored.options, maxmem: scryptMemoryMax }),
+    stored.key,
+  );
+}
+
+/** Null: the password has no hash of scrypt. */
+function readScrypt({ algorithm, hash }: Password) {
+  const [cost, blockSize, parallelization, salt, key] = algorithm === 'scrypt' ? hash.split('$') : [];
+  if (key === undefined) return null;
   const options = { cost: Number(cost), blockSize: Number(blockSize), parallelization: Number(parallelization) };
-  return isSame(await deriveScrypt(given, Buffer.from(salt!, 'base64'), stored.length, options), stored);
+  return { options, salt: Buffer.from(salt!, 'base64'), key: Buffer.from(key, 'base64') };
+}
+
+function isRabbitPassword(given: string, { algorithm, hash }: Password): boolean {
+  const digest = rabbitAlgorithms.get(algorithm);
+  if (digest === undefined) return false;
+  const stored = Buffer.from(hash, 'base64');
+  const salt = stored.subarray(0, rabbitSaltBytes);
+  return isSame(createHash(digest).update(salt).update(given, 'utf8').digest(), stored.subarray(rabbitSaltBytes));
 }
 
 const isSame = (left: Buffer, right: Buffer): boolean => left.length === right.length && timingSafeEqual(left, right);

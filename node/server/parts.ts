@@ -20,11 +20,11 @@ import { Accounts } from '../access/accounts.ts';
 import { Audit } from '../access/audit.ts';
 import { Changes } from '../access/changes.ts';
 import { Entrance } from '../access/entrance.ts';
-import { isWellKnown } from '../access/logins.ts';
 import { PasswordExchange } from '../access/password-exchange.ts';
 import { sealAnew } from '../access/sealing.ts';
 import { createProviderLogin, createTokens } from '../access/tokens/create.ts';
 import type { Provider } from '../access/tokens/provider.ts';
+import { wellKnownGuest } from '../access/well-known-guest.ts';
 import type { Bulkhead } from '../base/bulkhead.ts';
 import { isLoopbackHost } from '../base/hosts.ts';
 import { Turns } from '../base/turns.ts';
@@ -242,12 +242,12 @@ class Parts implements NodeParts {
     folder.begin();
     this.#cluster = cluster;
     const first = this.#firstUser;
+    // A password of one's own in RabbitMQ's variable empties `loopback.users`, but the cluster may have had its users before.
+    const isEmptied = this.#context.config.isPasswordOfImage === true && settings['loopback.users'].length === 0;
     const users = {
       defaultUser: first.user,
       defaultPassword: first.password,
-      loopbackUsers: this.#loopbackUsers,
-      // The variable has emptied `loopback.users`, but the cluster may have had its users before.
-      isWellKnownLocal: this.#context.config.isPasswordOfImage === true && !isWellKnown('guest', first.password),
+      loopbackUsers: isEmptied ? wellKnownGuest(() => cluster.metadata.access) : this.#loopbackUsers,
       takesUsers: settings['auth.backends'].includes('internal'),
     };
     const tokens = createTokens(settings, ports.clock, log);
@@ -307,11 +307,10 @@ class Parts implements NodeParts {
     const authentication = new Authentication(
       broker,
       sessions,
-      this.#loopbackUsers,
+      users.loopbackUsers,
       log,
       createProviderLogin(settings, tokens),
       audit?.note,
-      users.isWellKnownLocal,
     );
     this.#access = { authentication, changes };
     const statistics = createStatistics(cluster, clock, broker, this.#doors, settings, version, {

@@ -28,6 +28,8 @@ test('guest stays on its machine until it has another password', async () => {
   await cluster().waitHealthy();
   expect(await statusOf('guest:guest', {})).toBe(200);
   expect(await statusOf('guest:guest', afar)).toBe(401);
+  // scrypt pads a password with zeros, so this one is right too.
+  expect(await statusOf('guest:guest\0', afar)).toBe(401);
   expect(await statusOf('guest:guest', { host: 'elsewhere.example' })).toBe(403);
   const body = JSON.stringify({ password: 'changed', tags: ['administrator'] });
   const headers = { authorization: `Basic ${btoa('guest:guest')}` };

@@ -8,7 +8,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { refusalOf } from '../../access/audit-entry.ts';
-import { isLoopback, isWellKnown } from '../../access/logins.ts';
+import { isLoopback, type LoopbackUsers } from '../../access/logins.ts';
 import type { Access } from '../../access/operations.ts';
 import type { ProviderLogin } from '../../access/tokens/provider-login.ts';
 import { BrokerError, refusedLogin } from '../../base/errors.ts';
@@ -38,21 +38,17 @@ export class Authentication {
   readonly providerLogin: ProviderLogin | null;
   readonly #note: (entry: AuditEntry) => void;
   readonly #broker: BrokerApi;
-  readonly #loopbackUsers: readonly string[];
-  /** `guest` counts as one of `loopbackUsers` when it logs in with the password that all know. */
-  readonly #isWellKnownLocal: boolean;
+  readonly #loopbackUsers: LoopbackUsers;
   readonly #log: Pick<Log, 'warn'>;
 
   constructor(
     broker: BrokerApi,
     sessions: Sessions,
-    loopbackUsers: readonly string[],
+    loopbackUsers: LoopbackUsers,
     log: Pick<Log, 'warn'>,
     providerLogin: ProviderLogin | null = null,
     note: (entry: AuditEntry) => void = () => {},
-    isWellKnownLocal = false,
   ) {
-    this.#isWellKnownLocal = isWellKnownLocal;
     this.#note = note;
     this.providerLogin = providerLogin;
     this.#broker = broker;
@@ -150,8 +146,11 @@ export class Authentication {
   }
 
   /** Throws if a user of `loopback.users` has not used the machine's address or name. */
-  checkPlace({ user }: Pick<Principal, 'user'>, request: Pick<IncomingMessage, 'headers'>): void {
-    if (this.#loopbackUsers.includes(user) && isForeignHost(request)) throw onlyLocally(user);
+  checkPlace({ user }: Pick<Principal, 'user'>, { headers }: Pick<IncomingMessage, 'headers'>): void {
+    // Browsers always name the host.
+    if (!this.#loopbackUsers.includes(user) || headers.host === undefined || isLocalName(headers)) return;
+    const text = `user '${user}' may sign in only from the node's own machine, at localhost, an IP address or the machine's name`;
+    throw new BrokerError('access-refused', text);
   }
 
   #identifyByPassword(request: IncomingMessage, isStaleEnough: boolean): Promise<Principal> {
@@ -169,8 +168,6 @@ export class Authentication {
 
   /** Never settles if the client hangs up first. */
   #login(user: string, password: string, request: IncomingMessage, isStaleEnough = false): Promise<Principal> {
-    if (this.#isWellKnownLocal && isWellKnown(user, password) && isForeignHost(request))
-      return Promise.reject(onlyLocally(user));
     const { socket } = request;
     const remoteAddress = clientAddress(request);
     return new Promise((resolve, reject) => {
@@ -207,13 +204,3 @@ const notForPages = () => new BrokerError('access-refused', 'web pages of other 
 
 const isSecure = ({ headers, socket }: IncomingMessage): boolean =>
   'encrypted' in socket || headers['x-forwarded-proto'] === 'https';
-
-/** Browsers always name the host. */
-const isForeignHost = ({ headers }: Pick<IncomingMessage, 'headers'>): boolean =>
-  headers.host !== undefined && !isLocalName(headers);
-
-const onlyLocally = (user: string) =>
-  new BrokerError(
-    'access-refused',
-    `user '${user}' may sign in only from the node's own machine, at localhost, an IP address or the machine's name`,
-  );
