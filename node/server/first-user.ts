@@ -6,8 +6,10 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Clock, type Cluster, isInForce, ResultCode } from '../../cluster/index.ts';
+import { type AccessView, type Clock, type Cluster, isInForce, ResultCode } from '../../cluster/index.ts';
+import type { LoopbackUsers } from '../access/logins.ts';
 import { hashPassword, isPassword } from '../access/passwords.ts';
+import { wellKnownGuest } from '../access/well-known-guest.ts';
 import { isLoopbackHost } from '../base/hosts.ts';
 import type { Log } from '../base/logger.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -49,11 +51,19 @@ export function chooseFirstUser(config: NodeConfig, folder: string, isNew: boole
  * log in from outside the container. So that variable opens a node that has had it at every start, and that cannot become a cluster, for lack of a
  * secret. An upgrade never opens one.
  */
-export function loopbackUsersOf(config: NodeConfig, folder: string, isNew: boolean, log: Pick<Log, 'warn'>) {
+export function loopbackUsersOf(
+  config: NodeConfig,
+  folder: string,
+  isNew: boolean,
+  log: Pick<Log, 'warn'>,
+  access: () => AccessView,
+): LoopbackUsers {
   const { 'loopback.users': users, 'default.user': user, 'cluster.secret': secret } = config.settings;
   const file = join(folder, openFile);
   if (config.isPasswordOfImage !== true || secret !== '' || !users.includes(user)) rmSync(file, { force: true });
   else if (isNew) writeFileSync(file, '');
+  // A password of one's own in that variable empties `loopback.users`, but the cluster may have had its users before.
+  if (config.isPasswordOfImage === true && users.length === 0) return wellKnownGuest(access);
   if (!existsSync(file)) return users;
   log.warn(
     { user },

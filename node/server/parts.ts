@@ -20,11 +20,11 @@ import { Accounts } from '../access/accounts.ts';
 import { Audit } from '../access/audit.ts';
 import { Changes } from '../access/changes.ts';
 import { Entrance } from '../access/entrance.ts';
+import type { LoopbackUsers } from '../access/logins.ts';
 import { PasswordExchange } from '../access/password-exchange.ts';
 import { sealAnew } from '../access/sealing.ts';
 import { createProviderLogin, createTokens } from '../access/tokens/create.ts';
 import type { Provider } from '../access/tokens/provider.ts';
-import { wellKnownGuest } from '../access/well-known-guest.ts';
 import type { Bulkhead } from '../base/bulkhead.ts';
 import { isLoopbackHost } from '../base/hosts.ts';
 import { Turns } from '../base/turns.ts';
@@ -97,7 +97,7 @@ class Parts implements NodeParts {
   readonly #ports;
   readonly #peerNet: ReturnType<typeof openPeerNet>;
   readonly #firstUser: FirstUser;
-  readonly #loopbackUsers: readonly string[];
+  readonly #loopbackUsers: LoopbackUsers;
   #siblings: Siblings | null = null;
   #definitions: DefinitionsFile | null = null;
   #formation: Formation | null = null;
@@ -113,7 +113,13 @@ class Parts implements NodeParts {
     this.#ports = createPorts(join(folder.path, storeFolder), this.#peerNet?.net);
     const isNew = folder.identity?.committed !== true;
     this.#firstUser = chooseFirstUser(config, folder.path, isNew);
-    this.#loopbackUsers = loopbackUsersOf(config, folder.path, isNew, context.log);
+    this.#loopbackUsers = loopbackUsersOf(
+      config,
+      folder.path,
+      isNew,
+      context.log,
+      () => this.#cluster!.metadata.access,
+    );
   }
 
   async form(): Promise<void> {
@@ -242,12 +248,10 @@ class Parts implements NodeParts {
     folder.begin();
     this.#cluster = cluster;
     const first = this.#firstUser;
-    // A password of one's own in RabbitMQ's variable empties `loopback.users`, but the cluster may have had its users before.
-    const isEmptied = this.#context.config.isPasswordOfImage === true && settings['loopback.users'].length === 0;
     const users = {
       defaultUser: first.user,
       defaultPassword: first.password,
-      loopbackUsers: isEmptied ? wellKnownGuest(() => cluster.metadata.access) : this.#loopbackUsers,
+      loopbackUsers: this.#loopbackUsers,
       takesUsers: settings['auth.backends'].includes('internal'),
     };
     const tokens = createTokens(settings, ports.clock, log);
@@ -307,7 +311,7 @@ class Parts implements NodeParts {
     const authentication = new Authentication(
       broker,
       sessions,
-      users.loopbackUsers,
+      this.#loopbackUsers,
       log,
       createProviderLogin(settings, tokens),
       audit?.note,

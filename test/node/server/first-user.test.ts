@@ -41,10 +41,10 @@ describe('guest, with the password that all know', () => {
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  function start(environment: Record<string, string>, isNew: boolean): readonly string[] {
+  function start(environment: Record<string, string>, isNew: boolean) {
     const read = readConfig({ flags: [], environment });
     if (!read.ok) throw new Error(read.error);
-    return loopbackUsersOf(read.config, folder, isNew, { warn: () => void warnings++ });
+    return loopbackUsersOf(read.config, folder, isNew, { warn: () => void warnings++ }, () => expect.unreachable());
   }
 
   it("may come from everywhere to a single node that was made with RabbitMQ's variables, until a start without them", () => {
