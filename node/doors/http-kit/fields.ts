@@ -166,5 +166,6 @@ const unknownField = (within: string, name: string, known: readonly string[]): s
     ? `there is no field ${name}: ${inWords(known, 'and')} are possible`
     : `${within} has no ${name}; it may have ${known.join(', ')}`;
 
-const inWords = (words: readonly string[], last: string): string =>
+/** Joins words by commas, and the last two by `last`. */
+export const inWords = (words: readonly string[], last: string): string =>
   words.join(', ').replace(/, ([^,]*)$/, ` ${last} $1`);

@@ -67,13 +67,13 @@ export type Unwritten<T> = T extends readonly (infer Row)[]
     : T;
 
 /** The request that the handler of a route gets. */
-export type RequestOf<Of extends RouteDescription> = ApiRequest<
+type RequestOf<Of extends RouteDescription> = ApiRequest<
   Of extends { readonly query: infer Query extends Fields } ? Values<Query> : unknown,
   Of extends { readonly body: infer Body extends Schema } ? Output<Body> : unknown
 >;
 
 /** What the handler of a route may answer. */
-export type AnswerOf<Of extends RouteDescription> = Omit<Answer, 'status' | 'body'> &
+type AnswerOf<Of extends RouteDescription> = Omit<Answer, 'status' | 'body'> &
   (
     | { [Status in keyof Of['answers']]: WithStatus<Status, Of['answers'][Status]> }[keyof Of['answers']]
     | (Of extends { readonly otherType: string } ? { readonly status: 200; readonly body: Buffer } : never)

@@ -15,10 +15,10 @@ export function limitNamed<Name extends string>(known: readonly Name[], name: st
 
 /** The names of limits, for the manual. */
 export const listed = (known: readonly string[]): string =>
-  known
-    .map((name) => `\`${name}\``)
-    .join(', ')
-    .replace(/, ([^,]*)$/, ' or $1');
+  f.inWords(
+    known.map((name) => `\`${name}\``),
+    'or',
+  );
 
 /** `what`: where the value stands, for errors. */
 export function readLimit<Name extends string>(
