@@ -1,5 +1,7 @@
 // The cluster, as the broker of one node uses it.
 
+import { Background } from './background/background.ts';
+import { steadyDisk } from './background/steady-disk.ts';
 import { Conversion, type EncryptionStatus } from './encryption/conversion.ts';
 import { encryptedDisk } from './encryption/encrypted-file.ts';
 import { openEncryption } from './encryption/node-key.ts';
@@ -365,7 +367,8 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
   const firstGroups = Array.from({ length: limits.shards + 1 }, (_, group) => group);
   const mayHold = { replica: options.node, groups: [...firstGroups, lostGroupsMark] };
   const encryption = await openEncryption(ports.disk, ports.random, options.encryption ?? { key: null, oldKey: null });
-  const common = { clusterId, nodeUuid, encryption, diskParts: options.processes ?? 1 };
+  const background = new Background(ports.clock, limits.background);
+  const common = { clusterId, nodeUuid, encryption, background, diskParts: options.processes ?? 1 };
   const mayHoldStreams = { replica: options.node, groups: [lostGroupsMark] };
   const { log, groups, streamGroups } = await openNodeLog(ports.disk, ports.clock, {
     node: options.node,
@@ -373,7 +376,7 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
     streams: { ...common, mayHold: mayHoldStreams, ...limits.streams.log },
   });
   const segments = new Segments({
-    disk: encryptedDisk(ports.disk, encryption),
+    disk: encryptedDisk(steadyDisk(ports.disk), encryption),
     encryption,
     clock: ports.clock,
     readsMax: limits.streams.readsMax,
@@ -404,6 +407,7 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
     ports,
     log,
     segments,
+    background,
     recovered: groups,
     recoveredStreams: streamGroups,
     incarnation,

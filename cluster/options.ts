@@ -2,6 +2,7 @@
 // the name says ticks.
 
 import type { Raft } from '#raft-ts';
+import type { BackgroundLimits } from './background/background.ts';
 import type { EncryptionKeys } from './encryption/node-key.ts';
 import type { Death, Note } from './leading/deaths.ts';
 import type { EntryData, Log, LogOptions } from './log/types.ts';
@@ -265,6 +266,7 @@ export interface ClusterLimits {
   readonly snapshotEveryEntries: number;
   /** Maximum of batches that wait until their leader's metadata has caught up. */
   readonly parkedBatchesMax: number;
+  readonly background: BackgroundLimits;
   readonly disk: DiskOptions;
   /** If a write takes longer than this, the node gives up its leaderships. */
   readonly diskStallMilliseconds: number;
@@ -345,6 +347,7 @@ export const defaultLimits: ClusterLimits = {
   snapshotEveryBytes: 64 * mib,
   snapshotEveryEntries: 50_000,
   parkedBatchesMax: 1_000,
+  background: { share: 0.2, restMillisecondsMax: 100 },
   disk: { freeBytesMin: 2048 * mib, reserveBytes: 256 * mib, checkMilliseconds: 1_000 },
   diskStallMilliseconds: 2_000,
   suspectMilliseconds: 1_000,

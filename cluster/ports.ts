@@ -43,6 +43,18 @@ export interface Disk {
   space(): Promise<{ readonly free: number; readonly total: number }>;
 }
 
+/** The same disk, with another way to open its files. */
+export const withOpen = (disk: Disk, open: Disk['open']): Disk => ({
+  open,
+  makeFolder: (path) => disk.makeFolder(path),
+  list: (path) => disk.list(path),
+  readFile: (path) => disk.readFile(path),
+  rename: (from, to) => disk.rename(from, to),
+  remove: (path) => disk.remove(path),
+  syncFolder: (path) => disk.syncFolder(path),
+  space: () => disk.space(),
+});
+
 /** True for the errors of a full file system or quota. */
 export function isWithoutRoom(error: unknown): boolean {
   const code = (error as NodeJS.ErrnoException | null)?.code;

@@ -13,7 +13,7 @@
 import { crc32 } from 'node:zlib';
 import { isDamage } from '../log/errors.ts';
 import { readBytes, syncFile, writeAll } from '../log/whole-files.ts';
-import type { Disk, DiskFile } from '../ports.ts';
+import { type Disk, type DiskFile, withOpen } from '../ports.ts';
 import type { Encryption } from './encryption.ts';
 import { EncryptionError } from './errors.ts';
 import { type FileCipher, labelBytes, tagBytes } from './file-cipher.ts';
@@ -30,34 +30,21 @@ const storedFrameBytes = frameBytes + tagBytes;
  */
 export function encryptedDisk(disk: Disk, encryption: Encryption | undefined): Disk {
   if (encryption === undefined) return disk;
-  return {
-    ...passedOn(disk),
-    async open(path, mode) {
-      const file = await disk.open(path, mode);
-      try {
-        if (mode === 'create') {
-          const cipher = encryption.create();
-          return cipher === null ? file : await createEncrypted(file, cipher, path);
-        }
-        const label = await readLabel(file);
-        return label === null ? file : new EncryptedFile(file, encryption.open(label, path), path, false);
-      } catch (error) {
-        await file.close().catch(() => {});
-        throw error;
+  return withOpen(disk, async (path, mode) => {
+    const file = await disk.open(path, mode);
+    try {
+      if (mode === 'create') {
+        const cipher = encryption.create();
+        return cipher === null ? file : await createEncrypted(file, cipher, path);
       }
-    },
-  };
+      const label = await readLabel(file);
+      return label === null ? file : new EncryptedFile(file, encryption.open(label, path), path, false);
+    } catch (error) {
+      await file.close().catch(() => {});
+      throw error;
+    }
+  });
 }
-
-const passedOn = (disk: Disk): Omit<Disk, 'open'> => ({
-  makeFolder: (path) => disk.makeFolder(path),
-  list: (path) => disk.list(path),
-  readFile: (path) => disk.readFile(path),
-  rename: (from, to) => disk.rename(from, to),
-  remove: (path) => disk.remove(path),
-  syncFolder: (path) => disk.syncFolder(path),
-  space: () => disk.space(),
-});
 
 /** True for a file of `encryptedDisk` that is encrypted. */
 export const isEncrypted = (file: DiskFile): boolean => file instanceof EncryptedFile;

@@ -1,5 +1,6 @@
 // Types for the parts of one node that its host drives, and for the functions of the host that parts may call. `wiring.ts` creates the parts.
 
+import type { Background } from '../background/background.ts';
 import type { Duties } from '../leading/duties.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import type { Leadership } from '../leading/leadership.ts';
@@ -38,6 +39,7 @@ export interface HostContext {
   readonly log: NodeLog;
   /** The segments of streams. */
   readonly segments: Segments;
+  readonly background: Background;
   /** The groups found in the log at start. */
   readonly recovered: readonly RecoveredGroup[];
   /** The groups found in the log of streams. */

@@ -14,7 +14,8 @@
 //     slack; otherwise at most twice. So the disk holds at most twice the live bytes, and a constant (`boundBytes`).
 
 import { crc32 } from 'node:zlib';
-import type { Clock, Timer } from '../ports.ts';
+import { atRate, type Background, type Work } from '../background/background.ts';
+import type { Clock } from '../ports.ts';
 import { EntryKind, FileKind } from './codec.ts';
 import { isBehind } from './collector.ts';
 import { assert, isDamage, LogError } from './errors.ts';
@@ -67,6 +68,7 @@ export interface CompactorStore {
 export class Compactor {
   readonly #store: CompactorStore;
   readonly #clock: Clock;
+  readonly #background: Background;
   readonly #options: LogOptions;
   #isRunning = false;
   #stopped = false;
@@ -81,7 +83,8 @@ export class Compactor {
   #isUrgent = false;
   /** Some files are from before encryption was turned on, or off. */
   #hasOutdated = false;
-  #wake: (() => void) | null = null;
+  /** The rewriting of the present round, or of the last one. */
+  #work: Work | null = null;
   readonly #steps: Steps = { pause: () => this.#step(), isSound: () => this.#isSound() };
   /** Groups with entries in the files of this round, with their epochs when the round began. */
   readonly #concerned = new Map<GroupLog, number>();
@@ -91,7 +94,8 @@ export class Compactor {
   liveBytes = 0;
   rewrittenBytes = 0;
 
-  constructor(store: CompactorStore, clock: Clock, options: LogOptions) {
+  constructor(store: CompactorStore, clock: Clock, background: Background, options: LogOptions) {
+    this.#background = background;
     this.#store = store;
     this.#clock = clock;
     this.#options = options;
@@ -107,7 +111,7 @@ export class Compactor {
   /** Ends the present round soon. */
   stop(): void {
     this.#stopped = true;
-    this.#wake?.();
+    this.#work?.wake();
   }
 
   /** Runs one round if it is due. Rejects with errors of the disk, and then pauses. */
@@ -226,6 +230,7 @@ export class Compactor {
     const sparse = this.#sparsest(files, examination);
     if (sparse.size === 0) return;
     this.#endStep();
+    this.#work = this.#background.begin();
     const [first] = sparse;
     const kept = this.#store.keptWriter(first!.kind === FileKind.volatile ? FileKind.volatile : FileKind.kept);
     let isDone = false;
@@ -341,28 +346,14 @@ export class Compactor {
     this.#stepBegan = now;
   }
 
-  /** Waits long enough to keep these bytes within the rate limit. */
+  /** Waits long enough to keep these bytes within the rate limit, and to leave the disk to confirms. */
   async #spend(bytes: number): Promise<void> {
     this.#owed += bytes;
-    if (this.#owed < rateStepBytes) return;
-    const { compactionBytesPerSecond } = this.#options;
-    const rate = this.#isUrgent ? compactionBytesPerSecond * urgentRate : compactionBytesPerSecond;
-    const milliseconds = (this.#owed * 1000) / rate;
+    if (this.#owed < rateStepBytes || this.#stopped) return;
+    const isUrgent = this.#isUrgent;
+    const milliseconds = atRate(this.#owed, this.#options.compactionBytesPerSecond * (isUrgent ? urgentRate : 1));
     this.#owed = 0;
-    await this.#wait(milliseconds);
-  }
-
-  #wait(milliseconds: number): Promise<void> {
-    return new Promise((resolve) => {
-      let timer: Timer | null = null;
-      this.#wake = () => {
-        timer?.cancel();
-        this.#wake = null;
-        resolve();
-      };
-      if (this.#stopped) this.#wake();
-      else timer = this.#clock.after(milliseconds, this.#wake);
-    });
+    await this.#work!.rest({ milliseconds, isUrgent });
   }
 }
 

@@ -16,6 +16,7 @@
 
 import { crc32 } from 'node:zlib';
 import type { SnapshotMeta } from '#raft-ts';
+import type { Work } from '../background/background.ts';
 import type { Disk, DiskFile } from '../ports.ts';
 import { readU64, viewOf, writeU64 } from './codec.ts';
 import { decodeConfiguration, encodeConfiguration } from './configuration.ts';
@@ -33,8 +34,6 @@ const trailerBytes = 16;
 const pieceBytes = 64 * 1024;
 /** The state is checked, read and copied in pieces of this size, each in its own turn of the event loop. */
 export const snapshotChunkBytes = 512 * 1024;
-/** The file is synced after this many bytes: 100 MB written to the disk at once would delay the writes that publishers wait for. */
-const unsyncedBytesMax = 1024 * 1024;
 
 export interface SnapshotInfo {
   readonly group: number;
@@ -149,39 +148,19 @@ export async function checkSnapshot(
 
 async function ignoreState(): Promise<void> {}
 
-/** Writes a file from its start, and syncs it at regular distances. */
-class SteadyWriter {
-  readonly #handle: DiskFile;
-  #at = 0;
-  #unsynced = 0;
-
-  constructor(handle: DiskFile) {
-    this.#handle = handle;
-  }
-
-  async add(bytes: Buffer): Promise<void> {
-    await writeAll(this.#handle, [bytes], this.#at);
-    this.#at += bytes.length;
-    this.#unsynced += bytes.length;
-    if (this.#unsynced >= unsyncedBytesMax) await this.sync();
-  }
-
-  async sync(): Promise<void> {
-    this.#unsynced = 0;
-    await syncFile(this.#handle);
-  }
-}
+/** Adds bytes to the end of a file. */
+type Append = (bytes: Buffer) => Promise<void>;
 
 /** Writes a state with its checksums into a snapshot file. */
 class StateWriter {
-  readonly #file: SteadyWriter;
+  readonly #append: Append;
   #stateBytes = 0;
   readonly #checksums: number[] = [];
   #chunkFilled = 0;
   #chunkChecksum = 0;
 
-  constructor(file: SteadyWriter) {
-    this.#file = file;
+  constructor(append: Append) {
+    this.#append = append;
   }
 
   async add(piece: Buffer): Promise<void> {
@@ -191,7 +170,7 @@ class StateWriter {
       this.#chunkFilled += part.length;
       this.#stateBytes += part.length;
       if (this.#chunkFilled === snapshotChunkBytes) this.#endChunk();
-      await this.#file.add(part);
+      await this.#append(part);
       from += part.length;
     }
   }
@@ -200,7 +179,7 @@ class StateWriter {
     if (this.#chunkFilled > 0) this.#endChunk();
     const table = Buffer.alloc(4 * this.#checksums.length);
     for (let i = 0; i < this.#checksums.length; i++) table.writeUInt32LE(this.#checksums[i]!, 4 * i);
-    await this.#file.add(Buffer.concat([table, encodeTrailer(this.#stateBytes, crc32(table))]));
+    await this.#append(Buffer.concat([table, encodeTrailer(this.#stateBytes, crc32(table))]));
   }
 
   #endChunk(): void {
@@ -221,9 +200,9 @@ export async function writeSnapshotFile(
   pieces: PieceSource,
   turn: () => Promise<void>,
 ): Promise<void> {
-  await replaceSnapshot(disk, snapshotPath(group, meta.index, meta.term), async (file) => {
-    await file.add(encodeHeader(group, meta));
-    const state = new StateWriter(file);
+  await replaceSnapshot(disk, snapshotPath(group, meta.index, meta.term), async (append) => {
+    await append(encodeHeader(group, meta));
+    const state = new StateWriter(append);
     for (let piece = pieces.next(pieceBytes); piece !== null; piece = pieces.next(pieceBytes))
       await (piece.length > 0 ? state.add(piece) : turn());
     pieces.close();
@@ -231,24 +210,26 @@ export async function writeSnapshotFile(
   });
 }
 
-/** Copies a received snapshot from the stream's file into a file of its own. */
+/** Copies a snapshot into a file of its own. Without `work` it does not rest. */
 export async function copySnapshotFile(
   disk: Disk,
   source: DiskFile,
   base: number,
   bytes: number,
   path: string,
+  work?: Work,
 ): Promise<void> {
-  await replaceSnapshot(disk, path, async (file) => {
-    for (let at = 0; at < bytes; at += snapshotChunkBytes)
-      await file.add(await readBytes(source, base + at, Math.min(snapshotChunkBytes, bytes - at)));
+  await replaceSnapshot(disk, path, async (append) => {
+    for (let at = 0; at < bytes; at += snapshotChunkBytes) {
+      if (at > 0) await work?.rest();
+      await append(await readBytes(source, base + at, Math.min(snapshotChunkBytes, bytes - at)));
+    }
   });
 }
 
-const replaceSnapshot = (disk: Disk, path: string, fill: (file: SteadyWriter) => Promise<void>): Promise<void> =>
+const replaceSnapshot = (disk: Disk, path: string, fill: (append: Append) => Promise<void>): Promise<void> =>
   replaceFile(disk, path, async (handle, temporary) => {
-    const file = new SteadyWriter(handle);
-    await fill(file);
-    await file.sync();
+    await fill((bytes) => writeAll(handle, [bytes], handle.size));
+    await syncFile(handle);
     await checkSnapshot(handle, 0, handle.size, temporary);
   });

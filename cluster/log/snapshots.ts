@@ -8,6 +8,7 @@
 //   - a live entry named by a stream can be read until the stream is closed.
 
 import type { SnapshotMeta } from '#raft-ts';
+import type { Background } from '../background/background.ts';
 import type { Clock, Disk, DiskFile } from '../ports.ts';
 import { FileKind } from './codec.ts';
 import { assert, isDamage, LogError } from './errors.ts';
@@ -34,6 +35,7 @@ const rewrittenBytesMin = 8 * 1024 * 1024;
 export interface SnapshotsContext {
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly background: Background;
   readonly life: Life;
   readonly folder: LogFolder;
   readonly manifest: ManifestKeeper;
@@ -150,7 +152,7 @@ export class Snapshots {
 
   /** Returns the size of the file. */
   async #rewrite(group: GroupLog): Promise<number> {
-    const { disk, life } = this.#context;
+    const { disk, life, background } = this.#context;
     // A newer one may have been saved in the meantime.
     if (!group.isSnapshotOutdated || group.hasEnded || !life.isOpen) return 0;
     const { index, term } = group.snapshot;
@@ -160,7 +162,7 @@ export class Snapshots {
       const old = await disk.open(path, 'read');
       bytes = old.size;
       try {
-        await copySnapshotFile(disk, old, 0, old.size, path);
+        await copySnapshotFile(disk, old, 0, old.size, path, background.begin());
       } catch (error) {
         // The scrub reports damage, and the replica is rebuilt.
         if (!isDamage(error)) throw error;

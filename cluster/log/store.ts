@@ -13,6 +13,8 @@
 //   - volatile groups have their own files, writer and cache order: durable writes never wait for volatile ones, nor volatile ones for durable ones.
 
 import type { Configuration, SnapshotMeta } from '#raft-ts';
+import { Background } from '../background/background.ts';
+import { steadyDisk } from '../background/steady-disk.ts';
 import { encryptedDisk } from '../encryption/encrypted-file.ts';
 import { type Clock, type Disk, isWithoutRoom } from '../ports.ts';
 import { CacheOrder, evictDownTo } from './cache.ts';
@@ -50,6 +52,7 @@ export class Store implements Log {
   onDamage: (group: number, error: Error) => void = () => {};
   onFatal: (error: Error) => void = () => {};
   readonly #options: LogOptions;
+  readonly #background: Background;
   readonly #groups: Map<number, GroupLog>;
   readonly #cache = new CacheOrder();
   readonly #volatileCache = new CacheOrder();
@@ -74,6 +77,8 @@ export class Store implements Log {
     const { patient: patientDisk } = spare;
     this.#spare = spare;
     this.#options = options;
+    const { background = new Background(clock, { share: 1, restMillisecondsMax: 0 }) } = options;
+    this.#background = background;
     this.#groups = groups;
     const state = {
       files: () => this.#folder.files,
@@ -99,9 +104,19 @@ export class Store implements Log {
     const reads = new Reads(folder.openFiles);
     this.#reads = reads;
     const group = (id: number) => this.#group(id);
-    const snapshotDisk = encryptedDisk(disk, options.encryption);
-    this.#snapshots = new Snapshots({ disk: snapshotDisk, clock, life, folder, manifest, records, reads, group });
-    this.#compactor = new Compactor(this.#compactorStore(), clock, options);
+    const snapshotDisk = encryptedDisk(steadyDisk(disk), options.encryption);
+    this.#snapshots = new Snapshots({
+      disk: snapshotDisk,
+      clock,
+      background,
+      life,
+      folder,
+      manifest,
+      records,
+      reads,
+      group,
+    });
+    this.#compactor = new Compactor(this.#compactorStore(), clock, background, options);
     this.#scrubbed = new DirectFiles(disk);
     this.#scrub = new Scrub({
       reads: new Reads(this.#scrubbed),
@@ -172,6 +187,7 @@ export class Store implements Log {
 
   append(writes: readonly GroupWrite[], done: () => void): void {
     if (!this.#life.isOpen) return;
+    this.#background.written();
     if (writes.length > 0 && this.#group(writes[0]!.group).isVolatile) return this.#volatile.append(writes, done);
     const writer = this.#writer;
     const records = this.#records;

@@ -1,6 +1,7 @@
 // The interface of the log. Types only; `index.ts` exports the implementation.
 
 import type { Configuration, Entry, HardState, SnapshotMeta } from '#raft-ts';
+import type { Background } from '../background/background.ts';
 import type { Encryption } from '../encryption/encryption.ts';
 import type { Durations } from './time-histogram.ts';
 
@@ -25,6 +26,8 @@ export interface LogOptions {
   readonly mayHold?: { readonly replica: number; readonly groups: readonly number[] };
   /** Encrypts new files, and decrypts those that are encrypted. Undefined: nothing here is encrypted. */
   readonly encryption?: Encryption | undefined;
+  /** Shared by the logs of a process, and its segments. Absent: background work keeps its rates, and yields to nobody. */
+  readonly background?: Background;
   /** Number of logs on the disk, as of a node's processes. Absent: 1. */
   readonly diskParts?: number;
   readonly fileBytesMax: number;

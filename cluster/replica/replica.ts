@@ -533,6 +533,11 @@ export class Replica {
     this.#host.dirty(this);
   }
 
+  /** The machine may take entries again (`KeptLog.isFull`). */
+  resume(): void {
+    this.#host.dirty(this);
+  }
+
   takeSnapshot(): void {
     this.#snapshots.take();
   }

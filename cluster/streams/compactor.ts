@@ -8,6 +8,7 @@
 // State owned: the running pass, one at a time, pauses after failures, and since when offered ranges wait for their copies. A pass that ends early has only removed what later
 // records replace; another one begins anew.
 
+import type { Background } from '../background/background.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import { assert } from '../machine/streams/assert.ts';
 import type { CompactionCommand } from '../machine/streams/compaction.ts';
@@ -29,6 +30,7 @@ export interface CompactorContext {
   readonly limits: CompactionLimits;
   readonly clock: Clock;
   readonly segments: Segments;
+  readonly background: Background;
   readonly format: RecordFormat;
   readonly batches: Pick<LeaderBatches, 'append'>;
   /** True if all voters that answer have all records up to this entry, and a majority has. */
@@ -38,7 +40,7 @@ export interface CompactorContext {
   fatal(error: Error): void;
 }
 
-/** Bytes of records read at a time. Then others get as much time as it took. */
+/** Bytes of records read at a time. */
 const readBytes = 256 * 1024;
 const pollMilliseconds = 20;
 /** Offsets from the first record of a range to its last one, which the machine counts in 32 bits. */
@@ -220,8 +222,7 @@ export class Compactor {
 
   /** True if the range is in a segment, and not only in the log. */
   #isHere({ group, machine }: StreamReplica, range: number): boolean {
-    const isWaiting = machine.closed.some(({ number }) => number === range);
-    return !isWaiting && this.#context.segments.has({ group: group.id, range });
+    return !machine.isWaiting(range) && this.#context.segments.has({ group: group.id, range });
   }
 
   /** Consecutive parts from this offset on that fit into one range. */
@@ -291,13 +292,9 @@ export class Compactor {
     while (!isIt()) {
       this.#streamOf(pass);
       if (this.#context.clock.now() > deadline) throw new Interrupted();
-      await this.#rest(pollMilliseconds);
+      await new Promise<void>((resolve) => void this.#context.clock.after(pollMilliseconds, resolve));
     }
     this.#streamOf(pass);
-  }
-
-  #rest(milliseconds: number): Promise<void> {
-    return new Promise((resolve) => void this.#context.clock.after(milliseconds, resolve));
   }
 
   /** True if the stream still has a part in one of these ranges. A rewritten segment lacks the records of a part that was removed. */
@@ -312,7 +309,8 @@ export class Compactor {
     first: number,
     visit: (record: StreamRecord) => boolean | Promise<void>,
   ): Promise<void> {
-    const { clock, segments } = this.#context;
+    const { background, segments } = this.#context;
+    const work = background.begin();
     const id = { group: pass.replica.group.id, range };
     for (let next = first; ; ) {
       const records = await segments.read(id, pass.uid, next, 0, readBytes);
@@ -323,14 +321,13 @@ export class Compactor {
           next === endOf(part) || !this.#hasPartIn(pass, [range]),
           'compaction has not read all records of a part',
         );
-      const began = clock.now();
       for (const record of records) {
         const isWanted = visit(record);
         if (isWanted === false) return;
         if (isWanted !== true) await isWanted;
       }
       next = last.offset + offsetsOf(last.message);
-      await this.#rest(clock.now() - began);
+      await work.rest();
       this.#streamOf(pass);
     }
   }

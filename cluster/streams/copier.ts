@@ -14,10 +14,13 @@ import { ordinalsOf, rowAt } from '../machine/streams/rows.ts';
 import type { SegmentFiller, Segments } from './segments.ts';
 
 /** Bytes of entries read at a time. */
-const readBytesMax = 4 * 1024 * 1024;
+const readBytesMax = 1024 * 1024;
 
 /** Payloads by the index of their entry. */
 export type Payloads = ReadonlyMap<number, Buffer>;
+
+/** Awaited after each piece of a step, with the part of the step that is done, in [0, 1]. */
+export type Progress = (done: number) => Promise<void>;
 
 /** Writes the segment of a range, with the entries from `readEntries`. */
 export const writeRange = (
@@ -25,10 +28,17 @@ export const writeRange = (
   group: number,
   closed: ClosedRecords,
   payloads: Payloads,
-): Promise<void> => segments.write({ group, range: closed.number }, (filler) => fill(filler, closed, payloads));
+  progress?: Progress,
+): Promise<void> =>
+  segments.write({ group, range: closed.number }, (filler) => fill(filler, closed, payloads, progress));
 
 /** Reads all entries of a range. */
-export async function readEntries(log: Pick<Log, 'read'>, group: number, closed: ClosedRecords): Promise<Payloads> {
+export async function readEntries(
+  log: Pick<Log, 'read'>,
+  group: number,
+  closed: ClosedRecords,
+  progress?: Progress,
+): Promise<Payloads> {
   let last = closed.from;
   for (const part of closed.parts.values()) last = Math.max(last, rowAt(part, closed, part.length - 1).entry);
   const payloads = new Map<number, Buffer>();
@@ -36,6 +46,7 @@ export async function readEntries(log: Pick<Log, 'read'>, group: number, closed:
     const entries = await readSome(log, group, first, last, readBytesMax);
     for (const entry of entries) if (entry.kind === 'data') payloads.set(entry.index, entry.data.payload);
     first += entries.length;
+    if (first <= last) await progress?.((first - closed.from) / (last + 1 - closed.from));
   }
   return payloads;
 }
@@ -52,8 +63,14 @@ export const readSome = (
     log.read(group, first, last, bytesMax, (error, found) => (error === null ? resolve(found) : reject(error)));
   });
 
-async function fill(filler: SegmentFiller, closed: ClosedRecords, payloads: Payloads): Promise<void> {
+async function fill(
+  filler: SegmentFiller,
+  closed: ClosedRecords,
+  payloads: Payloads,
+  progress?: Progress,
+): Promise<void> {
   const { blocks } = filler;
+  const bytes = closed.range.totalBytes;
   for (const [uid, part] of closed.parts) {
     blocks.begin(uid, part.first);
     let copied = 0;
@@ -65,7 +82,9 @@ async function fill(filler: SegmentFiller, closed: ClosedRecords, payloads: Payl
         blocks.add(message, time);
         copied += offsetsOf(message);
       }
-      if (filler.isFull) await filler.flush();
+      if (!filler.isFull) continue;
+      await filler.flush();
+      await progress?.(Math.min(1, blocks.bytes / bytes));
     }
     assert(copied === part.count, `range ${closed.number} has ${copied} records of stream ${uid}, not ${part.count}`);
   }

@@ -4,10 +4,13 @@
 //   missing (a new replica, one that was behind, a damaged file) → copied from another replica, checked by the state's checksums; without one: lost
 //   without records → removed          mostly removed records → rewritten
 //
-// State owned: the running task, one at a time for all groups, pauses after failures, and which segments were rewritten. All is found again from state and files.
+// Publishers wait if copying from the log falls behind (`backlog.ts`), so it runs beside the other tasks.
+//
+// State owned: the running copy and the running other task, one of each for all groups, pauses after failures, and which segments were rewritten. All is found again from state and files.
 //
 // Invariant: the log forgets a range only after `copied`, which follows the segment's sync.
 
+import { atRate, type Background } from '../background/background.ts';
 import { isDamage, LogError } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
 import { assert } from '../machine/streams/assert.ts';
@@ -16,6 +19,7 @@ import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { ReportEvent, ReportFailure } from '../options.ts';
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import type { Replica } from '../replica/replica.ts';
+import { Backlog, type Waiting } from './backlog.ts';
 import { readEntries, writeRange } from './copier.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
 import { PartSum } from './part-sum.ts';
@@ -32,6 +36,7 @@ export interface KeeperContext {
   readonly log: Pick<Log, 'read'>;
   readonly clock: Clock;
   readonly segments: Segments;
+  readonly background: Background;
   readonly report: ReportEvent;
   /** Bytes per second that are copied from other nodes. */
   readonly repairBytesPerSecond: number;
@@ -55,6 +60,8 @@ export interface KeeperContext {
 const pieceBytes = 1024 * 1024;
 /** Pause of the search for segments to encrypt, while none can be rewritten. */
 const restMilliseconds = 1_000;
+/** About this part of a copy's time goes into reading the log. */
+const readingShare = 0.25;
 /** A segment is rewritten once less than this part of it is left. */
 const leftMin = 0.5;
 
@@ -69,6 +76,8 @@ interface Task {
 
 export class Keeper {
   readonly #context: KeeperContext;
+  readonly #backlog = new Backlog();
+  #isCopying = false;
   #isBusy = false;
   #isStopped = false;
   readonly #setbacks: Setbacks;
@@ -111,7 +120,7 @@ export class Keeper {
   async holds(id: SegmentId, isChecked: boolean): Promise<boolean | null> {
     const machine = this.#machineOf(id.group);
     if (machine?.ranges.get(id.range) === undefined) return null;
-    if (machine.closed.some(({ number }) => number === id.range)) return null;
+    if (machine.isWaiting(id.range)) return null;
     const { segments } = this.#context;
     if (isChecked) await segments.eachBlock(id, (_row, block) => void checkBlock(block, 0));
     return segments.has(id);
@@ -123,7 +132,7 @@ export class Keeper {
 
   /** Reads one segment after the other, so that damage is found while other replicas are sound. */
   scrub(): void {
-    const { segments, scrubBytesPerSecond, clock } = this.#context;
+    const { segments, scrubBytesPerSecond, background } = this.#context;
     if (this.#isScrubbing || this.#isStopped || scrubBytesPerSecond === 0 || !this.#mayDo('scrub', null)) return;
     const all = [...segments.groups()].flatMap((group) =>
       Array.from(segments.ranges(group), (range) => ({ group, range })),
@@ -131,14 +140,15 @@ export class Keeper {
     const next = all[this.#scrubbed++ % Math.max(1, all.length)];
     if (next === undefined) return;
     this.#isScrubbing = true;
+    const work = background.begin();
     let owed = 0;
     const paced = async (_row: BlockRow, block: Buffer) => {
       checkBlock(block, 0);
       owed += block.length;
       if (owed < pieceBytes) return;
-      const milliseconds = (1000 * owed) / scrubBytesPerSecond;
+      const milliseconds = atRate(owed, scrubBytesPerSecond);
       owed = 0;
-      await new Promise<void>((resolve) => void clock.after(milliseconds, resolve));
+      await work.rest({ milliseconds });
       // The process is stopping, or the disk should be left to others.
       if (this.#isStopped) throw new Unavailable('stopped');
     };
@@ -149,12 +159,33 @@ export class Keeper {
 
   /** Does the next task, and those after it. Called every now and then, and whenever there may be one. */
   drive(): void {
+    this.copy();
     if (this.#isBusy || this.#isStopped) return;
     const task = this.#next();
     if (task === null) return;
     this.#isBusy = true;
     this.#run(task, () => {
       this.#isBusy = false;
+      this.drive();
+    });
+  }
+
+  /** Copies the range that has waited longest, and those after it. Called whenever one may have closed. */
+  copy(): void {
+    if (this.#isStopped) return;
+    const waiting: Waiting[] = [];
+    for (const replica of this.#context.replicas()) {
+      const [closed] = replica.machine.closed;
+      if (closed !== undefined && this.#mayDo('copying', { group: replica.group.id, range: closed.number }))
+        waiting.push({ replica, closed });
+    }
+    this.#backlog.set(waiting);
+    const { first } = this.#backlog;
+    if (this.#isCopying || first === undefined) return;
+    this.#isCopying = true;
+    const segment = { group: first.replica.group.id, range: first.closed.number };
+    this.#run({ work: 'copying', segment, run: () => this.#copy(first) }, () => {
+      this.#isCopying = false;
       this.drive();
     });
   }
@@ -190,12 +221,6 @@ export class Keeper {
 
   #next(): Task | null {
     const replicas = this.#context.replicas();
-    for (const replica of replicas) {
-      const [closed] = replica.machine.closed;
-      const segment = closed && { group: replica.group.id, range: closed.number };
-      if (segment !== undefined && this.#mayDo('copying', segment))
-        return { work: 'copying', segment, run: () => this.#copy(replica) };
-    }
     const { clock, holders } = this.#context;
     for (const { group, machine } of replicas)
       for (const id of this.#lacking(group.id, machine)) {
@@ -209,16 +234,19 @@ export class Keeper {
 
   // ---- copied from the log ----
 
-  async #copy({ group, machine }: StreamReplica): Promise<void> {
-    const { log, segments, damaged } = this.#context;
-    const closed = machine.closed[0]!;
+  async #copy({ replica: { group, machine }, closed }: Waiting): Promise<void> {
+    const { log, segments, background, damaged } = this.#context;
+    const work = background.begin();
+    // A process that stops has nobody to yield to.
+    const rest = (done: number) => work.rest({ isUrgent: this.#backlog.advance(closed, done) || this.#isStopped });
+    const read = (done: number) => rest(readingShare * done);
     // An earlier process may have written it, and the log closes it again.
     if (!segments.has({ group: group.id, range: closed.number })) {
-      const payloads = await readEntries(log, group.id, closed).catch((error: Error) => {
+      const payloads = await readEntries(log, group.id, closed, read).catch((error: Error) => {
         if (isDamage(error)) damaged(group.id, error);
         throw error instanceof LogError ? error : new Unavailable(error.message);
       });
-      await writeRange(segments, group.id, closed, payloads);
+      await writeRange(segments, group.id, closed, payloads, (done) => rest(readingShare + (1 - readingShare) * done));
     }
     assert(segments.has({ group: group.id, range: closed.number }), 'the log would forget a range without a segment');
     machine.copied(closed.number);
@@ -230,9 +258,8 @@ export class Keeper {
   /** Closed ranges without a segment. */
   *#lacking(group: number, machine: StreamMachine): Generator<SegmentId> {
     const { segments } = this.#context;
-    const isWaiting = (range: number) => machine.closed.some(({ number }) => number === range);
     for (const { number } of machine.ranges.values())
-      if (!segments.has({ group, range: number }) && !isWaiting(number)) yield { group, range: number };
+      if (!segments.has({ group, range: number }) && !machine.isWaiting(number)) yield { group, range: number };
   }
 
   /** Copies a range from one of the nodes that may have it, or learns that none has it. */
@@ -268,13 +295,13 @@ export class Keeper {
 
   /** Null, or why this node's segment cannot be taken. */
   async #repairFrom(node: number, { group, range }: SegmentId, machine: StreamMachine): Promise<string | null> {
-    const { segments, fetchBytes, clock, repairBytesPerSecond } = this.#context;
+    const { segments, fetchBytes, background, repairBytesPerSecond } = this.#context;
+    const work = background.begin();
     const check = new RangeCheck(machine.neededParts(machine.ranges.get(range)!));
     const next = async (at: number) => {
       const bytes = await fetchBytes(node, group, range, at, pieceBytes);
       if (bytes === null) throw new Unavailable(`node ${node} does not have it`);
-      const milliseconds = (1000 * bytes.length) / repairBytesPerSecond;
-      if (bytes.length > 0) await new Promise<void>((resolve) => void clock.after(milliseconds, resolve));
+      if (bytes.length > 0) await work.rest({ milliseconds: atRate(bytes.length, repairBytesPerSecond) });
       return bytes;
     };
     try {
@@ -299,7 +326,7 @@ export class Keeper {
     const isOver = ({ group, range }: SegmentId): boolean => {
       const machine = replicas.find((replica) => replica.group.id === group)?.machine;
       if (machine === undefined) return isForeign(group);
-      const isComing = range > machine.ranges.last || range === machine.reserved.number;
+      const isComing = range > machine.ranges.last || range === machine.reserved.number || machine.isWaiting(range);
       return !isComing && machine.ranges.get(range) === undefined;
     };
     for (const group of segments.groups())
@@ -330,7 +357,7 @@ export class Keeper {
         const name = `${group.id}/${range.number}`;
         const parts = machine.neededParts(range);
         const left = bytesOf(parts.values());
-        const before = this.#rewritten.get(name) ?? range.bytes.reduce((sum, bytes) => sum + bytes, 0);
+        const before = this.#rewritten.get(name) ?? range.totalBytes;
         if (left >= leftMin * before || !this.#mayDo('rewriting', segment)) continue;
         const run = async () => {
           await this.#rewrite(group.id, range.number, parts);
@@ -361,14 +388,15 @@ export class Keeper {
       const bytes = bytesOf(parts.values());
       await this.#rewrite(id.group, id.range, parts);
       this.#rewritten.set(`${id.group}/${id.range}`, bytes);
-      this.#rewriteFrom = clock.now() + (1000 * bytes) / repairBytesPerSecond;
+      this.#rewriteFrom = clock.now() + atRate(bytes, repairBytesPerSecond);
     };
     return { work: 'rewriting', segment: null, run };
   }
 
   async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
-    const { segments } = this.#context;
+    const { segments, background } = this.#context;
     const id = { group, range };
+    const work = background.begin();
     await segments.write(id, async (filler) => {
       const ends = new Map<number, number>();
       const read = await segments.eachBlock(id, (row, block) => {
@@ -376,7 +404,7 @@ export class Keeper {
         checkBlock(block, 0);
         filler.blocks.copy(row, block);
         ends.set(row.uid, endOf(row));
-        if (filler.isFull) return filler.flush();
+        if (filler.isFull) return filler.flush().then(() => work.rest());
       });
       if (read === null) throw new Unavailable('it was found damaged');
       // After a restart the state may still have a part that an earlier rewrite has left out.

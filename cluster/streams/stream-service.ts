@@ -9,6 +9,7 @@
 //
 // State owned: places of named readers until they are sent.
 
+import type { Background } from '../background/background.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import { metadataGroup } from '../machine/groups.ts';
 import type { Machine, Restoring } from '../machine/machine.ts';
@@ -43,6 +44,7 @@ export interface StreamServiceContext {
   readonly limits: ClusterLimits;
   readonly clock: Clock;
   readonly segments: Segments;
+  readonly background: Background;
   readonly metadata: MetadataView & { readonly lastUid: number };
   readonly groups: ReadonlyMap<number, Replica>;
   readonly batches: LeaderBatches;
@@ -94,7 +96,7 @@ export class StreamService implements Streams {
 
   constructor(context: StreamServiceContext) {
     this.#context = context;
-    const { clock, limits, segments, reader, keeper } = context;
+    const { clock, limits, segments, background, reader, keeper } = context;
     const machine = (group: number) => {
       const replica = context.groups.get(group);
       return replica?.isReadable === true && replica.machine instanceof StreamMachine ? replica.machine : undefined;
@@ -142,6 +144,7 @@ export class StreamService implements Streams {
             limits: limits.streams.compaction,
             clock,
             segments,
+            background,
             format,
             batches,
             areCopied,
@@ -155,6 +158,7 @@ export class StreamService implements Streams {
       ...keeper,
       clock,
       segments,
+      background,
       log: reader.log,
       damaged: reader.damaged,
       repairBytesPerSecond: limits.catchUpBytesPerSecond,
@@ -312,7 +316,7 @@ export class StreamService implements Streams {
   applied(group: Replica): void {
     if (!(group.machine instanceof StreamMachine)) return;
     this.#waiters.applied(group.id);
-    if (group.machine.closed.length > 0) this.#keeper.drive();
+    if (group.machine.closed.length > 0) this.#keeper.copy();
   }
 
   /** A snapshot with this state is about to replace the replica's log. Resolves once no range is lost with that. */

@@ -25,6 +25,13 @@ export const storageSettings = {
     600_000,
     'a node whose disk write takes longer hands its leaderships to other nodes',
   ),
+  'background.percent': integer(
+    20,
+    1,
+    100,
+    'share of the time that copying, compaction, repair and encrypting anew take together while the node takes messages; work that falls behind takes more',
+  ),
+  'background.rest.milliseconds': integer(100, 1, 1000, 'longest pause in which that work yields, after about a MiB'),
   'log.file.bytes': bytes(32 * MiB, 1 * MiB, 1 * GiB, 'size at which a log file is closed and the next one begins'),
   'log.reused.files': integer(
     2,
@@ -83,6 +90,10 @@ export const storageSettings = {
 
 export const storageLimits = (settings: Values<typeof storageSettings>) =>
   ({
+    background: {
+      share: settings['background.percent'] / 100,
+      restMillisecondsMax: settings['background.rest.milliseconds'],
+    },
     disk: {
       freeBytesMin: settings['disk.free.bytes.min'],
       reserveBytes: settings['disk.reserve.bytes'],

@@ -462,6 +462,90 @@ test('a disk that fills up refuses records of streams, while queues still take m
   await within(() => confirmed === 1, 'the record is taken');
 }, 60_000);
 
+describe('copying ranges', () => {
+  const mib = 1024 * 1024;
+  const recordBytes = 64 * 1024;
+
+  /** One node with three groups, whose disk writes segments at 20 MB/s, and its log at 200. */
+  async function withSlowSegments(): Promise<{ group: number; uid: number }[]> {
+    cluster = new MemoryCluster(1, 1, { shards: 1, streams: { ...defaultLimits.streams, groupsPerNode: 3 } });
+    cluster.machineVersions = { ...machineVersions, streams: { ...streamBounds, rangeBytesMax: 12 * mib } };
+    cluster.groupKinds = groupKinds;
+    await cluster.start();
+    const streams = [await declare(1, 'a'), await declare(1, 'b'), await declare(1, 'c')];
+    expect(new Set(streams.map(({ group }) => group)).size).toBe(3);
+    const { disk } = cluster.node(1);
+    let isSegment = false;
+    disk.watch = (_operation, path) => void (isSegment = path.startsWith(segmentsFolder));
+    disk.lag = (operation) => (operation === 'write' && isSegment ? 45 : 0);
+    disk.latency = { leastMilliseconds: 0, mostMilliseconds: 0, bytesPerMillisecond: 200_000 };
+    return streams;
+  }
+
+  /** Keeps four records in flight, and returns the longest wait for their confirms. */
+  async function longestWait(streams: readonly { group: number; uid: number }[], records: number): Promise<number> {
+    let [longest, left] = [0, records * streams.length];
+    for (const { group, uid } of streams) {
+      const sentAt: number[] = [];
+      const send = () => {
+        if (sentAt.length === records) return;
+        const message = newMessage(Buffer.alloc(recordBytes));
+        cluster
+          .node(1)
+          .cluster.pipe(group)
+          .publish({}, [uid], message, target, sentAt.push(cluster.clock.now()) - 1);
+      };
+      const target = {
+        confirmed(first: number, last: number) {
+          longest = Math.max(longest, cluster.clock.now() - sentAt[first]!);
+          left -= last - first + 1;
+          for (let number = first; number <= last; number++) cluster.clock.soon(send);
+        },
+        unroutable() {},
+      };
+      for (let number = 0; number < 4; number++) send();
+    }
+    await within(() => left === 0, 'all confirms', 60_000);
+    return longest;
+  }
+
+  test('slows down publishers that are faster, and stops none for the time of a whole range', async () => {
+    const streams = await withSlowSegments();
+    // A range takes 600 ms.
+    expect(await longestWait(streams, (60 * mib) / recordBytes)).toBeLessThan(300);
+  }, 60_000);
+
+  test('never leaves more than a few pieces of a segment for one sync', async () => {
+    const [stream] = await withSlowSegments();
+    const { disk } = cluster.node(1);
+    let largest = 0;
+    disk.watch = (operation, path, phase) => {
+      if (operation === 'sync' && phase === 'before' && path.startsWith(segmentsFolder))
+        largest = Math.max(largest, disk.contents(path).length - disk.syncedBytes(path));
+    };
+    await longestWait([stream!], (13 * mib) / recordBytes);
+    await within(() => segmentsOn(1).some(({ path }) => path.endsWith('.range')), 'the segment');
+    expect(largest).toBeGreaterThan(0);
+    expect(largest).toBeLessThanOrEqual(2 * mib);
+  }, 60_000);
+
+  test('does not wait for a slow repair', async () => {
+    // Copying a range from another node takes minutes.
+    await started(3, 5, { catchUpBytesPerSecond: 50 });
+    const stream = await declare(1, 's');
+    await publish(1, stream, 0, 100);
+    await within(() => segmentsOn(1).length >= 2, 'segments');
+    cluster.kill(1);
+    cluster.node(1).disk.put(segmentsOn(1)[0]!.path, null);
+    await cluster.restart(1);
+    await within(() => cluster.node(1).cluster.isReady, 'the node is back');
+    await within(() => segmentsOn(1).some(({ path }) => path.endsWith('.tmp')), 'the repair');
+    const before = cluster.clock.now();
+    await publish(1, stream, 100, 300);
+    expect(cluster.clock.now() - before).toBeLessThan(1_000);
+  }, 60_000);
+});
+
 describe('retention', () => {
   test('removes segments without records, and rewrites those with few', async () => {
     await started(3, 7);

@@ -104,7 +104,7 @@ const zones: readonly Zone[] = [
   },
   {
     name: 'log',
-    files: /^cluster\/(log|encryption)\//,
+    files: /^cluster\/(log|encryption|background)\//,
     imports: ['log', 'ports', 'raft-ts'],
     modules: 'computing',
     globals: 'ports',

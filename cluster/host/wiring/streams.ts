@@ -25,6 +25,7 @@ export function createStreams(wiring: Wiring): StreamService {
     limits,
     clock: ports.clock,
     segments,
+    background: context.background,
     metadata,
     groups,
     batches: parts.batches,

@@ -43,7 +43,12 @@ export class OpenRange {
   isFull(bounds: StreamBounds, now: number): boolean {
     if (this.from === 0) return false;
     const isOld = now - this.firstTime >= bounds.rangeMillisecondsMax;
-    return this.bytes >= bounds.rangeBytesMax || this.#rows >= bounds.rangeRowsMax || isOld;
+    return this.fill(bounds) >= 1 || isOld;
+  }
+
+  /** How near the range is to its end by size: 0 while it is empty, 1 at the end. */
+  fill({ rangeBytesMax, rangeRowsMax }: StreamBounds): number {
+    return Math.max(this.bytes / rangeBytesMax, this.#rows / rangeRowsMax);
   }
 
   /** Appends the record at this place to the stream. `start`: the beginning of a large one. `offsets`: more than one for a batch (`record-batch.ts`). */

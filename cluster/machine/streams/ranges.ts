@@ -62,6 +62,11 @@ export class ClosedRange {
     this.sums[slot] = sum;
   }
 
+  /** Bytes of all rows, whether they count or not. */
+  get totalBytes(): number {
+    return this.bytes.reduce((sum, bytes) => sum + bytes, 0);
+  }
+
   /** Number of the stream's row; -1: it has none. */
   find(uid: number): number {
     let low = 0;

@@ -107,6 +107,8 @@ export class StreamMachine implements Machine {
   /** Closed ranges that are not copied yet, oldest first. */
   readonly #closed: ClosedRecords[] = [];
   #isFull = false;
+  /** While a closed range waits, nothing is applied beyond this `fill`. The replica sets it as its copying goes on. */
+  fillMax = Number.POSITIVE_INFINITY;
   /** The log must keep entries from here on: for the state that was saved last, and for the one that is being saved. */
   #keptFrom = 0;
   #savingFrom = 0;
@@ -301,6 +303,16 @@ export class StreamMachine implements Machine {
     return this.#closed;
   }
 
+  /** True if the range is one of `closed`. */
+  isWaiting(range: number): boolean {
+    return this.#closed.some(({ number }) => number === range);
+  }
+
+  /** How near the open range is to closing by its size, from 0 to 1. */
+  get fill(): number {
+    return this.#state.range.fill(this.#bounds);
+  }
+
   /** The range's records are durable elsewhere. */
   copied(number: number): void {
     const at = this.#closed.findIndex((range) => range.number === number);
@@ -310,7 +322,7 @@ export class StreamMachine implements Machine {
 
   readonly keptLog: KeptLog = {
     from: () => this.#keptFrom,
-    isFull: () => this.#isFull,
+    isFull: () => this.#isFull || (this.#closed.length > 0 && this.fill >= this.fillMax),
     canSave: () => this.#closed.length === 0,
     saved: () => {
       this.#keptFrom = this.#savingFrom;

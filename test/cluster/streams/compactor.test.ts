@@ -1,11 +1,13 @@
 // One replica that compacts a stream, with changes of the stream between any two steps of a pass.
 
 import { expect, it, vi } from 'vitest';
+import { Background } from '../../../cluster/background/background.ts';
 import type { RecordFormat } from '../../../cluster/index.ts';
 import { OriginKind } from '../../../cluster/machine/batch.ts';
 import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
 import { streamBounds } from '../../../cluster/machine/streams/bounds.ts';
 import { StreamMachine } from '../../../cluster/machine/streams/stream-machine.ts';
+import { defaultLimits } from '../../../cluster/options.ts';
 import { Compactor, type CompactorContext } from '../../../cluster/streams/compactor.ts';
 import { writeRange } from '../../../cluster/streams/copier.ts';
 import type { StreamReplica } from '../../../cluster/streams/keeper.ts';
@@ -65,6 +67,7 @@ class World {
       limits,
       clock: this.clock,
       segments: this.segments,
+      background: new Background(this.clock, defaultLimits.background),
       format,
       batches: {
         append: (_, add) => {

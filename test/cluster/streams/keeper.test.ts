@@ -1,9 +1,13 @@
 // How a replica gets the records that it lacks, and what the keeper does when a task fails.
 
 import { expect, it } from 'vitest';
+import { Background } from '../../../cluster/background/background.ts';
+import { defaultLimits } from '../../../cluster/options.ts';
 import { Keeper, type KeeperContext, type StreamReplica } from '../../../cluster/streams/keeper.ts';
 import { type BlockRow, BlockWriter, type SegmentId } from '../../../cluster/streams/segment-format.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
+
+const timed = (clock = createMemoryClock()) => ({ clock, background: new Background(clock, defaultLimits.background) });
 
 it.each([true, false])(
   'a range that is removed while other nodes are asked for it is not missing (they have it: %s)',
@@ -12,13 +16,14 @@ it.each([true, false])(
     const machine = {
       ranges,
       closed: [],
+      isWaiting: () => false,
       offer: null,
       neededParts: ({ number }: { number: number }) => new Map([[number, {}]]),
     };
     const problems: unknown[] = [];
     let asked = 0;
     const context = {
-      clock: createMemoryClock(),
+      ...timed(),
       segments: { has: () => false, groups: () => [], setAside: () => [], outdatedFiles: 0 },
       replicas: () => [{ group: { id: 3 }, machine }] as unknown as StreamReplica[],
       holders: () => [2],
@@ -43,11 +48,12 @@ function failingKeeper(error: Error, { isWritten = true, firstRange = 0 } = {}) 
   const obsolete = new Set([1]);
   const written = new Set<number>();
   const replicas = [3, 4].map((id) => {
-    const closed = [{ number: 2, from: 1, parts: new Map() }];
+    const closed = [{ number: 2, from: 1, parts: new Map(), range: { totalBytes: 1 } }];
     const ranges = Object.assign(new Map(), { last: 2 });
     const streams = () => [{ firstRange, compacted: { ranges: [] } }];
     const machine = { closed, ranges, streams, reserved: {}, copied: () => done.push(`copied ${id}`) && closed.pop() };
-    return { group: { id, copied() {} }, machine };
+    const waits = { keptLog: { isFull: () => false }, isWaiting: (range: number) => closed[0]?.number === range };
+    return { group: { id, copied() {} }, machine: { ...machine, ...waits } };
   });
   const segments = {
     ...{ has: ({ group }: SegmentId) => written.has(group), isRead: () => false, setAside: () => [], outdatedFiles: 0 },
@@ -57,7 +63,7 @@ function failingKeeper(error: Error, { isWritten = true, firstRange = 0 } = {}) 
   };
   const log = { read: (...asked: unknown[]) => (asked[4] as (error: null, found: unknown[]) => void)(null, [{}]) };
   const context = {
-    ...{ clock, log, segments, replicas: () => replicas },
+    ...{ ...timed(clock), log, segments, replicas: () => replicas },
     report: (_level: string, text: string) => done.push(text),
     failed: (work: string, _error: Error, { group }: SegmentId) => done.push(`${work} failed for ${group}`),
     fatal: () => done.push('fatal'),
@@ -74,28 +80,28 @@ function failingKeeper(error: Error, { isWritten = true, firstRange = 0 } = {}) 
 
 it('a segment that cannot be written pauses its own copy, for longer each time, and no other task', async () => {
   const run = failingKeeper(new Error('odd records'));
-  expect(await run(500)).toEqual(['copying failed for 3', 'copied 4', 'removed 1']);
+  expect(await run(500)).toEqual(['removed 1', 'copying failed for 3', 'copied 4']);
   expect(await run(10_000)).toEqual(Array(3).fill('copying failed for 3'));
 });
 
 it('obsolete segments are removed while a full disk takes no copy', async () => {
   const run = failingKeeper(Object.assign(new Error('full'), { code: 'ENOSPC' }));
-  expect(await run(500)).toEqual(['no room to copy streams', 'removed 1']);
+  expect(await run(500)).toEqual(['removed 1', 'no room to copy streams']);
 });
 
 it('a disk that fails to write a segment ends the process', async () => {
   const run = failingKeeper(Object.assign(new Error('broken'), { code: 'EIO' }));
-  expect((await run(500))[0]).toBe('fatal');
+  expect((await run(500)).slice(0, 2)).toEqual(['removed 1', 'fatal']);
 });
 
 it('the log keeps a range whose segment is not there after its write', async () => {
   const run = failingKeeper(new Error('odd records'), { isWritten: false });
-  expect(await run(500)).toEqual(['copying failed for 3', 'copying failed for 4', 'removed 1']);
+  expect(await run(500)).toEqual(['removed 1', 'copying failed for 3', 'copying failed for 4']);
 });
 
 it('a segment stays if a stream refers to it, though the table of ranges lacks it', async () => {
   const run = failingKeeper(new Error('odd records'), { firstRange: 1 });
-  expect(await run(500)).toEqual(['copying failed for 3', 'copied 4', 'removal failed for 4']);
+  expect(await run(500)).toEqual(['removal failed for 4', 'copying failed for 3', 'copied 4']);
 });
 
 it.each([
@@ -110,7 +116,7 @@ it.each([
   }
   blocks.endBlock();
   const bytes = Buffer.concat(blocks.take());
-  const range = { number: 1, live: 1, length: 2, bytes: [10, 100] };
+  const range = { number: 1, live: 1, length: 2, totalBytes: 110 };
   const ranges = Object.assign(new Map([[1, range]]), { last: 1 });
   const neededParts = () => new Map([[7, { uid: 7, first: 0, count: 10, bytes: 10 }]]);
   const outcome = await new Promise((resolve) => {
@@ -127,7 +133,7 @@ it.each([
     };
     const replicas = () => [{ group: { id: 3 }, machine: { ranges, closed: [], neededParts } }];
     const failed = (_work: string, error: Error) => resolve(error.message);
-    new Keeper({ clock: createMemoryClock(), segments, replicas, failed } as unknown as KeeperContext).drive();
+    new Keeper({ ...timed(), segments, replicas, failed } as unknown as KeeperContext).drive();
   });
   expect(outcome).toBe(expected);
 });
