@@ -1,5 +1,6 @@
 // The interface of the cluster: the only file that node/ may import.
 
+export { crc32, crc32c } from './checksums/sums.ts';
 export type { Cluster, ClusterMeasures, ClusterStatus, GroupStatus, JoinRequest, OwnQueues } from './cluster.ts';
 export { openCluster } from './cluster.ts';
 export { EncryptionError } from './encryption/errors.ts';

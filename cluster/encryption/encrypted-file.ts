@@ -10,7 +10,7 @@
 //
 // State owned, while a file is written: the bytes of its last frame.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { isDamage } from '../log/errors.ts';
 import { readBytes, syncFile, writeAll } from '../log/whole-files.ts';
 import { type Disk, type DiskFile, withOpen } from '../ports.ts';

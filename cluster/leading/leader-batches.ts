@@ -9,7 +9,7 @@
 //
 // Invariant: a batch is proposed only while this node leads the group, and commits only if that leadership was real.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { OriginKind } from '../machine/batch.ts';
 import { BatchBuilder } from '../machine/batch-builder.ts';
 import type { Clock } from '../ports.ts';

@@ -41,7 +41,7 @@
 //
 // Why "synced before": a damaged record above every such offset is a torn write that was never reported as durable; below one, it is damage.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { labelBytes } from '../encryption/file-cipher.ts';
 import { assert } from './errors.ts';
 

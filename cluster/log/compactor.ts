@@ -13,8 +13,8 @@
 //   - while there are files of which less than half is live, the files behind the compaction points hold at most 1.5 times their live bytes, plus the
 //     slack; otherwise at most twice. So the disk holds at most twice the live bytes, and a constant (`boundBytes`).
 
-import { crc32 } from 'node:zlib';
 import { atRate, type Background, type Work } from '../background/background.ts';
+import { crc32 } from '../checksums/sums.ts';
 import type { Clock } from '../ports.ts';
 import { EntryKind, FileKind } from './codec.ts';
 import { isBehind } from './collector.ts';

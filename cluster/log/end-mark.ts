@@ -6,7 +6,7 @@
 //
 // State owned: the open file, and the last mark. A mark is never ahead of what is durable; an unreadable mark is ignored.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { type Disk, type DiskFile, isWithoutRoom } from '../ports.ts';
 import { readU64, viewOf, writeU64 } from './codec.ts';
 import { moveToNewBlocks, removeIfPresent } from './whole-files.ts';

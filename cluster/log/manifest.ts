@@ -8,8 +8,8 @@
 // Invariants: a file is deleted only after both copies no longer name it, so either copy alone is enough to open the log. Log files name the
 // generation that both copies had when the file was made: two copies that are older than that were restored from elsewhere, and are refused.
 
-import { crc32 } from 'node:zlib';
 import type { HardState, SnapshotMeta } from '#raft-ts';
+import { crc32 } from '../checksums/sums.ts';
 import type { Disk } from '../ports.ts';
 import { LogError } from './errors.ts';
 import { removeIfPresent, writeWholeFile } from './whole-files.ts';

@@ -7,7 +7,7 @@
 // The nonce is the offset of the record. A file's records are gathered once, one behind the other, by the process that created the file: so each offset is used once
 // (`encryption/file-cipher.ts` has the whole proof). A start after a crash cuts a torn end off and writes a plain footer there.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { type FileCipher, tagBytes } from '../encryption/file-cipher.ts';
 import type { RecordHeader } from './codec.ts';
 

@@ -1,8 +1,8 @@
 // Turns a group's writes into records: passes them to the writer of one stream of files, and updates the file's index, the group and the cache in the
 // same turn. State owned: none.
 
-import { crc32 } from 'node:zlib';
 import type { HardState, SnapshotMeta } from '#raft-ts';
+import { crc32 } from '../checksums/sums.ts';
 import type { CacheOrder } from './cache.ts';
 import { EntryKind, RecordKind } from './codec.ts';
 import { encodeCheckpoint, encodeConfiguration } from './configuration.ts';

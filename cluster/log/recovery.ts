@@ -9,7 +9,7 @@
 //
 // The payloads in sealed files are not read here, so the time depends on the number of entries, not on their size.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { encryptedDisk, isEncrypted } from '../encryption/encrypted-file.ts';
 import type { Encryption } from '../encryption/encryption.ts';
 import { EncryptionError, lostKeyText } from '../encryption/errors.ts';

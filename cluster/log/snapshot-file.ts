@@ -14,9 +14,9 @@
 // A snapshot is written to a temporary name, synced, read back and checked, then renamed, and the folder is synced. So a file without `.tmp` is
 // complete.
 
-import { crc32 } from 'node:zlib';
 import type { SnapshotMeta } from '#raft-ts';
 import type { Work } from '../background/background.ts';
+import { crc32 } from '../checksums/sums.ts';
 import type { Disk, DiskFile } from '../ports.ts';
 import { readU64, viewOf, writeU64 } from './codec.ts';
 import { decodeConfiguration, encodeConfiguration } from './configuration.ts';

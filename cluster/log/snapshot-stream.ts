@@ -8,8 +8,8 @@
 // The sender pins the snapshot file, and every log file with an entry of the stream, until the reader is closed. The receiver uses nothing before it
 // has checked everything.
 
-import { crc32 } from 'node:zlib';
 import type { SnapshotMeta } from '#raft-ts';
+import { crc32 } from '../checksums/sums.ts';
 import type { DiskFile } from '../ports.ts';
 import {
   RecordKind,

@@ -16,7 +16,7 @@
 //   - plain payloads are never copied; the headers of a batch are in slabs of its own, which are reused once the batch is durable;
 //   - after the first error nothing more is written, and no callback is called.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import type { FileCipher } from '../encryption/file-cipher.ts';
 import type { Clock, Disk, DiskFile } from '../ports.ts';
 import {

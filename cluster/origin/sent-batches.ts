@@ -7,7 +7,7 @@
 //
 // State owned: the batches, and which of them a leader has received. Invariant: their sequences are consecutive.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import type { Origin } from '../machine/batch.ts';
 import type { ResultCode } from '../machine/commands.ts';
 import type { BatchReply } from '../peers/wire.ts';

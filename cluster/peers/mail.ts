@@ -8,8 +8,8 @@
 // State owned: the transport, messages that wait for the end of the turn, the ways to other nodes, and the rows of `peers`.
 // Invariant: a message is sent only after the write that it depends on (the cores hold it back until `persisted`).
 
-import { crc32 } from 'node:zlib';
 import type { IncomingMessage, OutgoingMessage } from '#raft-ts';
+import { crc32 } from '../checksums/sums.ts';
 import type { EntryData, Log, LogEntry } from '../log/types.ts';
 import { checkBatch, readBatchHeader } from '../machine/batch.ts';
 import {

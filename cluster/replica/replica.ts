@@ -10,8 +10,8 @@
 //
 // Invariants: a batch is appended only if it is the next of its pipe; entries are applied in order, once; a halted replica sends nothing new.
 
-import { crc32 } from 'node:zlib';
 import { createRaft, type IncomingMessage, type Raft, type Ready, type Restored, type SnapshotMeta } from '#raft-ts';
+import { crc32 } from '../checksums/sums.ts';
 import type { Traffic } from '../host/traffic.ts';
 import { isDamage, unknownIndex } from '../log/index.ts';
 import type { EntryData, GroupWrite, Log, LogEntry } from '../log/types.ts';

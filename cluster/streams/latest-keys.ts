@@ -1,6 +1,6 @@
 // The latest offset of each key in a part of a stream, as far as memory allows.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { assert } from '../machine/streams/assert.ts';
 
 /** Memory of an entry besides its key, about. */

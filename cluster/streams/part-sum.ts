@@ -1,6 +1,6 @@
 // Sums up the records of a stream in one range, as the machine does while it applies them.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { foldHash } from '../machine/bytes.ts';
 import { offsetsOf } from '../machine/streams/record-batch.ts';
 import { foldRecord, recordHeadBytes } from '../machine/streams/record-sum.ts';

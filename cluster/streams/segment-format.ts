@@ -20,7 +20,7 @@
 //
 // Only `BlockWriter` keeps state.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { readU64, viewOf, writeU64 } from '../log/codec.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import { offsetsOf } from '../machine/streams/record-batch.ts';

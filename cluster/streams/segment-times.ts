@@ -7,7 +7,7 @@
 //
 // Invariant: a file counts only for a segment with the same index, which has the checksums of all blocks. Earlier releases replace segments, and ignore these files.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../checksums/sums.ts';
 import { isEncrypted } from '../encryption/encrypted-file.ts';
 import type { Encryption } from '../encryption/encryption.ts';
 import { readBytes, removeIfPresent, writeAll } from '../log/whole-files.ts';

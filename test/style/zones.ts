@@ -76,11 +76,13 @@ const inNode: readonly ZoneName[] = [
 
 const zones: readonly Zone[] = [
   { name: 'raft-ts', files: /^cluster\/raft-ts\/src\//, imports: ['raft-ts'], modules: 'none', globals: 'pure' },
-  // The only function of a module that replicated states may depend on.
+  // Asks the process which instructions it has. The answer changes no sum.
+  { name: 'checksum', files: /^cluster\/checksums\/vector-loop\.ts$/, imports: [], modules: 'none', globals: 'all' },
+  // The only functions of a module that replicated states may depend on.
   {
     name: 'checksum',
-    files: /^cluster\/machine\/checksum\.ts$/,
-    imports: [],
+    files: /^cluster\/checksums\//,
+    imports: ['checksum'],
     modules: 'computing',
     globals: 'pure',
   },
@@ -105,7 +107,7 @@ const zones: readonly Zone[] = [
   {
     name: 'log',
     files: /^cluster\/(log|encryption|background)\//,
-    imports: ['log', 'ports', 'raft-ts'],
+    imports: ['log', 'checksum', 'ports', 'raft-ts'],
     modules: 'computing',
     globals: 'ports',
   },

@@ -1,14 +1,13 @@
 // Batches of records put together byte by byte, with a right checksum and whatever else a test wants.
 
 import { gzipSync } from 'node:zlib';
-import { batchHeadBytes } from '../../cluster/index.ts';
+import { batchHeadBytes, crc32c } from '../../cluster/index.ts';
 import {
   type BatchLimits,
   findBatchFault,
   type KafkaRecord,
   StoredRecords,
 } from '../../node/message/kafka-batch/batch.ts';
-import { crc32c } from '../../node/message/kafka-batch/crc32c.ts';
 import { readHeaders } from '../../node/message/kafka-batch/record-scan.ts';
 import { type Codec, codecs } from '../../node/message/kafka-batch/unpack.ts';
 

@@ -2,8 +2,8 @@
 //
 // Invariant: a pipe has waiting parts of at most one record. They begin with a first part, and are dropped when the pipe ends or they get too many.
 
+import { crc32 } from '../../checksums/sums.ts';
 import type { ByteReader, ByteWriter } from '../bytes.ts';
-import { crc32 } from '../checksum.ts';
 import type { PartPlace } from '../messages/parts.ts';
 
 /** The parts of one body before its last. */

@@ -1,8 +1,8 @@
 // The running checksum of the records of a stream in a range. Replicas make it while they apply entries, and check by it what they read from a segment
 // or get from another replica. PURE.
 
+import { crc32 } from '../../checksums/sums.ts';
 import { foldHash } from '../bytes.ts';
-import { crc32 } from '../checksum.ts';
 
 /** What a record has besides its content. */
 export interface RecordHead {

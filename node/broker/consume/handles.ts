@@ -3,7 +3,7 @@
 // A handle is text of 26 characters: the numbers and their checksum in base64url. Clients store and return it unread. The checksum tells a damaged
 // handle from a valid one; it protects nothing, because permissions are checked wherever a handle is used.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../../../cluster/index.ts';
 
 export interface Handle {
   /** Uid of the queue. */

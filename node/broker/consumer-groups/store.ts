@@ -2,8 +2,7 @@
 //
 // State owned: slots that are being made; the coordinator of this node.
 
-import { crc32 } from 'node:zlib';
-import { type Cluster, isInForce, nextVersion, Refusal, ResultCode } from '../../../cluster/index.ts';
+import { type Cluster, crc32, isInForce, nextVersion, Refusal, ResultCode } from '../../../cluster/index.ts';
 import { groupSlotPrefix } from '../names.ts';
 import type {
   ConsumerGroups,

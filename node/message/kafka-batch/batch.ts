@@ -5,8 +5,7 @@
 // unless the topic asks for the time of appending.
 
 import { gzipSync } from 'node:zlib';
-import { batchHeadBytes, recordsPerByteMax } from '../../../cluster/index.ts';
-import { crc32c } from './crc32c.ts';
+import { batchHeadBytes, crc32c, recordsPerByteMax } from '../../../cluster/index.ts';
 import { type Header, RecordScan } from './record-scan.ts';
 import { type Codec, codecs, unpack } from './unpack.ts';
 import { add64, type Int64, int64Of, signedBytes, writeSigned } from './varints.ts';

@@ -2,7 +2,8 @@
 //
 //   member   u16 magic | method | flags | six bytes | extra field, name and comment, if flagged | deflated bytes | u32 checksum | u32 bytes when unpacked
 
-import { crc32, gunzipSync, inflateRawSync } from 'node:zlib';
+import { gunzipSync, inflateRawSync } from 'node:zlib';
+import { crc32 } from '../../../cluster/index.ts';
 
 /** The magic, and the method "deflate". */
 const beginning = 0x1f8b08;

@@ -1,6 +1,7 @@
 // The door for Kafka's clients on whole nodes, over real sockets: every operation in every version, records in and out, and whatever no client should send.
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { crc32c } from '../../../../cluster/index.ts';
 import { operationsByKey } from '../../../../node/doors/kafka/apis.ts';
 import { kafkaDoor } from '../../../../node/doors/kafka/door.ts';
 import { ErrorCode } from '../../../../node/doors/kafka/errors.ts';
@@ -27,7 +28,6 @@ import {
   incrementalAlterConfigs,
 } from '../../../../node/doors/kafka/schemas/topics.ts';
 import { type KafkaRecord, writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
-import { crc32c } from '../../../../node/message/kafka-batch/crc32c.ts';
 import { readBatch, splitBatches } from '../../../support/batches.ts';
 import { BrokerClient } from '../../../support/broker-client.ts';
 import { type KafkaSpeaker, KafkaWorld, requestOf } from '../../../support/kafka-world.ts';

@@ -2,8 +2,8 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
+import { crc32c } from '../../../../cluster/index.ts';
 import { type KafkaRecord, packed, writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
-import { crc32c } from '../../../../node/message/kafka-batch/crc32c.ts';
 import { messageOf, recordOf } from '../../../../node/message/kafka-batch/mapping.ts';
 import { type Codec, codecs, unpack } from '../../../../node/message/kafka-batch/unpack.ts';
 import { randomFrom } from '../../../cluster/machine/shard/random.ts';
@@ -24,12 +24,6 @@ const changed = (change: (batch: Buffer) => void) => {
   batch.writeUInt32BE(crc32c(batch, 21), 17);
   return batch;
 };
-
-test('CRC-32C has the check value of its standard, in one piece and in several', () => {
-  const text = Buffer.from('123456789');
-  expect(crc32c(text)).toBe(0xe3069283);
-  for (let at = 0; at <= 9; at++) expect(crc32c(text, at, 9, crc32c(text, 0, at))).toBe(0xe3069283);
-});
 
 test('records are read as they were written', () => {
   const batch = writeBatch(records, 7);

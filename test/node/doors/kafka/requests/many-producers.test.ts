@@ -1,13 +1,13 @@
 // More idempotent producers than a partition can remember.
 
 import { expect, onTestFinished, test } from 'vitest';
+import { crc32c } from '../../../../../cluster/index.ts';
 import { streamBounds } from '../../../../../cluster/machine/streams/bounds.ts';
 import { machineVersions } from '../../../../../cluster/machine/versions.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
 import { metadata } from '../../../../../node/doors/kafka/schemas/connecting.ts';
 import { produce } from '../../../../../node/doors/kafka/schemas/records.ts';
 import { writeBatch } from '../../../../../node/message/kafka-batch/batch.ts';
-import { crc32c } from '../../../../../node/message/kafka-batch/crc32c.ts';
 import { findingOfProducers } from '../../../../../node/observe/statistics/stream-findings.ts';
 import { KafkaWorld } from '../../../../support/kafka-world.ts';
 

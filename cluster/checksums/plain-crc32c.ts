@@ -1,6 +1,6 @@
-// CRC-32C (Castagnoli), which batches of Kafka's format have; `node:zlib` knows CRC-32 only, another polynomial. PURE.
+// CRC-32C by tables, for short inputs and for processes without vector instructions. `node:zlib` knows CRC-32 only, another polynomial. PURE.
 //
-// Every produced and every repacked byte passes here, so eight bytes are folded at a time, each with a table of its own.
+// Takes eight bytes at a time, each with a table of its own. Sixteen tables gain a sixth at 1 KiB, and lose below 60 bytes.
 
 const polynomial = 0x82f63b78;
 
@@ -27,7 +27,7 @@ for (let byte = 0; byte < 256; byte++)
   }
 
 /** `sum`: of the bytes before these. */
-export function crc32c(bytes: Buffer, start = 0, end = bytes.length, sum = 0): number {
+export function plainCrc32c(bytes: Uint8Array, start: number, end: number, sum: number): number {
   let crc = ~sum;
   let at = start;
   for (; at + 8 <= end; at += 8) {
