@@ -81,7 +81,8 @@ export async function measureDeclarations(
     return rates;
   };
   const secondsOf = (rates: readonly number[]) => rates.reduce((sum, rate) => sum + 1 / rate, 0);
-  for (const target of targets) await warmUp(async () => secondsOf(await runOnce(target, 'warming up')));
+  for (const target of targets)
+    await warmUp(`declare · ${target.name}`, progress, async () => secondsOf(await runOnce(target, 'warming up')));
   for (let run = 1; run <= runs; run++)
     for (const [side, target] of targets.entries()) {
       const rates = await runOnce(target, `run ${run}/${runs}`);

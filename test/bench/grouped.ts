@@ -30,7 +30,7 @@ export async function measureGrouped(options: Options, progress: ProgressLine): 
     const { messagesPerSecond } = await runLoad({ ...load, isGrouped: kind === 'grouped' });
     return messagesPerSecond;
   };
-  for (const kind of kinds) await warmUp(async () => 1 / (await runOnce(kind, 'warming up')));
+  for (const kind of kinds) await warmUp('grouped', progress, async () => 1 / (await runOnce(kind, 'warming up')));
   for (let run = 1; run <= options.runs; run++)
     for (const kind of kinds) rates[kind].push(await runOnce(kind, `run ${run}/${options.runs}`));
   return { plain: median(rates.plain), grouped: median(rates.grouped) };

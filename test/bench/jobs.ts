@@ -38,8 +38,11 @@ export async function measureJobs(
 ): Promise<Jobs[]> {
   const sides = targets.map((target) => ({ target, rates: [] as number[], waits: [] as number[] }));
   for (const { target } of sides) {
-    progress.show(`jobs · ${target.name} · warming up`);
-    await warmUp(async () => 1 / (await measureRate(target.urls, options.queueType, jobs / 4)));
+    await warmUp(
+      `jobs · ${target.name}`,
+      progress,
+      async () => 1 / (await measureRate(target.urls, options.queueType, jobs / 4)),
+    );
   }
   for (let run = 1; run <= options.runs; run++)
     for (const { target, rates, waits } of sides) {

@@ -8,6 +8,7 @@ import { measureMemory, measureStall } from './failures.ts';
 import { groupedText, measureGrouped } from './grouped.ts';
 import { jobsText, measureJobs } from './jobs.ts';
 import { kafkaText, measureKafka } from './kafka.ts';
+import { type KafkaTarget, leanText, measureLean } from './lean.ts';
 import { measureMoves, movesText } from './moves.ts';
 import { type Options, parseOptions, usage } from './options.ts';
 import { measureProcesses, processesText } from './processes.ts';
@@ -65,13 +66,15 @@ async function main(options: Options): Promise<void> {
       measurements.push(await measure(title(name, shape), shape, targets(options), options, progress));
     }
   }
-  if (options.json) console.log(JSON.stringify({ environment: at, measurements, sections }, null, 2));
+  const { warnings } = progress;
+  if (options.json) console.log(JSON.stringify({ environment: at, measurements, sections, warnings }, null, 2));
   else if (measurements.length > 0) {
     console.log(
       `${measurementsText(measurements)}\n\nmedians of ${options.runs} runs; p50 to max: time to the confirm`,
     );
     for (const oddity of oddities(measurements)) console.log(`! ${oddity}`);
   }
+  if (!options.json) for (const warning of warnings) console.log(`! ${warning}`);
 }
 
 function targets(options: Options): Target[] {
@@ -81,6 +84,15 @@ function targets(options: Options): Target[] {
     sides.push({ name: hosts(urls), urls, pids });
   }
   return sides;
+}
+
+function kafkaTargets(options: Options): KafkaTarget[] {
+  const side = (server: string | null, product: string | null, pids: readonly number[]) =>
+    server === null ? [] : [{ name: `${product ?? 'unnamed product'} at ${server}`, server, pids }];
+  return [
+    ...side(options.kafka, options.product, options.pids),
+    ...side(options.againstKafka, options.againstProduct, options.againstPids),
+  ];
 }
 
 function hosts(urls: readonly string[]): string {
@@ -130,6 +142,11 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'replay': {
       const replays = await measureReplays(targets(options), options, progress);
       return { suite, result: replays, text: replaysText(replays) };
+    }
+    case 'lean': {
+      if (options.kafka === null) throw new Error('the suite lean needs --kafka HOST:PORT');
+      const rates = await measureLean(kafkaTargets(options), options, progress);
+      return { suite, result: rates, text: leanText(rates) };
     }
     case 'kafka': {
       const costs = await measureKafka(options, progress);

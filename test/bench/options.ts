@@ -7,6 +7,14 @@ export interface Options {
   readonly urls: readonly string[];
   /** The second broker of a comparison; empty: none. */
   readonly against: readonly string[];
+  /** HOST:PORT of a broker of Kafka's protocol, and of the second one of a comparison. */
+  readonly kafka: string | null;
+  readonly againstKafka: string | null;
+  /** Product and version of these, which that protocol does not tell. */
+  readonly product: string | null;
+  readonly againstProduct: string | null;
+  /** The longest warm-up of a work; null: the suite decides. */
+  readonly warmUpSeconds: number | null;
   readonly size: number | null;
   readonly messages: number | null;
   readonly window: number | null;
@@ -15,7 +23,7 @@ export interface Options {
   readonly consumers: number | null;
   readonly queues: number | null;
   readonly queueType: string;
-  /** Trials of the suite `stalls`; empty: all. */
+  /** Parts of a suite; empty: all. */
   readonly trials: readonly string[];
   readonly runs: number;
   readonly seconds: number;
@@ -23,7 +31,7 @@ export interface Options {
   readonly json: boolean;
   /** Processes whose memory and processor time are read. */
   readonly pids: readonly number[];
-  /** Processes of the second broker, of which only the processor time is read. */
+  /** Processes of the second broker, in the same way. */
   readonly againstPids: readonly number[];
   /** URLs of the Warren nodes in the suite `compare`. */
   readonly warren: readonly string[];
@@ -67,6 +75,9 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
               --queues idle streams (default 10,000)
   replay      streams by AMQP: publish --n records (default 150,000) beside a queue, replay them, and a queue's confirm times beside a replay of
               50 MB/s
+  lean        Kafka's protocol with a client that costs little, at --kafka and --against-kafka: produce --n records (default 400,000) of 1 KiB
+              to six partitions with acks=all, in prebuilt batches of 16 KiB and of 256 KiB, five requests in flight to each leader; and fetch
+              them. With --pid also processor time, writes to disks and memory. For a profile: --trials small --runs 1 --warm-up 0
   kafka       starts clusters of its own: Warren beside three brokers of Kafka (the first run says how to install them), with Kafka's tools: produce and
               fetch --n records (default 500,000), an idle cluster, and the death of a leader; some six minutes a run
   security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
@@ -81,16 +92,21 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
 Options
   --url URL        amqp://user:password@host:port/vhost; repeat it to spread publishers and consumers over nodes
   --against URL    a second broker, measured in turn with the first (A B A B ...); repeatable
+  --kafka HOST:PORT  --against-kafka HOST:PORT
+                   any broker of a cluster that speaks Kafka's protocol without a login, and of a second cluster
+  --product TEXT  --against-product TEXT
+                   product and version of these for the tables, because that protocol does not tell them
   --size BYTES  --n MESSAGES  --window N  --prefetch N  --publishers N  --consumers N  --queues N
                    instead of what the suite says
   --queue-type T   x-queue-type of the queues: quorum (default), stream, classic, or '' for none
   --runs N         measured runs of each line, the median is shown (default 3), after a warm-up until they no
-                   longer get faster
+                   longer get faster. A line with ! tells of a warm-up that ended before that
+  --warm-up N      seconds after which lean and replay begin no further round of a warm-up (default 180); 0: no warm-up
   --trials T       which of the stalls, comma separated: nothing, purge, consume, large, expire, remove; or which parts of processes:
-                   messages, consumers, deaths, idle (default: all)
+                   messages, consumers, deaths, idle; or of lean: small, large, fetch (default: all)
   --seconds N      how long a stall is watched (default 20);  --rate N: messages a second meanwhile (default 2000)
-  --pid PID        a process of the broker at --url, for memory, and for the processor time of a message; repeatable
-  --against-pid PID  the same of the broker at --against, for the processor time
+  --pid PID        a process of the broker at --url or --kafka, for memory, and for the processor time of a message; repeatable
+  --against-pid PID  the same of the broker at --against or --against-kafka
   --json           one JSON document instead of tables
 
 Only for compare
@@ -106,6 +122,11 @@ export function parseOptions(args: readonly string[]): Options | null {
       suite: { type: 'string', default: 'throughput,publish,latency,fanin' },
       url: { type: 'string', multiple: true },
       against: { type: 'string', multiple: true, default: [] },
+      kafka: { type: 'string' },
+      'against-kafka': { type: 'string' },
+      product: { type: 'string' },
+      'against-product': { type: 'string' },
+      'warm-up': { type: 'string' },
       size: { type: 'string' },
       n: { type: 'string' },
       window: { type: 'string' },
@@ -135,6 +156,11 @@ export function parseOptions(args: readonly string[]): Options | null {
     suites: values.suite === 'default' ? ['throughput', 'publish', 'latency', 'fanin'] : values.suite.split(','),
     urls,
     against: values.against,
+    kafka: values.kafka ?? null,
+    againstKafka: values['against-kafka'] ?? null,
+    product: values.product ?? null,
+    againstProduct: values['against-product'] ?? null,
+    warmUpSeconds: optionalNumber('warm-up', values['warm-up'], 0),
     size: optionalNumber('size', values.size, 0),
     messages: optionalNumber('n', values.n),
     window: optionalNumber('window', values.window),
@@ -156,6 +182,13 @@ export function parseOptions(args: readonly string[]): Options | null {
     http: values.http ?? null,
     disrupt: values.disrupt,
   };
+}
+
+/** The parts of a suite that `--trials` names, in the suite's order. */
+export function chosenTrials<T extends string>(trials: readonly string[], all: readonly T[]): readonly T[] {
+  const unknown = trials.find((trial) => !all.includes(trial as T));
+  if (unknown !== undefined) throw new Error(`--trials wants some of ${all.join(', ')}, not "${unknown}"`);
+  return trials.length === 0 ? all : all.filter((trial) => trials.includes(trial));
 }
 
 function optionalNumber(name: string, text: string | undefined, least = 1): number | null {

@@ -1,20 +1,17 @@
 // Streams by AMQP, on any broker: publishing beside a queue, replaying, and what a steady replay costs the publisher of a queue.
 
-import { execFile } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { Client } from './client.ts';
 import { drive, prepareQueues, queueNames, removeQueues, runLoad } from './load.ts';
 import type { Options } from './options.ts';
 import { count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
 import { type Shape, shapes, type Target } from './suites.ts';
+import { calmDisk, longSecondsMax, warmUp } from './warm-up.ts';
 
 const stream = 'stream';
 const recordsDefault = 150_000;
 const prefetch = 1_000;
 const steady = { recordBytes: 64 * 1024, records: 8_000, bytesPerSecond: 50e6, prefetch: 16, stepMilliseconds: 2 };
 const confirms = 3_000;
-const calmMilliseconds = 1_000;
 
 const titles = {
   queue: 'publish 1 KiB to a queue, messages a second',
@@ -30,7 +27,7 @@ export type Replays = readonly { readonly name: string; readonly runs: readonly 
 
 export async function measureReplays(
   targets: readonly Target[],
-  { messages, runs }: Pick<Options, 'messages' | 'runs'>,
+  { messages, runs, warmUpSeconds }: Pick<Options, 'messages' | 'runs' | 'warmUpSeconds'>,
   progress: ProgressLine,
 ): Promise<Replays> {
   const sides = targets.map((target) => ({ ...target, runs: [] as Figures[], large: queueNames(1)[0]! }));
@@ -39,23 +36,23 @@ export async function measureReplays(
       progress.show(`replay · ${name} · large records`);
       await fill(urls, large, { bodyBytes: steady.recordBytes, messages: steady.records, window: 100 });
     }
-    // Run 0 warms up.
-    for (let run = 0; run <= runs; run++)
-      for (const { name, urls, large, runs: measured } of sides) {
-        progress.show(`replay · ${name} · run ${run}/${runs}`);
-        const figures = { ...(await confirmTimes(urls, large)), ...(await rates(urls, messages ?? recordsDefault)) };
-        if (run > 0) measured.push(figures);
+    const runOnce = async ({ urls, large }: (typeof sides)[number]): Promise<Figures> => ({
+      ...(await confirmTimes(urls, large)),
+      ...(await rates(urls, messages ?? recordsDefault)),
+    });
+    for (const side of sides) {
+      const cost = () => runOnce(side).then((run) => 1 / run.queue + 1 / run.stream + 1 / run.replay);
+      await warmUp(`replay · ${side.name}`, progress, cost, warmUpSeconds ?? longSecondsMax);
+    }
+    for (let run = 1; run <= runs; run++)
+      for (const side of sides) {
+        progress.show(`replay · ${side.name} · run ${run}/${runs}`);
+        side.runs.push(await runOnce(side));
       }
   } finally {
     for (const { urls, large } of sides) await removeQueues(await Client.connect(urls[0]!), [large], stream);
   }
   return sides;
-}
-
-/** Writes out what brokers on this machine have left in the system's cache, so that the next measurement has the disk to itself. */
-async function calmDisk(): Promise<void> {
-  await sleep(calmMilliseconds);
-  await promisify(execFile)('sync');
 }
 
 /** Makes a stream, and publishes to it. Resolves with the records a second. */

@@ -43,7 +43,12 @@ export async function measureReplies(
     progress.show(`request and reply · ${name} · requests ${requests}, replies ${replies} · ${label}`);
     return callAndReply(urls, kind, wanted);
   };
-  for (const side of sides) await warmUp(async () => (await runOnce(side, Math.ceil(calls / 5), 'warming up')).p50);
+  for (const side of sides)
+    await warmUp(
+      `request and reply · ${side.name}`,
+      progress,
+      async () => (await runOnce(side, Math.ceil(calls / 5), 'warming up')).p50,
+    );
   for (let run = 1; run <= runs; run++)
     for (const side of sides) side.runs.push(await runOnce(side, calls, `run ${run}/${runs}`));
   return sides.map(({ name, kind, runs: measured }) => ({ name, kind, runs: measured }));

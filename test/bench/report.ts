@@ -66,6 +66,8 @@ export function bytes(value: number): string {
 
 /** One line on the terminal that is overwritten. Without a terminal only the result of each work, as a whole run can take half an hour. */
 export class ProgressLine {
+  /** What a reader of the figures must know; printed after them. */
+  readonly warnings: string[] = [];
   readonly #out = process.stderr;
   #text = '';
 
@@ -79,6 +81,10 @@ export class ProgressLine {
   done(result: string): void {
     this.clear();
     if (!this.#out.isTTY) this.#out.write(`${result}\n`);
+  }
+
+  warn(text: string): void {
+    if (!this.warnings.includes(text)) this.warnings.push(text);
   }
 
   clear(): void {

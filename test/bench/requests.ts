@@ -46,7 +46,7 @@ export async function measureRequests(options: Options, progress: ProgressLine):
   };
   const measured = sides.map((side) => ({ side, warm: 0, runs: [] as number[] }));
   for (const one of measured)
-    await warmUp(async () => {
+    await warmUp(one.side.name, progress, async () => {
       one.warm = await runOnce(one.side, messages / 20, 'warming up');
       return 1 / one.warm;
     });

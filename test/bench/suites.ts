@@ -128,7 +128,7 @@ export async function measure(
     return { ...result, microsecondsPerMessage: (processorMicroseconds(pids) - before) / messages };
   };
   for (const { target, colds } of sides)
-    await warmUp(async () => {
+    await warmUp(`${name} · ${target.name}`, progress, async () => {
       const run = await runOnce(target, Math.ceil(shape.messages / 2), 'warming up');
       colds.push(run);
       return costOf(run);
@@ -164,7 +164,8 @@ export async function followerRates(
     if (options.queueType !== 'stream') await setup.purgeQueue(queues[0]!);
     return messagesPerSecond;
   };
-  for (const i of rates.keys()) await warmUp(async () => 1 / (await runOnce(i, 'warming up')));
+  for (const i of rates.keys())
+    await warmUp(`${target.name} · node ${i + 1}`, progress, async () => 1 / (await runOnce(i, 'warming up')));
   for (let run = 1; run <= options.runs; run++)
     for (const [i, all] of rates.entries()) all.push(await runOnce(i, `run ${run}/${options.runs}`));
   await removeQueues(setup, queues, options.queueType);
