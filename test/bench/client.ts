@@ -43,6 +43,8 @@ export class Client {
   /** The routing key of the last delivery; only known to a client that sets `readsRoutingKeys`. */
   routingKey = '';
   readsRoutingKeys = false;
+  /** The fields of connection.start from its table of server properties on. */
+  serverProperties: Buffer = Buffer.alloc(0);
   /** The connection ended without `close`. */
   onLost: (error: Error) => void = (error) => {
     throw error;
@@ -181,7 +183,8 @@ export class Client {
     const vhost = decodeURIComponent(this.#url.pathname.slice(1)) || '/';
     const started = this.#expect(method.connectionStart);
     this.write(Buffer.from('AMQP\x00\x00\x09\x01', 'latin1'));
-    await started;
+    // The method's id and the protocol's version come first.
+    this.serverProperties = (await started).subarray(6);
     const properties = table({ product: 'warren bench', capabilities: { authentication_failure_close: true } });
     const login = [properties, shortString('PLAIN'), longString(`\0${user}\0${password}`)];
     const tuned = this.#expect(method.connectionTune);

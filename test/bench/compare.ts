@@ -4,9 +4,10 @@
 
 import process from 'node:process';
 import { readCluster } from './cluster-view.ts';
-import { measureMemory, measureStall } from './failures.ts';
+import { measureMemory, measureStall, stallDefaults } from './failures.ts';
 import { type Jobs, jobsPossible, measureJobs } from './jobs.ts';
 import type { Options } from './options.ts';
+import { productAt } from './products.ts';
 import { count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
 import {
   followerRates,
@@ -57,6 +58,8 @@ export async function compare(options: Options, progress: ProgressLine): Promise
   const targets: Target[] = [{ name: 'warren', urls: options.warren.slice(0, 1) }];
   if (options.rabbitmq.length > 0) targets.push({ name: 'rabbitmq', urls: options.rabbitmq.slice(0, 1) });
   const ceiling: Target[] = options.ceiling === null ? [] : [{ name: 'ceiling', urls: [options.ceiling] }];
+  const products = await Promise.all(targets.map(async ({ name, urls }) => `${name}: ${await productAt(urls[0]!)}`));
+  verdicts.push({ work: 'products', promise: '', found: products.join(', '), reached: null });
   for (const line of rateLines) {
     const shape = scaled(shapes[line.name], options);
     const name = title(line.name, shape);
@@ -210,7 +213,7 @@ async function stallVerdicts(options: Options, progress: ProgressLine): Promise<
         queues: stallQueues,
         queueType: options.queueType,
         seconds: pauseSeconds + 12,
-        rate: options.rate,
+        rate: options.rate ?? stallDefaults.rate,
         onProgress: (left, gap) => progress.show(`${work} · ${left.toFixed(0)} s left · ${milliseconds(gap)} ms`),
       },
       () => harm(http, options.warren[0]!, pauseSeconds),

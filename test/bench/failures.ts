@@ -5,6 +5,9 @@ import { Client } from './client.ts';
 import { Histogram, type Percentiles } from './histogram.ts';
 import { Publisher, prepareQueues, queueNames, removeQueues } from './load.ts';
 
+/** How long a stall is watched, and the messages a second meanwhile. */
+export const stallDefaults = { seconds: 20, rate: 2000 } as const;
+
 export interface StallOptions {
   /** Each queue gets messages through each of these nodes. */
   readonly urls: readonly string[];

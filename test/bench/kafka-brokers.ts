@@ -3,7 +3,7 @@
 // State owned: their processes and their folder. Ends only what it started.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
@@ -23,6 +23,13 @@ export function checkJars(): void {
     throw new Error(
       `there is no Kafka in ${jars}: mvn -f test/interop/kafka-brokers/pom.xml dependency:copy-dependencies -DoutputDirectory=${jars}`,
     );
+}
+
+/** Product and version, from the name of the broker's jar. */
+export function kafkaProduct(): string {
+  const [version] = readdirSync(jars).flatMap((name) => /^kafka_[\d.]+-(.+)\.jar$/.exec(name)?.[1] ?? []);
+  if (version === undefined) throw new Error(`there is no jar of Kafka's broker in ${jars}`);
+  return `Kafka ${version}`;
 }
 
 export class KafkaBrokers {

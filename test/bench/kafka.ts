@@ -1,22 +1,31 @@
-// Warren beside three real brokers of Kafka, on one machine and with the same clients: Kafka's own tools for rates, kafkajs for the rest.
+// Warren beside three real brokers of Kafka, on one machine and with the same clients: Kafka's own tools and the lean client for rates, kafkajs for the rest.
 //
-// Each side runs alone, one after the other, in every run anew. `flush.messages=1` makes Kafka sync each write, as Warren always does.
+// For rates both sides run all the time and take turns. `flush.messages=1` makes Kafka sync each write, as Warren always does.
 
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import kafkajs, { type Kafka } from 'kafkajs';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
-import { checkJars, classPath, KafkaBrokers } from './kafka-brokers.ts';
+import { checkJars, classPath, KafkaBrokers, kafkaProduct } from './kafka-brokers.ts';
+import { type KafkaTarget, type LeanRates, leanText, leanWorks, measureLean, warmByLean } from './lean.ts';
+import { chosenTrials, type Options } from './options.ts';
+import { residentMegabytes } from './process-usage.ts';
 import { processorMicroseconds } from './processor-time.ts';
+import { warrenProduct } from './products.ts';
 import { count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
+import { kafkaSide, measureWarm, type SteadyWaits, steadyText } from './steady.ts';
+import { calmDisk } from './warm-up.ts';
 
 const recordsDefault = 500_000;
-/** Kafka's brokers reach their rate only after this many records. */
-const warmUpRecords = 1_200_000;
+/** The tools take paths that the lean client has not warmed: an idempotent producer, and a consumer group. So a shorter run comes first. */
+const firstRunShare = 0.4;
+const steadySecondsDefault = 15;
+const trials = ['tools', 'lean', 'steady', 'synced', 'idle', 'death'] as const;
+const rateTrials = ['tools', 'lean', 'steady'];
+type Trial = (typeof trials)[number];
 const recordBytes = 1_024;
 const secondsMax = 900;
 const watchMilliseconds = 10_000;
@@ -24,14 +33,13 @@ const topicMillisecondsMax = 60_000;
 const idle = { topics: 20, partitions: 50, groups: 20, members: 10 };
 const kib = 1024;
 
-interface Side {
-  readonly name: string;
+interface Side extends KafkaTarget {
   readonly servers: readonly string[];
   /** By the number of the node, from 1. */
   readonly pids: readonly number[];
-  /** Settings of its topics. */
-  readonly topic: Readonly<Record<string, string>>;
+  readonly stop: () => Promise<void>;
 }
+type TopicSettings = Readonly<Record<string, string>>;
 
 /** What is measured of each side. Rates are records a second. */
 const figures = {
@@ -52,56 +60,79 @@ const units: Readonly<Record<Figure, (value: number) => string>> = {
   idle: (value) => `${value.toFixed(1)} % of a core`,
 };
 
+type Figures = Partial<Record<Figure, number>>;
+
 export interface KafkaCosts {
   readonly records: number;
-  readonly sides: readonly { readonly name: string; readonly runs: readonly Partial<Record<Figure, number>>[] }[];
+  readonly sides: readonly { readonly name: string; readonly runs: readonly Figures[] }[];
+  readonly lean: LeanRates | null;
+  readonly steady: SteadyWaits | null;
 }
 
-export async function measureKafka(
-  options: { readonly messages: number | null; readonly runs: number },
-  progress: ProgressLine,
-): Promise<KafkaCosts> {
+export async function measureKafka(options: Options, progress: ProgressLine): Promise<KafkaCosts> {
   checkJars();
+  const named = options.trials.flatMap((trial) => (trial === 'rates' ? rateTrials : trial));
+  const chosen = chosenTrials(named, trials);
+  const wants = (...some: Trial[]) => some.some((trial) => chosen.includes(trial));
   const records = options.messages ?? recordsDefault;
-  const warren: Partial<Record<Figure, number>>[] = [];
-  const plain: Partial<Record<Figure, number>>[] = [];
-  const synced: Partial<Record<Figure, number>>[] = [];
-  for (let run = 1; run <= options.runs; run++) {
-    const show = (text: string) => progress.show(`kafka · run ${run}/${options.runs} · ${text}`);
-    const ports = await freePorts(12);
-    const settingsOf = (node: number) => ({
-      'kafka.port': `${ports[node - 1]}`,
-      'kafka.address': `127.0.0.1:${ports[node - 1]}`,
+  const newRuns = () => Array.from({ length: options.runs }, (): Figures => ({}));
+  const [warren, plain, synced] = [newRuns(), newRuns(), newRuns()];
+  const leanOptions = { ...options, size: recordBytes, trials: [], seconds: options.seconds ?? steadySecondsDefault };
+  let lean: LeanRates | null = null;
+  let steady: SteadyWaits | null = null;
+  if (wants('tools', 'lean', 'steady', 'synced'))
+    await withSides([startWarren, startKafka], async (sides) => {
+      if (wants('lean')) lean = await measureLean(sides, leanOptions, progress);
+      else await warmByLean(sides, leanWorks, leanOptions, progress);
+      if (wants('steady')) steady = await measureWarm(sides.map(kafkaSide), leanOptions, progress);
+      const turns: Turn[] = [];
+      if (wants('tools', 'synced')) turns.push({ side: sides[0]!, runs: warren }, { side: sides[1]!, runs: plain });
+      if (wants('synced')) turns.push({ side: sides[1]!, runs: synced, settings: { 'flush.messages': '1' } });
+      await measureByTools(turns, records, options, progress);
     });
-    const cluster = await LocalCluster.start({ ports: ports.slice(3), settingsOf });
-    try {
-      const servers = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
-      const side = { name: 'Warren', servers, pids: cluster.pids, topic: {} };
-      await warmUp(side, show);
-      warren.push(await measureSide(side, records, true, show));
-    } finally {
-      await cluster.stop('SIGKILL');
-    }
-    const brokers = await KafkaBrokers.start();
-    try {
-      const { servers, pids } = brokers;
-      const synchronous = { 'flush.messages': '1' };
-      await warmUp({ name: 'Kafka', servers, pids, topic: {} }, show);
-      synced.push(
-        await measureSide({ name: 'Kafka, synced', servers, pids, topic: synchronous }, records, false, show),
-      );
-      plain.push(await measureSide({ name: 'Kafka', servers, pids, topic: {} }, records, true, show));
-    } finally {
-      await brokers.stop();
-    }
-    progress.done(`kafka: run ${run} of ${options.runs} has ended`);
-  }
+  for (let run = 0; run < options.runs && wants('idle', 'death'); run++)
+    for (const [at, start] of [startWarren, startKafka].entries())
+      await withSides([start], async (sides) => {
+        const [side, found] = [sides[0]!, [warren, plain][at]![run]!];
+        await warmByLean(sides, ['small'], leanOptions, progress);
+        progress.show(`kafka · ${side.name} · run ${run + 1}/${options.runs} · idle, and kill -9 of a leader`);
+        if (wants('idle')) found.idle = await idling(clientOf(side), side.pids);
+        if (wants('death')) found.death = await killing(clientOf(side), side.pids);
+      });
   const sides = [
-    { name: 'Warren', runs: warren },
-    { name: 'Kafka as it comes', runs: plain },
-    { name: 'Kafka, flush.messages=1', runs: synced },
+    { name: warrenProduct, runs: warren },
+    { name: `${kafkaProduct()} as it comes`, runs: plain },
+    ...(wants('synced') ? [{ name: `${kafkaProduct()}, flush.messages=1`, runs: synced }] : []),
   ];
-  return { records, sides };
+  return { records, sides, lean, steady };
+}
+
+async function withSides(
+  starts: readonly (() => Promise<Side>)[],
+  use: (sides: readonly Side[]) => Promise<void>,
+): Promise<void> {
+  const sides: Side[] = [];
+  try {
+    for (const start of starts) sides.push(await start());
+    await use(sides);
+  } finally {
+    for (const side of sides) await side.stop();
+  }
+}
+
+async function startWarren(): Promise<Side> {
+  const ports = await freePorts(12);
+  const servers = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
+  const settingsOf = (node: number) => ({ 'kafka.port': `${ports[node - 1]}`, 'kafka.address': servers[node - 1]! });
+  const cluster = await LocalCluster.start({ ports: ports.slice(3), settingsOf });
+  return { name: warrenProduct, server: servers[0]!, servers, pids: cluster.pids, stop: () => cluster.stop('SIGKILL') };
+}
+
+async function startKafka(): Promise<Side> {
+  const name = kafkaProduct();
+  const brokers = await KafkaBrokers.start();
+  const { servers, pids } = brokers;
+  return { name, server: servers[0]!, servers, pids, stop: () => brokers.stop() };
 }
 
 const clientOf = ({ servers }: Side) =>
@@ -111,45 +142,54 @@ const clientOf = ({ servers }: Side) =>
     retry: { retries: 1_000, initialRetryTime: 20, maxRetryTime: 100 },
   });
 
-async function warmUp(side: Side, show: (text: string) => void): Promise<void> {
-  show(`${side.name} · warm-up`);
-  await createTopic(clientOf(side), 'warm-up', 6, side.topic);
-  await producing(side.servers, 'warm-up', warmUpRecords, 16 * kib);
+/** A column of the table. */
+interface Turn {
+  readonly side: Side;
+  readonly runs: readonly Figures[];
+  /** Settings of its topics. With them only produce is measured: the rest does not depend on them. */
+  readonly settings?: TopicSettings;
 }
 
-/** `isWhole`: also what does not depend on the settings of a topic. */
-async function measureSide(
-  side: Side,
+async function measureByTools(
+  turns: readonly Turn[],
   records: number,
-  isWhole: boolean,
-  show: (text: string) => void,
-): Promise<Partial<Record<Figure, number>>> {
-  const { name, servers, pids } = side;
+  options: Options,
+  progress: ProgressLine,
+): Promise<void> {
+  for (let run = options.warmUpSeconds === 0 ? 1 : 0; run <= options.runs; run++)
+    for (const [at, turn] of turns.entries()) {
+      const label = `Kafka’s tools · ${turn.side.name} · ${run === 0 ? 'warming up' : `run ${run}/${options.runs}`}`;
+      progress.show(label);
+      const found = await runTools(turn, `${run}-${at}`, run === 0 ? Math.ceil(records * firstRunShare) : records);
+      if (run > 0) Object.assign(turn.runs[run - 1]!, found);
+      progress.done(`${label}: ${count(found.small!)} and ${count(found.large!)} records a second`);
+    }
+}
+
+async function runTools({ side, settings }: Turn, suffix: string, records: number): Promise<Figures> {
   const client = clientOf(side);
-  const topicOf = (work: string) => `${work}-${Object.keys(side.topic).length}`;
-  const produce = async (work: string, amount: number, batchBytes: number) => {
-    show(`${name} · ${work}`);
-    await createTopic(client, topicOf(work), 6, side.topic);
-    return producing(servers, topicOf(work), amount, batchBytes);
+  const topics = [`small-${suffix}`, `large-${suffix}`] as const;
+  const produce = async (topic: string, batchBytes: number) => {
+    await createTopic(client, topic, 6, settings ?? {});
+    await calmDisk();
+    return producing(side.servers, topic, records, batchBytes);
   };
-  const small = await produce('small', records, 16 * kib);
-  const memory = median(pids.map(residentMegabytes));
-  const large = await produce('large', records, 256 * kib);
-  if (!isWhole) return { small, large };
-  show(`${name} · fetch`);
-  const fetch = await fetching(servers, topicOf('large'), records);
-  show(`${name} · idle`);
-  const idlePercent = await idling(client, pids);
-  show(`${name} · kill -9 of a leader`);
-  const death = await killing(client, pids);
-  return { small, memory, large, fetch, idle: idlePercent, death };
+  const small = await produce(topics[0], 16 * kib);
+  const memory = median(side.pids.map(residentMegabytes));
+  const large = await produce(topics[1], 256 * kib);
+  const rest = settings ? {} : { memory, fetch: await fetching(side.servers, topics[1], records) };
+  const admin = client.admin();
+  await admin.connect();
+  await admin.deleteTopics({ topics: [...topics], timeout: topicMillisecondsMax });
+  await admin.disconnect();
+  return { small, large, ...rest };
 }
 
 async function createTopic(
   client: Kafka,
   topic: string,
   numPartitions: number,
-  settings: Side['topic'],
+  settings: TopicSettings,
 ): Promise<void> {
   const admin = client.admin();
   await admin.connect();
@@ -260,13 +300,8 @@ async function killing(client: Kafka, pids: readonly number[]): Promise<number> 
   return longest;
 }
 
-function residentMegabytes(pid: number): number {
-  const [, kilobytes] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
-  return Number(kilobytes) / kib;
-}
-
-export function kafkaText({ records, sides }: KafkaCosts): string {
-  const names = Object.keys(figures) as Figure[];
+export function kafkaText({ records, sides, lean, steady }: KafkaCosts): string {
+  const names = (Object.keys(figures) as Figure[]).filter((figure) => figure in sides[0]!.runs[0]!);
   const rows = names.map((figure) => {
     const of = sides.map(({ runs }) => {
       const values = runs.flatMap((run) => run[figure] ?? []);
@@ -275,5 +310,7 @@ export function kafkaText({ records, sides }: KafkaCosts): string {
     return [figures[figure], ...of];
   });
   const header = ['work', ...sides.map(({ name }) => name)];
-  return `${count(records)} records of 1 KiB, acks=all, six partitions, three nodes each\n${tableText(header, rows)}`;
+  const byTools = `Kafka’s tools and kafkajs: ${count(records)} records of 1 KiB, acks=all, six partitions\n${tableText(header, rows)}`;
+  const parts = ['three nodes each', rows.length > 0 && byTools, lean && leanText(lean), steady && steadyText(steady)];
+  return parts.filter(Boolean).join('\n\n');
 }

@@ -5,7 +5,7 @@ import { buildBatch, KafkaTopic, recordsPerBatch } from './kafka-topic.ts';
 import { chosenTrials, type Options } from './options.ts';
 import { type Usage, usageOf } from './process-usage.ts';
 import { count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
-import { calmDisk, longSecondsMax, warmUp } from './warm-up.ts';
+import { calmDisk, longSecondsMax, noWarmUp, warmUp } from './warm-up.ts';
 
 /** A warm-up has three rounds or more, and Kafka's brokers reach their rate only after some 1.2 million records. */
 const recordsDefault = 400_000;
@@ -89,7 +89,8 @@ export async function warmByLean(
   options: LeanOptions,
   progress: ProgressLine,
 ): Promise<void> {
-  if (options.warmUpSeconds !== 0) await measureLean(targets, { ...options, trials, runs: 0 }, progress);
+  if (options.warmUpSeconds === 0) progress.warn(noWarmUp);
+  else await measureLean(targets, { ...options, trials, runs: 0 }, progress);
 }
 
 /** Calls `use` with a function for each target that does the work once. Each produce has a new topic; all fetches of a target read the same one. */

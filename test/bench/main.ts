@@ -1,10 +1,10 @@
-// `npm run bench`: a load generator for any AMQP 0-9-1 broker. See `usage` for what it does.
+// `npm run bench`: a load generator for any broker of AMQP 0-9-1 or of Kafka's protocol. See `usage` for what it does.
 
 import process from 'node:process';
 import { compare, verdictsText } from './compare.ts';
 import { declarationsText, measureDeclarations } from './declare.ts';
 import { diskText, measureDisk } from './disk.ts';
-import { measureMemory, measureStall } from './failures.ts';
+import { measureMemory, measureStall, stallDefaults } from './failures.ts';
 import { groupedText, measureGrouped } from './grouped.ts';
 import { jobsText, measureJobs } from './jobs.ts';
 import { kafkaText, measureKafka } from './kafka.ts';
@@ -12,6 +12,7 @@ import { type KafkaTarget, leanText, measureLean } from './lean.ts';
 import { measureMoves, movesText } from './moves.ts';
 import { type Options, parseOptions, usage } from './options.ts';
 import { measureProcesses, processesText } from './processes.ts';
+import { productAt, unnamedProduct } from './products.ts';
 import { measureQueues, queuesText } from './queues.ts';
 import { measureReplays, replaysText } from './replay.ts';
 import { measureReplies, repliesText } from './replies.ts';
@@ -20,6 +21,7 @@ import { measureRequests, requestsText } from './requests.ts';
 import { measureSecurity, securityText } from './security.ts';
 import { measureSnapshots, snapshotsText } from './snapshot.ts';
 import { measureStalls, stallsText } from './stalls.ts';
+import { amqpSide, kafkaSide, measureSteady, steadyText } from './steady.ts';
 import { measureStreams, streamsText } from './streams.ts';
 import {
   adjusted,
@@ -63,7 +65,7 @@ async function main(options: Options): Promise<void> {
     for (const name of names) {
       const shape = adjusted(shapes[name], options);
       if (measurements.some((one) => one.title === title(name, shape))) continue;
-      measurements.push(await measure(title(name, shape), shape, targets(options), options, progress));
+      measurements.push(await measure(title(name, shape), shape, await targets(options), options, progress));
     }
   }
   const { warnings } = progress;
@@ -77,18 +79,15 @@ async function main(options: Options): Promise<void> {
   if (!options.json) for (const warning of warnings) console.log(`! ${warning}`);
 }
 
-function targets(options: Options): Target[] {
-  const sides: Target[] = [{ name: hosts(options.urls), urls: options.urls, pids: options.pids }];
-  if (options.against.length > 0) {
-    const { against: urls, againstPids: pids } = options;
-    sides.push({ name: hosts(urls), urls, pids });
-  }
-  return sides;
+async function targets(options: Options): Promise<Target[]> {
+  const side = async (urls: readonly string[], pids: readonly number[]) =>
+    urls.length === 0 ? [] : [{ name: `${await productAt(urls[0]!)} at ${hosts(urls)}`, urls, pids }];
+  return [...(await side(options.urls, options.pids)), ...(await side(options.against, options.againstPids))];
 }
 
 function kafkaTargets(options: Options): KafkaTarget[] {
   const side = (server: string | null, product: string | null, pids: readonly number[]) =>
-    server === null ? [] : [{ name: `${product ?? 'unnamed product'} at ${server}`, server, pids }];
+    server === null ? [] : [{ name: `${product ?? unnamedProduct} at ${server}`, server, pids }];
   return [
     ...side(options.kafka, options.product, options.pids),
     ...side(options.againstKafka, options.againstProduct, options.againstPids),
@@ -108,15 +107,15 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'memory':
       return memory(options, progress);
     case 'reply': {
-      const replies = await measureReplies(targets(options), options.messages ?? 2000, options.runs, progress);
+      const replies = await measureReplies(await targets(options), options.messages ?? 2000, options.runs, progress);
       return { suite, result: replies, text: repliesText(replies) };
     }
     case 'jobs': {
-      const jobs = await measureJobs(targets(options), options, progress);
+      const jobs = await measureJobs(await targets(options), options, progress);
       return { suite, result: jobs, text: jobsText(jobs) };
     }
     case 'declare': {
-      const works = await measureDeclarations(targets(options), options, progress);
+      const works = await measureDeclarations(await targets(options), options, progress);
       return { suite, result: works, text: declarationsText(works) };
     }
     case 'grouped': {
@@ -140,13 +139,19 @@ async function special(suite: string, options: Options, progress: ProgressLine):
       return { suite, result: costs, text: streamsText(costs) };
     }
     case 'replay': {
-      const replays = await measureReplays(targets(options), options, progress);
+      const replays = await measureReplays(await targets(options), options, progress);
       return { suite, result: replays, text: replaysText(replays) };
     }
     case 'lean': {
       if (options.kafka === null) throw new Error('the suite lean needs --kafka HOST:PORT');
       const rates = await measureLean(kafkaTargets(options), options, progress);
       return { suite, result: rates, text: leanText(rates) };
+    }
+    case 'steady': {
+      const byKafka = kafkaTargets(options).map(kafkaSide);
+      const byAmqp = options.hasUrls || byKafka.length === 0 ? (await targets(options)).map(amqpSide) : [];
+      const waits = await measureSteady([...byAmqp, ...byKafka], options, progress);
+      return { suite, result: waits, text: steadyText(waits) };
     }
     case 'kafka': {
       const costs = await measureKafka(options, progress);
@@ -190,12 +195,17 @@ async function follower(options: Options, progress: ProgressLine): Promise<Secti
   const shape = adjusted(shapes.publish, options);
   const rows: string[][] = [];
   const result = [];
-  for (const target of targets(options)) {
+  for (const target of await targets(options)) {
     const rates = await followerRates(target, shape, options, progress);
     result.push({ target, rates });
     for (const [i, rate] of rates.entries()) {
       const share = `${(rate / Math.max(...rates)).toFixed(2)}x`;
-      rows.push([i === 0 ? title('publish', shape) : '', hosts([target.urls[i]!]), count(rate), share]);
+      rows.push([
+        i === 0 ? `${title('publish', shape)}, ${target.name}` : '',
+        hosts([target.urls[i]!]),
+        count(rate),
+        share,
+      ]);
     }
   }
   return { suite: 'follower', result, text: tableText(['one queue', 'through', 'msg/s', 'of fastest'], rows) };
@@ -207,8 +217,8 @@ async function stall(options: Options, progress: ProgressLine): Promise<Section>
     bodyBytes: options.size ?? 1024,
     queues: options.queues ?? 1,
     queueType: options.queueType,
-    seconds: options.seconds,
-    rate: options.rate,
+    seconds: options.seconds ?? stallDefaults.seconds,
+    rate: options.rate ?? stallDefaults.rate,
     onProgress: (left, gap) => progress.show(`stall · ${left.toFixed(0)} s left · longest ${milliseconds(gap)} ms`),
   });
   const text = [

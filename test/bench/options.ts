@@ -5,6 +5,8 @@ import { parseArgs } from 'node:util';
 export interface Options {
   readonly suites: readonly string[];
   readonly urls: readonly string[];
+  /** False: `urls` is the default, because neither --url nor --against was given. */
+  readonly hasUrls: boolean;
   /** The second broker of a comparison; empty: none. */
   readonly against: readonly string[];
   /** HOST:PORT of a broker of Kafka's protocol, and of the second one of a comparison. */
@@ -26,8 +28,8 @@ export interface Options {
   /** Parts of a suite; empty: all. */
   readonly trials: readonly string[];
   readonly runs: number;
-  readonly seconds: number;
-  readonly rate: number;
+  readonly seconds: number | null;
+  readonly rate: number | null;
   readonly json: boolean;
   /** Processes whose memory and processor time are read. */
   readonly pids: readonly number[];
@@ -42,7 +44,7 @@ export interface Options {
   readonly disrupt: boolean;
 }
 
-export const usage = `warren bench: a load generator for any AMQP 0-9-1 broker
+export const usage = `warren bench: a load generator for any broker of AMQP 0-9-1 or of Kafka's protocol
 
   npm run bench -- --url amqp://127.0.0.1:5672 [--suite throughput,latency] [--against amqp://127.0.0.1:5681]
 
@@ -78,8 +80,19 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
   lean        Kafka's protocol with a client that costs little, at --kafka and --against-kafka: produce --n records (default 400,000) of 1 KiB
               to six partitions with acks=all, in prebuilt batches of 16 KiB and of 256 KiB, five requests in flight to each leader; and fetch
               them. With --pid also processor time, writes to disks and memory. For a profile: --trials small --runs 1 --warm-up 0
-  kafka       starts clusters of its own: Warren beside three brokers of Kafka (the first run says how to install them), with Kafka's tools: produce and
-              fetch --n records (default 500,000), an idle cluster, and the death of a leader; some six minutes a run
+  steady      --rate messages a second (default 5,000) of 1 KiB for --seconds (default 60) whatever the broker does, beside a bystander that
+              sends 100 small ones a second: the time from when a message was due to its confirm, and the seconds in which one took over 60 ms.
+              By AMQP at --url and --against: a stream, and a quorum queue for the bystander. By Kafka's protocol at --kafka and
+              --against-kafka: two topics of one partition. The warm-up publishes at full speed, --n messages a round
+  kafka       starts clusters of its own: Warren beside three brokers of Kafka (the first run says how to install them). Its --trials:
+                tools   Kafka's own tools produce and fetch --n records (default 500,000)
+                lean    the suite lean
+                steady  the suite steady, for --seconds (default 15)
+                synced  Kafka's tools also produce to a Kafka that syncs each write
+                idle    what an idle cluster costs
+                death   the longest wait after the death of a leader
+                rates   short for tools,lean,steady: some minutes, where all take half an hour
+              Both sides are started once and measured in turn; only idle and death start each side alone, for each run
   security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
   snapshot    no broker: what taking, sending and installing a snapshot of --n ready messages (default 10 million) costs the event loop
   disk        no broker: what a log keeps of --n messages (default 4 million) of which one in 10,000 is never settled, with compaction and
@@ -95,16 +108,17 @@ Options
   --kafka HOST:PORT  --against-kafka HOST:PORT
                    any broker of a cluster that speaks Kafka's protocol without a login, and of a second cluster
   --product TEXT  --against-product TEXT
-                   product and version of these for the tables, because that protocol does not tell them
+                   product and version of these for the tables, because that protocol does not tell them; --against-product also
+                   for the other server of requests. Brokers of AMQP are asked. Warren's version is that of this package
   --size BYTES  --n MESSAGES  --window N  --prefetch N  --publishers N  --consumers N  --queues N
                    instead of what the suite says
   --queue-type T   x-queue-type of the queues: quorum (default), stream, classic, or '' for none
   --runs N         measured runs of each line, the median is shown (default 3), after a warm-up until they no
                    longer get faster. A line with ! tells of a warm-up that ended before that
-  --warm-up N      seconds after which lean and replay begin no further round of a warm-up (default 180); 0: no warm-up
+  --warm-up N      seconds after which lean, steady, kafka and replay begin no further round of a warm-up (default 180); 0: no warm-up
   --trials T       which of the stalls, comma separated: nothing, purge, consume, large, expire, remove; or which parts of processes:
-                   messages, consumers, deaths, idle; or of lean: small, large, fetch (default: all)
-  --seconds N      how long a stall is watched (default 20);  --rate N: messages a second meanwhile (default 2000)
+                   messages, consumers, deaths, idle; or of lean: small, large, fetch; or of kafka (default: all)
+  --seconds N      how long a stall is watched (default 20);  --rate N: messages a second meanwhile (default 2000); also for steady
   --pid PID        a process of the broker at --url or --kafka, for memory, and for the processor time of a message; repeatable
   --against-pid PID  the same of the broker at --against or --against-kafka
   --json           one JSON document instead of tables
@@ -137,8 +151,8 @@ export function parseOptions(args: readonly string[]): Options | null {
       'queue-type': { type: 'string', default: 'quorum' },
       trials: { type: 'string' },
       runs: { type: 'string', default: '3' },
-      seconds: { type: 'string', default: '20' },
-      rate: { type: 'string', default: '2000' },
+      seconds: { type: 'string' },
+      rate: { type: 'string' },
       pid: { type: 'string', multiple: true, default: [] },
       'against-pid': { type: 'string', multiple: true, default: [] },
       json: { type: 'boolean', default: false },
@@ -155,6 +169,7 @@ export function parseOptions(args: readonly string[]): Options | null {
   return {
     suites: values.suite === 'default' ? ['throughput', 'publish', 'latency', 'fanin'] : values.suite.split(','),
     urls,
+    hasUrls: values.url !== undefined || values.against.length > 0,
     against: values.against,
     kafka: values.kafka ?? null,
     againstKafka: values['against-kafka'] ?? null,
@@ -171,8 +186,8 @@ export function parseOptions(args: readonly string[]): Options | null {
     queueType: values['queue-type'],
     trials: values.trials?.split(',') ?? [],
     runs: number('runs', values.runs),
-    seconds: number('seconds', values.seconds),
-    rate: number('rate', values.rate),
+    seconds: optionalNumber('seconds', values.seconds),
+    rate: optionalNumber('rate', values.rate),
     json: values.json,
     pids: values.pid.map((pid) => number('pid', pid)),
     againstPids: values['against-pid'].map((pid) => number('against-pid', pid)),

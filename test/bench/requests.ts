@@ -3,6 +3,7 @@
 
 import { WarrenClient } from 'warren-client';
 import type { Options } from './options.ts';
+import { unnamedProduct, warrenProduct } from './products.ts';
 import { count, median, type ProgressLine, tableText } from './report.ts';
 import { type AccessKey, SqsClient } from './sqs-client.ts';
 import { warmUp } from './warm-up.ts';
@@ -32,9 +33,17 @@ export async function measureRequests(options: Options, progress: ProgressLine):
   const body = 'x'.repeat(options.size ?? 1024);
   const programs = options.publishers ?? programsDefault;
   const key = await makeAccessKey(urls[0]!);
-  const sides = [await sqsSide('Amazon SQS', urls, key, body, programs)];
+  const sides = [await sqsSide(`Amazon SQS by ${warrenProduct}`, urls, key, body, programs)];
   for (const url of options.against)
-    sides.push(await sqsSide(`Amazon SQS by ${new URL(url).host}`, [url], key, body, programs));
+    sides.push(
+      await sqsSide(
+        `Amazon SQS by ${options.againstProduct ?? unnamedProduct} at ${new URL(url).host}`,
+        [url],
+        key,
+        body,
+        programs,
+      ),
+    );
   sides.push(await httpSide(urls, body, programs));
   const messages = options.messages ?? messagesDefault;
   const runOnce = async ({ name, run }: Side, wanted: number, label: string): Promise<number> => {

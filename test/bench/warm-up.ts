@@ -15,6 +15,7 @@ const shortSecondsMax = 30;
 /** For rounds that take many seconds each, and for Kafka's brokers, which need over a million records. */
 export const longSecondsMax = 180;
 const calmMilliseconds = 1_000;
+export const noWarmUp = 'measured without a warm-up';
 
 /** Repeats some work until its cost is level, and warns if it is not. `work` returns the cost of a message, in any unit. `secondsMax` 0: no warm-up. */
 export async function warmUp(
@@ -33,7 +34,7 @@ export async function warmUp(
     steady = cost < least * (1 - gainMin) ? 0 : steady + 1;
     least = Math.min(least, cost);
   }
-  if (rounds === 0) progress.warn('measured without a warm-up');
+  if (rounds === 0) progress.warn(noWarmUp);
   else if (steady < steadyRounds)
     progress.warn(
       `${what}: the warm-up ended in round ${rounds}, after ${seconds().toFixed(0)} s, before it was level`,
