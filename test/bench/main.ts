@@ -251,3 +251,5 @@ try {
   console.error(`bench: ${error instanceof Error ? error.message : error}`);
   process.exitCode = 1;
 }
+// Clients of kafkajs can keep the process alive after their brokers have ended.
+process.stdout.write('', () => process.exit());
