@@ -1,6 +1,7 @@
 // `npm run bench`: a load generator for any broker of AMQP 0-9-1 or of Kafka's protocol. See `usage` for what it does.
 
 import process from 'node:process';
+import { checksumsText, measureChecksums } from './checksums.ts';
 import { compare, verdictsText } from './compare.ts';
 import { declarationsText, measureDeclarations } from './declare.ts';
 import { diskText, measureDisk } from './disk.ts';
@@ -156,6 +157,10 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'kafka': {
       const costs = await measureKafka(options, progress);
       return { suite, result: costs, text: kafkaText(costs) };
+    }
+    case 'checksums': {
+      const rates = measureChecksums(progress);
+      return { suite, result: rates, text: checksumsText(rates) };
     }
     case 'topics': {
       const costs = await measureTopics(options, progress);

@@ -93,6 +93,7 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 death   the longest wait after the death of a leader
                 rates   short for tools,lean,steady: some minutes, where all take half an hour
               Both sides are started once and measured in turn; only idle and death start each side alone, for each run
+  checksums   no broker: CRC-32 and CRC-32C beside their plain functions
   security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
   snapshot    no broker: what taking, sending and installing a snapshot of --n ready messages (default 10 million) costs the event loop
   disk        no broker: what a log keeps of --n messages (default 4 million) of which one in 10,000 is never settled, with compaction and
