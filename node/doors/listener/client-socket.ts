@@ -274,6 +274,8 @@ export class ClientSocket implements SocketHost {
   }
 
   #drained(): void {
+    // The protocol may have stopped since the last flush, and the next flush would not see that any more.
+    if (this.isStuffed) this.#wasFull = true;
     this.#replyBytes = 0;
     this.#measureRoom(this.#socket.bufferedBytes);
   }
