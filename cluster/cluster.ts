@@ -615,8 +615,9 @@ class NodeCluster implements Cluster {
     bytesMax: number,
     isWanted: () => boolean,
     done: (answer: StreamAnswer) => void,
+    borrows?: boolean,
   ): void {
-    this.#host.streams.readStream(group, uid, from, bytesMax, isWanted, done);
+    this.#host.streams.readStream(group, uid, from, bytesMax, isWanted, done, borrows);
   }
   searchStream(owner: object, question: TimeQuestion, isWanted: () => boolean): Promise<TimeAnswer> {
     return this.#host.streams.searchStream(owner, question, isWanted);

@@ -63,6 +63,8 @@ export interface ClusterOptions {
   readonly groupKinds?: GroupKinds;
   /** The machine versions that this code knows. Other values than the default are for tests. */
   readonly machineVersions?: MachineVersions;
+  /** For tests: memory that a reader gives back is overwritten at once. */
+  readonly overwritesBuffers?: boolean;
   /**
    * True if all other nodes are lost for good, and this one only serves its data to be saved. It then needs no majority, and does not connect to
    * other nodes. Default: false. Its data must never again be part of its cluster, which does not know the changes that this node made alone.
@@ -190,6 +192,8 @@ export interface StreamLimits {
   readonly groupBytesPerSecondMax: number;
   /** Reads of segments at a time. The process has few threads for files, and some must be free to write. */
   readonly readsMax: number;
+  /** Memory that readers of segments have given back, and that is kept for the next reads; 0: none. */
+  readonly spareBytesMax: number;
   /** A range whose records are limited by age is closed early, but not more often than this: limits count for closed ranges only. */
   readonly closeMilliseconds: number;
   /** A range with at least this many bytes of records is closed early if it keeps old files of the log in use. */
@@ -404,6 +408,7 @@ export const defaultLimits: ClusterLimits = {
     groupBytesMax: 64 * 1024 * mib,
     groupBytesPerSecondMax: 16 * mib,
     readsMax: 2,
+    spareBytesMax: 32 * mib,
     closeMilliseconds: 600_000,
     earlyCloseBytesMin: 8 * mib,
     scrubBytesPerSecond: 2 * mib,

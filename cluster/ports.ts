@@ -1,6 +1,9 @@
 // All I/O of the cluster goes through these four interfaces. `os/index.ts` has the real ones; tests and the simulator have their own. The hot paths use
 // callbacks instead of promises, so that their order is the order of the events themselves.
 
+/** Returns a buffer of exactly this length, with any content. */
+export type Allocate = (length: number) => Buffer;
+
 /** An open file. Offsets and lengths in bytes. Errors are passed on unchanged; nothing is retried. */
 export interface DiskFile {
   /** Writes the buffers at `offset` with one gathered write. They must not change until `done`. */
@@ -12,8 +15,8 @@ export interface DiskFile {
   writeDurably(buffers: readonly Uint8Array[], offset: number, done: (error: Error | null) => void): void;
   /** Makes every completed write of this file durable (fdatasync). */
   sync(done: (error: Error | null) => void): void;
-  /** Reads up to `length` bytes; fewer only at the end of the file. */
-  read(offset: number, length: number, done: (error: Error | null, bytes: Buffer) => void): void;
+  /** Reads up to `length` bytes; fewer only at the end of the file. The file may take their memory from `allocate`, and does not touch it after `done`. */
+  read(offset: number, length: number, done: (error: Error | null, bytes: Buffer) => void, allocate?: Allocate): void;
   truncate(length: number): Promise<void>;
   close(): Promise<void>;
   readonly size: number;
@@ -95,9 +98,10 @@ export type PeerProof =
 export interface Connection {
   /**
    * Returns false if more than the high-water mark is buffered; `onDrain` follows. The buffers must not change until `bufferedBytes` is 0. After
-   * `close` it does nothing and returns false.
+   * `close` it does nothing and returns false. `sent` is called at most once, when the connection reads these buffers no more; that may be after
+   * `onClose`, or never.
    */
-  write(buffers: readonly Uint8Array[]): boolean;
+  write(buffers: readonly Uint8Array[], sent?: () => void): boolean;
   readonly bufferedBytes: number;
   /** Changes whenever the system takes written bytes, even if it is only a part of one buffer. */
   readonly progress: number;

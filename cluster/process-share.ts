@@ -32,6 +32,7 @@ export function limitsOfProcess(limits: ClusterLimits, processes: number): Clust
     pipe: { ...pipe, windowBytes: Math.max(share(pipe.windowBytes), 2 * pipe.batchBytesMax) },
     streams: {
       ...streams,
+      spareBytesMax: share(streams.spareBytesMax),
       scrubBytesPerSecond: share(streams.scrubBytesPerSecond),
       log: shareLog(streams.log),
     },

@@ -13,7 +13,7 @@
 import { crc32 } from '../checksums/sums.ts';
 import { isDamage } from '../log/errors.ts';
 import { readBytes, syncFile, writeAll } from '../log/whole-files.ts';
-import { type Disk, type DiskFile, withOpen } from '../ports.ts';
+import { type Allocate, type Disk, type DiskFile, withOpen } from '../ports.ts';
 import type { Encryption } from './encryption.ts';
 import { EncryptionError } from './errors.ts';
 import { type FileCipher, labelBytes, tagBytes } from './file-cipher.ts';
@@ -129,11 +129,11 @@ class EncryptedFile implements DiskFile {
     }, done);
   }
 
-  read(offset: number, length: number, done: (error: Error | null, bytes: Buffer) => void): void {
+  read(offset: number, length: number, done: (error: Error | null, bytes: Buffer) => void, allocate?: Allocate): void {
     let found: Buffer = nothing;
     const work = async () => {
       await this.#flush();
-      found = await this.#read(offset, Math.min(offset + length, this.#size));
+      found = await this.#read(offset, Math.min(offset + length, this.#size), allocate);
     };
     const ended = (error: Error | null) => done(error, found);
     // Many parts of a file that is only read may be read at once.
@@ -188,23 +188,23 @@ class EncryptedFile implements DiskFile {
     this.#isWritten = true;
   }
 
-  async #read(from: number, to: number): Promise<Buffer> {
+  async #read(from: number, to: number, allocate?: Allocate): Promise<Buffer> {
     if (to <= from) return nothing;
     const first = Math.floor(from / frameBytes);
     const last = Math.floor((to - 1) / frameBytes);
     const start = placeOf(first);
-    const stored = await readBytes(this.#file, start, placeOf(last + 1) - start);
-    const pieces: Buffer[] = [];
+    const stored = await readBytes(this.#file, start, placeOf(last + 1) - start, allocate);
+    let plainBytes = 0;
     for (let frame = first; frame <= last; frame++) {
       const at = placeOf(frame) - start;
       const end = Math.min((frame + 1) * frameBytes, this.#size);
       const piece = this.#cipher.open(end, stored.subarray(at, at + storedFrameBytes));
       if (piece === null)
         throw new EncryptionError('corrupt', `encrypted bytes are damaged (${this.#path} at ${placeOf(frame)})`);
-      pieces.push(piece);
+      // Plain frames are shorter than stored ones, so this overwrites no frame that is still to be opened.
+      plainBytes += piece.copy(stored, plainBytes);
     }
-    const bytes = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
-    return bytes.subarray(from - first * frameBytes, to - first * frameBytes);
+    return stored.subarray(0, plainBytes).subarray(from - first * frameBytes, to - first * frameBytes);
   }
 
   #inTurn(work: () => Promise<void>, done: Done): void {

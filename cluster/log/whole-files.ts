@@ -1,6 +1,6 @@
 // The callbacks of disk and clock as promises, for code that is not on the hot path.
 
-import type { Clock, Disk, DiskFile } from '../ports.ts';
+import type { Allocate, Clock, Disk, DiskFile } from '../ports.ts';
 import { isDamage } from './errors.ts';
 
 export function writeAll(handle: DiskFile, buffers: readonly Uint8Array[], offset: number): Promise<void> {
@@ -21,9 +21,9 @@ export function syncFile(handle: DiskFile): Promise<void> {
   });
 }
 
-export function readBytes(handle: DiskFile, offset: number, length: number): Promise<Buffer> {
+export function readBytes(handle: DiskFile, offset: number, length: number, allocate?: Allocate): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    handle.read(offset, length, (error, bytes) => (error === null ? resolve(bytes) : reject(error)));
+    handle.read(offset, length, (error, bytes) => (error === null ? resolve(bytes) : reject(error)), allocate);
   });
 }
 

@@ -9,7 +9,7 @@
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { type Disk, type DiskFile, isWithoutRoom } from '../ports.ts';
+import { type Allocate, type Disk, type DiskFile, isWithoutRoom } from '../ports.ts';
 import { openDirect } from './direct.ts';
 
 /** Buffers that one writev takes (IOV_MAX of Linux and macOS). */
@@ -286,10 +286,15 @@ class OsFile implements DiskFile {
     });
   }
 
-  read(offset: number, length: number, done: (error: Error | null, bytes: Buffer) => void): void {
+  read(
+    offset: number,
+    length: number,
+    done: (error: Error | null, bytes: Buffer) => void,
+    allocate: Allocate = Buffer.allocUnsafeSlow,
+  ): void {
     if (this.#closed) return void process.nextTick(done, closedError(), noBytes);
     this.#pending++;
-    this.#readFrom(Buffer.allocUnsafeSlow(length), 0, offset, done);
+    this.#readFrom(allocate(length), 0, offset, done);
   }
 
   #readFrom(target: Buffer, filled: number, offset: number, done: (error: Error | null, bytes: Buffer) => void): void {

@@ -266,13 +266,16 @@ export class OsConnection implements Connection {
     return (socket.bytesWritten ?? 0) - socket.writableLength - writeQueueSize;
   }
 
-  write(buffers: readonly Uint8Array[]): boolean {
+  write(buffers: readonly Uint8Array[], sent?: () => void): boolean {
     if (this.#closing) return false;
     const socket = this.#socket;
-    if (buffers.length === 1) socket.write(buffers[0]!);
+    // Writes end in their order. A destroyed socket also ends those that it has not sent.
+    const ended = sent && ((error?: Error | null) => void (error || socket.destroyed || sent()));
+    const last = buffers.length - 1;
+    if (last === 0) socket.write(buffers[0]!, ended);
     else {
       socket.cork();
-      for (let i = 0; i < buffers.length; i++) socket.write(buffers[i]!);
+      for (let i = 0; i <= last; i++) socket.write(buffers[i]!, i === last ? ended : undefined);
       socket.uncork();
     }
     // The return value of `socket.write` does not serve here: it also counts bytes that the kernel has taken by now.

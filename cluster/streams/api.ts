@@ -31,7 +31,7 @@ export interface StreamRecord {
   readonly offset: number;
   /** When it was appended, in milliseconds since 1970, by the cluster's time. Never decreases within a stream. */
   readonly time: number;
-  /** The message as it was published, as `readMessages` has it. Its bytes never change; they keep up to some hundred KiB in memory while referenced. */
+  /** The message as it was published, as `readMessages` has it. Its bytes change only after `giveBack`; they keep up to some hundred KiB in memory while referenced. */
   readonly message: MessageView;
 }
 
@@ -43,6 +43,11 @@ export interface StreamPiece {
   readonly records: readonly StreamRecord[];
   /** The offset to read or wait for next. */
   readonly next: number;
+  /**
+   * Only for a reader that borrows: lets later reads overwrite the records. Call it once nothing can read their bytes any more, not even a socket. It is
+   * harmless to call it twice, or never.
+   */
+  readonly giveBack?: () => void;
   readonly lostFrom?: undefined;
 }
 
@@ -96,7 +101,7 @@ export interface Streams {
   streamStatus(group: number, uid: number, done: (status: StreamStatus | undefined) => void): void;
   /**
    * Records from `from` on, until they have about `bytesMax` bytes together; at least one if there is one. The request is repeated until it is answered, or
-   * `isWanted` returns false. `done` may be called before this returns, and is called once.
+   * `isWanted` returns false. `done` may be called before this returns, and is called once. `borrows`: the answer may have `giveBack`.
    */
   readStream(
     group: number,
@@ -105,6 +110,7 @@ export interface Streams {
     bytesMax: number,
     isWanted: () => boolean,
     done: (answer: StreamAnswer) => void,
+    borrows?: boolean,
   ): void;
   /** Finds a record by its own time. A few searches of one `owner` run at a time, and each ends with null once `isWanted` returns false. */
   searchStream(owner: object, question: TimeQuestion, isWanted: () => boolean): Promise<TimeAnswer>;

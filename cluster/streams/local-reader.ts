@@ -14,6 +14,7 @@ import type { RecordPlace, StreamMachine } from '../machine/streams/stream-machi
 import type { ReportEvent } from '../options.ts';
 import type { MessageViews } from '../remote-reads/messages.ts';
 import type { LostRecords, StreamAnswer, StreamRecord, StreamStart, StreamStatus } from './api.ts';
+import type { Loan } from './read-buffers.ts';
 import type { SegmentId } from './segment-format.ts';
 import type { Segments } from './segments.ts';
 
@@ -64,7 +65,16 @@ export class LocalReader {
     return this.#context.machine(group)?.stream(uid) ?? (this.#context.exists(uid) ? 'unknown' : undefined);
   }
 
-  read(group: number, uid: number, from: StreamStart, bytesMax: number, done: Done, attempts = attemptsMax): void {
+  /** With a `loan`, records from a segment lie in its memory, and the answer has `giveBack`. */
+  read(
+    group: number,
+    uid: number,
+    from: StreamStart,
+    bytesMax: number,
+    done: Done,
+    loan?: Loan,
+    attempts = attemptsMax,
+  ): void {
     const stream = this.#find(group, uid);
     if (stream === undefined) return done(null);
     if (stream === 'unknown' || attempts === 0) return done('unknown');
@@ -75,19 +85,20 @@ export class LocalReader {
     const place = typeof from === 'object' ? machine.findTime(stream, time) : machine.findOffset(stream, offset);
     // Offsets from there on may be without records.
     if (place === undefined) return done({ records: [], next: Math.max(offset, next) });
-    const again = () => this.read(group, uid, from, bytesMax, done, attempts - 1);
+    const again = () => this.read(group, uid, from, bytesMax, done, loan, attempts - 1);
+    const lent = loan && place.kind === 'segment' ? { giveBack: loan.giveBack } : null;
     const take = (records: readonly StreamRecord[] | 'again' | 'unknown') => {
       if (records === 'again') again();
       else if (records === 'unknown') done('unknown');
       // The reader asks again by the offset, so that it knows where to cut a batch.
       else if (from !== offset && (records[0]?.offset ?? offset) < offset) done({ records: [], next: offset });
-      else done({ records, next: records.length === 0 ? offset : endOf(records[records.length - 1]!) });
+      else done({ records, next: records.length === 0 ? offset : endOf(records[records.length - 1]!), ...lent });
     };
     if (place.kind === 'log')
       return this.#readLog(group, uid, place, Math.max(offset, place.part.first), time, bytesMax, take);
     const id = { group, range: place.range };
     if (this.#context.isLost(id)) return done(this.#lostFrom(group, stream, Math.max(offset, place.part.first)));
-    this.#context.segments.read(id, uid, offset, time, bytesMax).then(
+    this.#context.segments.read(id, uid, offset, time, bytesMax, loan?.allocate).then(
       (records) => {
         // The range may have been removed since, or its segment was found damaged.
         if (records === null) take(machine.ranges.get(place.range) === undefined ? 'again' : 'unknown');

@@ -12,7 +12,7 @@ import { isEncrypted } from '../encryption/encrypted-file.ts';
 import type { Encryption } from '../encryption/encryption.ts';
 import { isDamage } from '../log/index.ts';
 import { nextTurn, readBytes, removeIfPresent, replaceFile, syncFile, writeAll } from '../log/whole-files.ts';
-import { type Clock, type Disk, type DiskFile, isWithoutRoom } from '../ports.ts';
+import { type Allocate, type Clock, type Disk, type DiskFile, isWithoutRoom } from '../ports.ts';
 import type { StreamRecord } from './api.ts';
 import {
   type BlockRow,
@@ -287,8 +287,16 @@ export class Segments {
   /**
    * Records of a stream from an offset on, and not before a time, until they have `bytesMax` bytes, and the rest of the last block: the next read would check
    * that again. From half of `bytesMax` on it may end before a large record. Null: the segment is not here, or was found damaged just now.
+   * The records may lie in memory from `allocate`.
    */
-  async read(id: SegmentId, uid: number, from: number, time: number, bytesMax: number): Promise<StreamRecord[] | null> {
+  async read(
+    id: SegmentId,
+    uid: number,
+    from: number,
+    time: number,
+    bytesMax: number,
+    allocate?: Allocate,
+  ): Promise<StreamRecord[] | null> {
     return this.#using(id, async ({ file, index }) => {
       const records: StreamRecord[] = [];
       const first = index.find(uid, from, time);
@@ -304,7 +312,7 @@ export class Segments {
         length += row.bytes;
         rows.push(row);
       }
-      const read = await this.#turns.run(() => readPart(file, rows[0]!.place, length));
+      const read = await this.#turns.run(() => readPart(file, rows[0]!.place, length, allocate));
       if (read.length < length) throw new SegmentError('it ends too early');
       let taken = 0;
       let at = 0;
@@ -472,9 +480,9 @@ export class Segments {
 }
 
 /** A segment that the disk cannot read is as damaged as one with wrong bytes. */
-async function readPart(file: DiskFile, at: number, length: number): Promise<Buffer> {
+async function readPart(file: DiskFile, at: number, length: number, allocate?: Allocate): Promise<Buffer> {
   try {
-    return await readBytes(file, at, length);
+    return await readBytes(file, at, length, allocate);
   } catch (error) {
     throwAsDamage(error);
   }

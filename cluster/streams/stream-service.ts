@@ -30,6 +30,7 @@ import { Keeper, type KeeperContext, type StreamReplica } from './keeper.ts';
 import { Loads } from './loads.ts';
 import { LocalReader, type LocalReaderContext } from './local-reader.ts';
 import type { StreamGap } from './missing-ranges.ts';
+import type { ReadBuffers } from './read-buffers.ts';
 import type { RecordFormat } from './record-format.ts';
 import { Salvage, type SalvageContext } from './salvage.ts';
 import type { Segments } from './segments.ts';
@@ -45,6 +46,7 @@ export interface StreamServiceContext {
   readonly clock: Clock;
   readonly segments: Segments;
   readonly background: Background;
+  readonly buffers: ReadBuffers;
   readonly metadata: MetadataView & { readonly lastUid: number };
   readonly groups: ReadonlyMap<number, Replica>;
   readonly batches: LeaderBatches;
@@ -224,9 +226,11 @@ export class StreamService implements Streams {
     bytesMax: number,
     isWanted: () => boolean,
     done: (answer: StreamAnswer) => void,
+    borrows = false,
   ): void {
     const here = (answer: (found: StreamAnswer | 'unknown') => void) =>
-      this.#reader.read(group, uid, from, bytesMax, answer);
+      // Each attempt has its own loan: an earlier one may still be reading when a later one answers.
+      this.#reader.read(group, uid, from, bytesMax, answer, borrows ? this.#context.buffers.lend() : undefined);
     this.#findOut(group, { kind: 'read', uid, from, bytesMax }, isWanted, here, decodePiece, done);
   }
 
@@ -350,6 +354,7 @@ export class StreamService implements Streams {
     this.#keeper.drive();
     this.#keeper.scrub();
     this.#timeIndex.drive();
+    this.#context.buffers.trim();
     const led = this.#replicas().filter(({ group }) => group.leads);
     for (const replica of led) this.#closeOld(replica);
     this.#loads.drive(led, this.#groupsToPlan());

@@ -39,6 +39,12 @@ export const streamSettings = {
     'fewer records of a group are written again in the log instead of becoming a segment early',
   ),
   'streams.reads.max': integer(2, 1, 64, 'reads of segments at a time; each takes one of the threads for files'),
+  'streams.reads.spare.bytes': bytes(
+    32 * MiB,
+    0,
+    1 * GiB,
+    "memory of sent answers to Kafka's consumers that is kept for the next reads of segments, while there are such reads; 0: none",
+  ),
   'streams.scrub.rate': bytes(
     2 * MiB,
     0,
@@ -85,6 +91,7 @@ export const streamLimits = (settings: Values<typeof streamSettings>, log: Clust
     groupBytesMax: settings['streams.group.bytes.max'],
     groupBytesPerSecondMax: settings['streams.group.rate.max'],
     readsMax: settings['streams.reads.max'],
+    spareBytesMax: settings['streams.reads.spare.bytes'],
     closeMilliseconds: settings['streams.close.milliseconds'],
     earlyCloseBytesMin: settings['streams.close.bytes.min'],
     scrubBytesPerSecond: settings['streams.scrub.rate'],

@@ -584,6 +584,7 @@ export class World implements FaultTarget, ClientWorld {
     return {
       clusterName,
       clusterId,
+      overwritesBuffers: true,
       node,
       nodeName: name,
       nodeUuid: uuidOf(node),

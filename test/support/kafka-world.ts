@@ -116,8 +116,9 @@ export class KafkaSpeaker {
   #received: Buffer = Buffer.alloc(0);
   #number = 0;
 
-  constructor(port: number) {
-    this.#socket = connect(port, '127.0.0.1');
+  /** `to`: a port, or a socket that is connected to one. */
+  constructor(to: number | Socket) {
+    this.#socket = typeof to === 'number' ? connect(to, '127.0.0.1') : to;
     this.#socket.on('data', (chunk) => {
       this.#received = Buffer.concat([this.#received, chunk]);
       while (this.#received.length >= 4 && this.#received.length >= 4 + this.#received.readUInt32BE(0)) {
@@ -150,10 +151,11 @@ export class KafkaSpeaker {
   /** Sends a request, and returns the answer; null: the node has ended the connection. */
   async ask<Q, A>(api: Api<Q, A>, version: number, request: NoInfer<Q>): Promise<A | null> {
     const answer = this.frame();
-    this.send(requestOf(api, version, request, ++this.#number));
+    const number = ++this.#number;
+    this.send(requestOf(api, version, request, number));
     const frame = await answer;
     if (frame === null) return null;
-    if (frame.readInt32BE(0) !== this.#number) throw new Error('an answer to another request');
+    if (frame.readInt32BE(0) !== number) throw new Error('an answer to another request');
     const reader = new MessageReader(frame, 4, version);
     reader.isFlexible = version >= api.flexibleSince;
     if (api.key !== apiVersions.key) reader.tags();

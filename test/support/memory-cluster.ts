@@ -332,6 +332,7 @@ export class MemoryCluster {
     return {
       clusterName: 'memory',
       clusterId: 'c'.repeat(32),
+      overwritesBuffers: true,
       node: row.node,
       nodeName: row.name,
       nodeUuid: `uuid-${row.node}`,

@@ -15,7 +15,7 @@
 //
 // Completions run through `schedule`, in the order in which a test or simulator runs them; the default is the microtask queue.
 
-import type { Disk, DiskFile, OpenMode, Random } from '../../cluster/ports.ts';
+import type { Allocate, Disk, DiskFile, OpenMode, Random } from '../../cluster/ports.ts';
 import { Folder } from './disk/folder.ts';
 import { type Flight, Inode } from './disk/inode.ts';
 
@@ -596,9 +596,10 @@ class Handle implements DiskFile {
     return diskError('EIO', this.#path);
   }
 
-  read(offset: number, length: number, done: (error: Error | null, bytes: Buffer) => void): void {
+  read(offset: number, length: number, done: (error: Error | null, bytes: Buffer) => void, allocate?: Allocate): void {
     const refused = this.#refusal(false);
-    let bytes = noBytes;
+    const target = allocate?.(length);
+    let bytes: Buffer = noBytes;
     const effect = (error: Error | null) => {
       const failure = refused ?? error;
       if (failure !== null) return failure;
@@ -606,7 +607,9 @@ class Handle implements DiskFile {
       if (this.isDirect && this.#disk.dropsLostBlocks && this.#inode.hasLost(offset, offset + length))
         return diskError('EIO', this.#path);
       const seen = this.isDirect ? this.#inode.platter() : this.#inode.view();
-      bytes = Buffer.from(seen.subarray(offset, offset + length));
+      const found = seen.subarray(offset, offset + length);
+      bytes = (target ?? Buffer.allocUnsafe(found.length)).subarray(0, found.length);
+      bytes.set(found);
       return null;
     };
     this.#begin('read', null, length, effect, (error) => done(error, bytes));

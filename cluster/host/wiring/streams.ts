@@ -3,6 +3,7 @@
 import { firstStreamGroups } from '../../machine/metadata/group-plan.ts';
 import { FrameKind } from '../../peers/wire.ts';
 import { FirstGroup } from '../../streams/first-group.ts';
+import { ReadBuffers } from '../../streams/read-buffers.ts';
 import { StreamService } from '../../streams/stream-service.ts';
 import { createMessages } from './sessions.ts';
 import type { Wiring } from './tools.ts';
@@ -26,6 +27,7 @@ export function createStreams(wiring: Wiring): StreamService {
     clock: ports.clock,
     segments,
     background: context.background,
+    buffers: new ReadBuffers(limits.streams.spareBytesMax, options.overwritesBuffers === true),
     metadata,
     groups,
     batches: parts.batches,

@@ -209,8 +209,14 @@ export interface BrokerTopics {
   ): () => void;
   /**
    * Reads records from an offset on, until they have about `bytesMax` bytes; at least one if there is one. Returns a function that gives up.
+   * `giveBack` lets later reads overwrite the records (`StreamPiece.giveBack`).
    */
-  read(partition: TopicPartition, from: number, bytesMax: number, reply: (answer: ReadAnswer) => void): () => void;
+  read(
+    partition: TopicPartition,
+    from: number,
+    bytesMax: number,
+    reply: (answer: ReadAnswer, giveBack?: () => void) => void,
+  ): () => void;
   /** Counts records that the client gets. A door may read the same ones several times before it answers. */
   delivered(partition: TopicPartition, records: number): void;
   /** Calls `readable` once when there may be a record at this offset. Returns a function that stops the waiting. */

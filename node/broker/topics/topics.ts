@@ -193,12 +193,14 @@ export class SessionTopics implements BrokerTopics {
     { group, uid }: TopicPartition,
     from: number,
     bytesMax: number,
-    reply: (answer: ReadAnswer) => void,
+    reply: (answer: ReadAnswer, giveBack?: () => void) => void,
   ): () => void {
     let isWanted = true;
     const take = (answer: StreamAnswer) =>
-      reply(answer === null || answer.lostFrom !== undefined ? answer : answer.records.map(recordOf));
-    this.#session.broker.cluster.readStream(group, uid, from, bytesMax, () => isWanted, take);
+      answer === null || answer.lostFrom !== undefined
+        ? reply(answer)
+        : reply(answer.records.map(recordOf), answer.giveBack);
+    this.#session.broker.cluster.readStream(group, uid, from, bytesMax, () => isWanted, take, true);
     return () => {
       isWanted = false;
     };

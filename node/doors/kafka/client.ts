@@ -73,8 +73,16 @@ export interface KafkaClient {
 /** Ends the connection: the client cannot be told otherwise. The text is for the log. */
 export class EndConnection extends Error {}
 
+/** Runs `task` once the socket has sent the answer to this request; never, if the connection ends before. */
+export type WhenSent = (task: () => void) => void;
+
 /** Answers the requests of one operation. Null: the client expects no answer. */
 export type HandlerOf<A> =
   A extends Api<infer Request, infer Answer>
-    ? (client: KafkaClient, request: Request, version: number) => Promise<Answer | null> | Answer | null
+    ? (
+        client: KafkaClient,
+        request: Request,
+        version: number,
+        whenSent: WhenSent,
+      ) => Promise<Answer | null> | Answer | null
     : never;

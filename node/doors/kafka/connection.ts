@@ -14,7 +14,7 @@ import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Reply } fr
 import type { Assembly, Sender } from '../listener/assembly.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { earlierLastVersions, operationsByKey, type Served } from './apis.ts';
-import { type DoorName, EndConnection, type KafkaClient, type KafkaOptions } from './client.ts';
+import { type DoorName, EndConnection, type KafkaClient, type KafkaOptions, type WhenSent } from './client.ts';
 import { codeOf, ErrorCode } from './errors.ts';
 import { Frames } from './frames.ts';
 import type { Coordinator } from './groups/coordinator.ts';
@@ -63,6 +63,7 @@ interface Pending {
   readonly isProduce: boolean;
   readonly bytes: number;
   answer: readonly Buffer[] | null;
+  readonly whenSent: (() => void)[];
 }
 
 export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender {
@@ -310,16 +311,16 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       if (wait > 0) return this.#rest(wait, () => this.#begin(head, served, request));
       this.#hasProduced = true;
     }
-    const pending: Pending = { isProduce: head.key === produce.key, bytes: head.bytes, answer: null };
+    const pending: Pending = { isProduce: head.key === produce.key, bytes: head.bytes, answer: null, whenSent: [] };
     this.#pending.push(pending);
-    this.#answer(head, served, request).then(
+    this.#answer(head, served, request, (task) => pending.whenSent.push(task)).then(
       (answer) => this.#host.attempt(() => this.#answered(pending, answer)),
       (error: unknown) => this.#host.attempt(() => this.#failed(pending, head, served, request, error)),
     );
   }
 
-  async #answer(head: Head, { api, handle }: Served, request: never): Promise<readonly Buffer[]> {
-    const value = await this.turns.run(() => handle(this as KafkaClient, request, head.version));
+  async #answer(head: Head, { api, handle }: Served, request: never, whenSent: WhenSent): Promise<readonly Buffer[]> {
+    const value = await this.turns.run(() => handle(this as KafkaClient, request, head.version, whenSent));
     if (value === null) return [];
     const writer = beginAnswer(head, api);
     const steps = writeInSteps(api.answer, writer, value);
@@ -344,7 +345,10 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #answered(pending: Pending, answer: readonly Buffer[]): void {
     pending.answer = answer;
     if (this.life === 'closed') return;
-    while (this.#pending.length > 0 && this.#pending[0]!.answer !== null) this.#send(this.#pending.shift()!.answer!);
+    while (this.#pending.length > 0 && this.#pending[0]!.answer !== null) {
+      const first = this.#pending.shift()!;
+      this.#send(first.answer!, first.whenSent);
+    }
     if (this.life === 'closing' && this.#pending.length === 0) this.#setLife('closed');
     else this.#proceed();
   }
@@ -355,8 +359,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     return writer.finish();
   }
 
-  #send(pieces: readonly Buffer[]): void {
-    this.output.add(pieces);
+  #send(pieces: readonly Buffer[], whenSent: Pending['whenSent'] = []): void {
+    this.output.add(pieces, whenSent);
     this.#host.wake();
   }
 

@@ -2,7 +2,7 @@
 // `protocol.ts`.
 //
 // State owned: the socket, timers, the reasons why reading is paused, the bytes that wait for the socket, and whether the socket takes any.
-// Invariants: at most one flush is scheduled. Buffers given to the socket are never changed. Deliveries wait while `socketBufferBytesMax` is reached;
+// Invariants: at most one flush is scheduled. Buffers do not change while the socket has them. Deliveries wait while `socketBufferBytesMax` is reached;
 // reading pauses only when as many replies wait beyond that (a slow consumer's acks are always read, or it could never continue). A peer whose socket
 // is not read does not count as silent. The protocol's code runs within the connection's compartment (`base/bulkhead.ts`).
 
@@ -262,7 +262,7 @@ export class ClientSocket implements SocketHost {
       this.#hasSent = true;
       this.#host.counters.sentBytes += output.bytes;
       this.#sentBytes += output.bytes;
-      const drained = this.#socket.write(output.take());
+      const drained = this.#socket.write(output.take(), output.takeWhenSent?.());
       this.#replyBytes = drained ? 0 : this.#replyBytes + replyBytes;
       // The socket reports that it has drained only after a write that returned false.
       this.#measureRoom(drained ? 0 : this.#socket.bufferedBytes);

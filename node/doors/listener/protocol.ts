@@ -21,8 +21,10 @@ export interface Output {
   /** Bytes that the socket still takes before deliveries pause. */
   room: number;
   readonly hasRoom: boolean;
-  /** Returns everything written since the last call, in order. The buffers do not change any more. */
+  /** Returns everything written since the last call, in order. The buffers do not change until the socket has sent them. */
   take(): Buffer[];
+  /** Returns what to call once the socket has sent all buffers that were taken so far. The call may never come. */
+  takeWhenSent?(): (() => void) | undefined;
   /** Frees memory of an idle connection. */
   release(): void;
 }

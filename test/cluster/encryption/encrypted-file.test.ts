@@ -25,7 +25,8 @@ it('gives back what was written, while it is written and afterwards, at any plac
       expect(from.size).toBe(plain.length);
       const at = random.integer(plain.length + 10);
       const length = random.integer(200_000);
-      expect((await readBytes(from, at, length)).equals(plain.subarray(at, at + length))).toBe(true);
+      for (const allocate of [undefined, (bytes: number) => Buffer.alloc(bytes, 'earlier')])
+        expect((await readBytes(from, at, length, allocate)).equals(plain.subarray(at, at + length))).toBe(true);
     };
     for (let writes = random.integer(12); writes > 0; writes--) {
       const length = random.integer(2) === 0 ? random.integer(100_000) : lengths[random.integer(lengths.length)]!;

@@ -6,6 +6,7 @@ import { link, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
+import { readBytes } from '../../../cluster/log/whole-files.ts';
 import { blockBytesOf, blockBytesOfTotal, durableWriteFlag } from '../../../cluster/os/disk.ts';
 import { createDisk } from '../../../cluster/os/index.ts';
 import type { Disk, DiskFile } from '../../../cluster/ports.ts';
@@ -82,6 +83,9 @@ for (const [name, create] of Object.entries(subjects)) {
       expect((await read(file, 6, 100)).toString()).toBe('World');
       expect((await read(file, 11, 5)).length).toBe(0);
       expect((await read(file, 3, 0)).length).toBe(0);
+      const used = Buffer.alloc(100, 'earlier');
+      expect(`${await readBytes(file, 6, 100, () => used)}`).toBe('World');
+      expect(used.toString('latin1', 0, 7)).toBe('Worlder');
       await file.close();
       const again = await disk.open('file', 'write');
       expect(again.size).toBe(11);

@@ -265,17 +265,26 @@ class Reader {
     this.#context.world.inProcess(this.#node, (cluster) => {
       if (!isCurrent()) return;
       this.#cluster = cluster;
-      cluster.readStream(place.group, place.uid, this.#next, readBytes, isCurrent, (piece) => {
-        if (!isCurrent() || piece === null) return;
-        if (piece.lostFrom !== undefined) return this.#stream.lost(piece, this.#node);
-        this.#next = this.#stream.read(this.#next, piece, `a reader of node ${this.#node}`);
-        if (piece.records.length > 0) return this.#read(attempt);
-        this.#state = 'waits';
-        cluster.storeStreamPlace(place.group, place.uid, 'reader', this.#next);
-        cluster.awaitStream(place.group, place.uid, this.#next, () => {
-          if (isCurrent()) this.#read(attempt);
-        });
-      });
+      cluster.readStream(
+        place.group,
+        place.uid,
+        this.#next,
+        readBytes,
+        isCurrent,
+        (piece) => {
+          if (!isCurrent() || piece === null) return;
+          if (piece.lostFrom !== undefined) return this.#stream.lost(piece, this.#node);
+          this.#next = this.#stream.read(this.#next, piece, `a reader of node ${this.#node}`);
+          piece.giveBack?.();
+          if (piece.records.length > 0) return this.#read(attempt);
+          this.#state = 'waits';
+          cluster.storeStreamPlace(place.group, place.uid, 'reader', this.#next);
+          cluster.awaitStream(place.group, place.uid, this.#next, () => {
+            if (isCurrent()) this.#read(attempt);
+          });
+        },
+        true,
+      );
     });
   }
 }

@@ -16,7 +16,7 @@ import {
   type TopicPartition,
   type TopicRecord,
 } from '../../../broker/topics/api.ts';
-import type { HandlerOf, KafkaClient } from '../client.ts';
+import type { HandlerOf, KafkaClient, WhenSent } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../schemas/api.ts';
 import { fetchByIdSince, type fetchRecords } from '../schemas/records.ts';
@@ -37,18 +37,25 @@ const committed = 1;
 /** Epochs of requests that name all their partitions: they want no session or a new one, whatever the id. This node has no sessions. */
 const fullEpochs = [-1, 0];
 
-export const answerFetch: HandlerOf<typeof fetchRecords> = async (client, request, version) => {
+export const answerFetch: HandlerOf<typeof fetchRecords> = async (client, request, version, whenSent) => {
   const isFull = request.sessionId === 0 || fullEpochs.includes(request.sessionEpoch);
   const errorCode = isFull ? ErrorCode.none : ErrorCode.fetchSessionNotFound;
   if (errorCode !== ErrorCode.none) return { throttleTimeMs: noPause, errorCode, sessionId: 0, responses: [] };
   const fetching = new Fetching(client, request);
-  return { throttleTimeMs: noPause, errorCode, sessionId: 0, responses: await fetching.run(version >= fetchByIdSince) };
+  return {
+    throttleTimeMs: noPause,
+    errorCode,
+    sessionId: 0,
+    responses: await fetching.run(version >= fetchByIdSince, whenSent),
+  };
 };
 
 interface Wanted {
   readonly request: PartitionRequest;
   readonly place: TopicPartition;
   answer: PartitionAnswer;
+  /** Gives back the memory of the records in `answer`. The two change together. */
+  giveBack?: (() => void) | undefined;
   /** What the partition takes of the request's limit. Records that were read and did not fit count too, so that the limit also bounds the reading. */
   bytes: number;
   /** Records in the answer. */
@@ -73,7 +80,7 @@ class Fetching {
     this.#bytesMax = Math.max(1, Math.min(request.maxBytes, client.options.fetchBytesMax));
   }
 
-  async run(isById: boolean): Promise<Answer['responses']> {
+  async run(isById: boolean, whenSent: WhenSent): Promise<Answer['responses']> {
     const stopListening = this.#client.onGone(() => {
       this.#isOver = true;
       this.#giveUp();
@@ -82,6 +89,8 @@ class Fetching {
       const topics = await this.#findPartitions(isById);
       for (const wanted of this.#wanted) if (!this.#isOver) await this.#read(wanted);
       if (!this.#isEnough) await this.#wait();
+      // Only the reads in this answer are given back. One that was replaced, or that ends later, is left to the garbage collector.
+      for (const { giveBack } of this.#wanted) if (giveBack !== undefined) whenSent(giveBack);
       return topics.map(({ name, topicId, topic, partitions }) => ({
         topic: name,
         topicId,
@@ -163,17 +172,17 @@ class Fetching {
 
   async #read(wanted: Wanted): Promise<void> {
     const { request, place } = wanted;
-    const found = await new Promise<ReadAnswer>((resolve) => {
-      if (wanted.count === 0 && this.#bytes >= this.#bytesMax) return resolve([]);
+    const [found, giveBack] = await new Promise<[ReadAnswer, Wanted['giveBack']?]>((resolve) => {
+      if (wanted.count === 0 && this.#bytes >= this.#bytesMax) return resolve([[]]);
       const giveUp = this.#client.topics.read(
         place,
         request.fetchOffset,
         Math.max(1, this.#bytesLeftFor(wanted)),
-        resolve,
+        (...read) => resolve(read),
       );
       this.#giveUp = () => {
         giveUp();
-        resolve([]);
+        resolve([[]]);
       };
     });
     // Read the state afterwards: the end must not lie before the records.
@@ -192,6 +201,7 @@ class Fetching {
     wanted.bytes = taken;
     wanted.count = count;
     wanted.answer = { ...this.#empty(request.partition, problem, state ?? unknown), records: pieces };
+    wanted.giveBack = giveBack;
   }
 
   #bytesLeftFor({ request, bytes }: Wanted): number {

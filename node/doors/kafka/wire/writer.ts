@@ -56,7 +56,7 @@ export class MessageWriter {
     this.#buffer.write(value, at, bytes);
   }
 
-  /** Adds a piece without copying it: it must never change. */
+  /** Adds a piece without copying it: it must not change until the answer is sent. */
   piece(value: Buffer): void {
     this.#close();
     this.#pieces.push(value);

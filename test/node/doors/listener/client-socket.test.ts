@@ -19,7 +19,7 @@ test('a protocol that has stopped for its replies resumes if the socket drains b
   };
   const client = new ClientSocket(socket, host as unknown as ClientSocketHost, { number: 1, hasTls: false });
   const reply = () => {
-    output.add([Buffer.alloc(600)]);
+    output.add([Buffer.alloc(600)], []);
     client.wake();
   };
   socket.isStuck = true;
