@@ -408,7 +408,7 @@ export const defaultLimits: ClusterLimits = {
     groupBytesMax: 64 * 1024 * mib,
     groupBytesPerSecondMax: 16 * mib,
     readsMax: 2,
-    spareBytesMax: 32 * mib,
+    spareBytesMax: 80 * mib,
     closeMilliseconds: 600_000,
     earlyCloseBytesMin: 8 * mib,
     scrubBytesPerSecond: 2 * mib,

@@ -11,10 +11,13 @@ import { assert } from '../machine/streams/assert.ts';
 import type { ClosedRecords } from '../machine/streams/open-range.ts';
 import { offsetsOf } from '../machine/streams/record-batch.ts';
 import { ordinalsOf, rowAt } from '../machine/streams/rows.ts';
+import type { Allocate } from '../ports.ts';
 import type { SegmentFiller, Segments } from './segments.ts';
 
 /** Bytes of entries read at a time. */
 const readBytesMax = 1024 * 1024;
+/** Entries are kept in slabs of up to this size. Several large ones fit, so little is left unused at a slab's end. */
+const slabBytesMax = 4 * 1024 * 1024;
 
 /** Payloads by the index of their entry. */
 export type Payloads = ReadonlyMap<number, Buffer>;
@@ -32,19 +35,31 @@ export const writeRange = (
 ): Promise<void> =>
   segments.write({ group, range: closed.number }, (filler) => fill(filler, closed, payloads, progress));
 
-/** Reads all entries of a range. */
+/**
+ * Reads all entries of a range. Their payloads are copied into memory from `allocate`: the buffer of a read also has entries of other groups, and
+ * must not stay alive for the whole copy.
+ */
 export async function readEntries(
   log: Pick<Log, 'read'>,
   group: number,
   closed: ClosedRecords,
+  allocate: Allocate = Buffer.allocUnsafeSlow,
   progress?: Progress,
 ): Promise<Payloads> {
   let last = closed.from;
   for (const part of closed.parts.values()) last = Math.max(last, rowAt(part, closed, part.length - 1).entry);
   const payloads = new Map<number, Buffer>();
+  const slabBytes = Math.min(slabBytesMax, closed.range.totalBytes);
+  let room: Buffer = Buffer.alloc(0);
+  const copyOf = (payload: Buffer) => {
+    if (payload.length > room.length) room = allocate(Math.max(slabBytes, payload.length));
+    const copy = room.subarray(0, payload.copy(room));
+    room = room.subarray(copy.length);
+    return copy;
+  };
   for (let first = closed.from; first <= last; ) {
     const entries = await readSome(log, group, first, last, readBytesMax);
-    for (const entry of entries) if (entry.kind === 'data') payloads.set(entry.index, entry.data.payload);
+    for (const entry of entries) if (entry.kind === 'data') payloads.set(entry.index, copyOf(entry.data.payload));
     first += entries.length;
     if (first <= last) await progress?.((first - closed.from) / (last + 1 - closed.from));
   }

@@ -23,6 +23,7 @@ import { Backlog, type Waiting } from './backlog.ts';
 import { readEntries, writeRange } from './copier.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
 import { PartSum } from './part-sum.ts';
+import type { ReadBuffers } from './read-buffers.ts';
 import { type BlockRow, checkBlock, readBlock, SegmentError, type SegmentId } from './segment-format.ts';
 import type { Segments } from './segments.ts';
 import { Setbacks } from './setbacks.ts';
@@ -37,6 +38,7 @@ export interface KeeperContext {
   readonly clock: Clock;
   readonly segments: Segments;
   readonly background: Background;
+  readonly buffers: ReadBuffers;
   readonly report: ReportEvent;
   /** Bytes per second that are copied from other nodes. */
   readonly repairBytesPerSecond: number;
@@ -235,18 +237,20 @@ export class Keeper {
   // ---- copied from the log ----
 
   async #copy({ replica: { group, machine }, closed }: Waiting): Promise<void> {
-    const { log, segments, background, damaged } = this.#context;
+    const { log, segments, background, buffers, damaged } = this.#context;
     const work = background.begin();
     // A process that stops has nobody to yield to.
     const rest = (done: number) => work.rest({ isUrgent: this.#backlog.advance(closed, done) || this.#isStopped });
     const read = (done: number) => rest(readingShare * done);
     // An earlier process may have written it, and the log closes it again.
     if (!segments.has({ group: group.id, range: closed.number })) {
-      const payloads = await readEntries(log, group.id, closed, read).catch((error: Error) => {
+      const loan = buffers.lend();
+      const payloads = await readEntries(log, group.id, closed, loan.allocate, read).catch((error: Error) => {
         if (isDamage(error)) damaged(group.id, error);
         throw error instanceof LogError ? error : new Unavailable(error.message);
       });
       await writeRange(segments, group.id, closed, payloads, (done) => rest(readingShare + (1 - readingShare) * done));
+      loan.giveBack();
     }
     assert(segments.has({ group: group.id, range: closed.number }), 'the log would forget a range without a segment');
     machine.copied(closed.number);

@@ -1,4 +1,4 @@
-// Memory for reads of segments that is used again. A new buffer for each read starts a full garbage collection every few dozen MiB.
+// Memory for reads of segments and of whole ranges that is used again. A new buffer for each read starts a full garbage collection every few dozen MiB.
 //
 //   spare ──► lent to one read ──► given back by its reader ──► spare
 //                              └─► not given back: left to the garbage collector

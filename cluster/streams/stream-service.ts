@@ -66,6 +66,8 @@ export interface StreamServiceContext {
 /** How long another node watches for new records before it is asked again. */
 const awaitMilliseconds = 30_000;
 const placesMilliseconds = 1_000;
+/** Spare buffers go if no read has needed them for this long. At full load ranges follow each other sooner. */
+const trimMilliseconds = 5_000;
 /** Gaps that a node describes. */
 const gapsMax = 100;
 const stretchQuestion = 'streams.stretch';
@@ -90,6 +92,7 @@ export class StreamService implements Streams {
   /** By group, stream and reader: places that changed since the last ones were sent. */
   readonly #places = new Map<string, Place>();
   #placesAt = 0;
+  #trimAt = 0;
   readonly #wholeness: Wholeness;
   readonly #loads: Loads;
   readonly #compactor: Compactor | null;
@@ -161,6 +164,7 @@ export class StreamService implements Streams {
       clock,
       segments,
       background,
+      buffers: context.buffers,
       log: reader.log,
       damaged: reader.damaged,
       repairBytesPerSecond: limits.catchUpBytesPerSecond,
@@ -354,11 +358,18 @@ export class StreamService implements Streams {
     this.#keeper.drive();
     this.#keeper.scrub();
     this.#timeIndex.drive();
-    this.#context.buffers.trim();
+    this.#trimBuffers();
     const led = this.#replicas().filter(({ group }) => group.leads);
     for (const replica of led) this.#closeOld(replica);
     this.#loads.drive(led, this.#groupsToPlan());
     this.#compactor?.drive(led);
+  }
+
+  #trimBuffers(): void {
+    const { clock, buffers } = this.#context;
+    if (clock.now() < this.#trimAt) return;
+    this.#trimAt = clock.now() + trimMilliseconds;
+    buffers.trim();
   }
 
   /** All groups of streams if this node leads the metadata, and so plans; else none. */

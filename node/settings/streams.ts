@@ -40,10 +40,10 @@ export const streamSettings = {
   ),
   'streams.reads.max': integer(2, 1, 64, 'reads of segments at a time; each takes one of the threads for files'),
   'streams.reads.spare.bytes': bytes(
-    32 * MiB,
+    80 * MiB,
     0,
     1 * GiB,
-    "memory of sent answers to Kafka's consumers that is kept for the next reads of segments, while there are such reads; 0: none",
+    "memory that is used again for answers to Kafka's consumers and for copying records into segments. What is not needed for ten seconds is freed; 0: none",
   ),
   'streams.scrub.rate': bytes(
     2 * MiB,

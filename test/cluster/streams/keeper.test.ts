@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { Background } from '../../../cluster/background/background.ts';
 import { defaultLimits } from '../../../cluster/options.ts';
 import { Keeper, type KeeperContext, type StreamReplica } from '../../../cluster/streams/keeper.ts';
+import { ReadBuffers } from '../../../cluster/streams/read-buffers.ts';
 import { type BlockRow, BlockWriter, type SegmentId } from '../../../cluster/streams/segment-format.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 
@@ -63,7 +64,7 @@ function failingKeeper(error: Error, { isWritten = true, firstRange = 0 } = {}) 
   };
   const log = { read: (...asked: unknown[]) => (asked[4] as (error: null, found: unknown[]) => void)(null, [{}]) };
   const context = {
-    ...{ ...timed(clock), log, segments, replicas: () => replicas },
+    ...{ ...timed(clock), buffers: new ReadBuffers(0, true), log, segments, replicas: () => replicas },
     report: (_level: string, text: string) => done.push(text),
     failed: (work: string, _error: Error, { group }: SegmentId) => done.push(`${work} failed for ${group}`),
     fatal: () => done.push('fatal'),
