@@ -130,7 +130,8 @@ async function startWarren(): Promise<Side> {
 
 async function startKafka(): Promise<Side> {
   const name = kafkaProduct();
-  const brokers = await KafkaBrokers.start();
+  // By default Kafka removes the files of a deleted topic after a minute, in the middle of the other side's run.
+  const brokers = await KafkaBrokers.start(3, { 'log.segment.delete.delay.ms': 100 });
   const { servers, pids } = brokers;
   return { name, server: servers[0]!, servers, pids, stop: () => brokers.stop() };
 }
