@@ -42,6 +42,8 @@ export interface CompactorContext {
 
 /** Bytes of records read at a time. */
 const readBytes = 256 * 1024;
+/** A pass yields only while it has read this many offsets for each new one. So the next pass has half as much to do, however fast the stream grows. */
+const leadMin = 4;
 const pollMilliseconds = 20;
 /** Offsets from the first record of a range to its last one, which the machine counts in 32 bits. */
 const rangeOffsetsMax = 2 ** 32 - 1;
@@ -55,6 +57,10 @@ interface Pass {
   readonly replica: StreamReplica;
   readonly term: number;
   readonly uid: number;
+  /** The stream's next offset when the pass began. */
+  readonly next: number;
+  /** Offsets that the pass has read beyond the end of the last one. It reads each of them twice. */
+  dirtyRead: number;
 }
 
 export class Compactor {
@@ -133,7 +139,7 @@ export class Compactor {
         const dirty = this.#dirtyBytes(replica, stream, now);
         if (dirty <= most || this.#setbacks.isPaused(`${stream.uid}`)) continue;
         most = dirty;
-        best = { replica, term: replica.group.raft.term, uid: stream.uid };
+        best = { replica, term: replica.group.raft.term, uid: stream.uid, next: stream.next, dirtyRead: 0 };
       }
     }
     return best;
@@ -326,8 +332,11 @@ export class Compactor {
         if (isWanted === false) return;
         if (isWanted !== true) await isWanted;
       }
-      next = last.offset + offsetsOf(last.message);
-      await work.rest();
+      const end = last.offset + offsetsOf(last.message);
+      const stream = this.#streamOf(pass);
+      pass.dirtyRead += Math.max(0, end - Math.max(next, stream.compacted.end));
+      next = end;
+      await work.rest({ isUrgent: pass.dirtyRead < leadMin * (stream.next - pass.next) });
       this.#streamOf(pass);
     }
   }

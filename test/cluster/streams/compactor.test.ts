@@ -45,6 +45,7 @@ class World {
   readonly clock = createMemoryClock();
   // Each entry with records closes its range.
   readonly machine = new StreamMachine(group, 255, { ...streamBounds, rangeBytesMax: 1 });
+  readonly background = new Background(this.clock, defaultLimits.background);
   readonly compactor: Compactor;
   /** Called before a command of the compactor is applied. */
   meanwhile: (command: { readonly kind: string; readonly part?: unknown }) => void = () => {};
@@ -67,7 +68,7 @@ class World {
       limits,
       clock: this.clock,
       segments: this.segments,
-      background: new Background(this.clock, defaultLimits.background),
+      background: this.background,
       format,
       batches: {
         append: (_, add) => {
@@ -137,6 +138,23 @@ class World {
     return found;
   }
 }
+
+it.each([
+  [[], [false, false, false]],
+  [['c=1'], [false, true, false]],
+])('yields to confirms only while it is faster than its stream grows (by %j)', async (added, expected) => {
+  const world = new World();
+  await world.publish('a=1', 'a=2', 'b=1');
+  const urgent: boolean[] = [];
+  world.background.begin = () => ({
+    wake() {},
+    async rest(piece) {
+      if (urgent.push(piece?.isUrgent === true) === 1) await world.publish(...added);
+    },
+  });
+  await world.run(100);
+  expect([urgent[0], urgent[2], urgent[3]]).toEqual(expected);
+});
 
 it('does not bring back a deleted key when records before it go in the middle of a pass', async () => {
   const world = new World();
