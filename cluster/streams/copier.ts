@@ -36,11 +36,11 @@ export const writeRange = (
   segments.write({ group, range: closed.number }, (filler) => fill(filler, closed, payloads, progress));
 
 /**
- * Reads all entries of a range. Their payloads are copied into memory from `allocate`: the buffer of a read also has entries of other groups, and
- * must not stay alive for the whole copy.
+ * Reads all entries of a range. Those from the disk are copied into memory from `allocate`: the buffer of a read also has entries of other groups,
+ * and must not stay alive for the whole copy.
  */
 export async function readEntries(
-  log: Pick<Log, 'read'>,
+  log: Pick<Log, 'read' | 'cachedPayload'>,
   group: number,
   closed: ClosedRecords,
   allocate: Allocate = Buffer.allocUnsafeSlow,
@@ -59,7 +59,12 @@ export async function readEntries(
   };
   for (let first = closed.from; first <= last; ) {
     const entries = await readSome(log, group, first, last, readBytesMax);
-    for (const entry of entries) if (entry.kind === 'data') payloads.set(entry.index, copyOf(entry.data.payload));
+    for (const entry of entries) {
+      if (entry.kind !== 'data') continue;
+      const { payload } = entry.data;
+      const isCached = log.cachedPayload(group, entry.index)?.buffer === payload.buffer;
+      payloads.set(entry.index, isCached ? payload : copyOf(payload));
+    }
     first += entries.length;
     if (first <= last) await progress?.((first - closed.from) / (last + 1 - closed.from));
   }

@@ -34,7 +34,7 @@ export interface StreamReplica {
 }
 
 export interface KeeperContext {
-  readonly log: Pick<Log, 'read'>;
+  readonly log: Pick<Log, 'read' | 'cachedPayload'>;
   readonly clock: Clock;
   readonly segments: Segments;
   readonly background: Background;

@@ -21,7 +21,7 @@ import type { Segments } from './segments.ts';
 import { Turns } from './turns.ts';
 
 export interface SalvageContext {
-  readonly log: Pick<Log, 'read' | 'loadSnapshot'>;
+  readonly log: Pick<Log, 'read' | 'cachedPayload' | 'loadSnapshot'>;
   readonly clock: Clock;
   readonly segments: Segments;
   createMachine(group: number): StreamMachine;
