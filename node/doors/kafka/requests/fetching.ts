@@ -201,7 +201,10 @@ class Fetching {
     wanted.bytes = taken;
     wanted.count = count;
     wanted.answer = { ...this.#empty(request.partition, problem, state ?? unknown), records: pieces };
-    wanted.giveBack = giveBack;
+    // A fetch may wait for long, and must not keep memory that its limit does not count.
+    const isInAnswer = pieces.some(({ buffer }) => buffer === sent[0]!.message.payload.buffer);
+    wanted.giveBack = isInAnswer ? giveBack : undefined;
+    if (!isInAnswer) giveBack?.();
   }
 
   #bytesLeftFor({ request, bytes }: Wanted): number {

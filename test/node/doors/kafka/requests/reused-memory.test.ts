@@ -144,3 +144,16 @@ it('a fetch that waits and reads again keeps its records, and gives back only th
   expect(await answer).toBe(true);
   await expect.poll(() => loans).toEqual({ made: 3, ended: 2 });
 });
+
+it('a fetch that waits keeps no read of which nothing is in its answer', async () => {
+  const place = { fetchOffset: 0, currentLeaderEpoch: -1, lastFetchedEpoch: -1, logStartOffset: -1 };
+  const partitions = [slow, quick].map((partition) => ({ ...place, partition, partitionMaxBytes: 1_000 }));
+  let isAnswered = false;
+  const terms = { topics: [{ topic: 't', partitions }], minBytes: 1_000_000, maxWaitMs: 2_000 };
+  const answer = fetchFirst(world.connect(), slow, terms).finally(() => {
+    isAnswered = true;
+  });
+  await vi.waitUntil(() => loans.ended > 0, 10_000);
+  expect([isAnswered, loans]).toEqual([false, { made: 2, ended: 1 }]);
+  expect(await answer).toBe(true);
+});
