@@ -36,6 +36,13 @@ export class Backlog {
     return this.#rows[0];
   }
 
+  /** True if the copying is behind, and must not rest. */
+  get isUrgent(): boolean {
+    for (const [{ replica }, progress] of this.#progress())
+      if (replica.machine.closed.length > 1 || replica.machine.fill > urgentFill(progress)) return true;
+    return false;
+  }
+
   /** Sets all ranges that can be copied now: one of each replica at most. Those that waited before keep their places. */
   set(all: readonly Waiting[]): void {
     const isIn = (list: readonly Waiting[], { closed }: Waiting) => list.some((other) => other.closed === closed);
@@ -46,28 +53,27 @@ export class Backlog {
       const bytes = waiting.closed.range.totalBytes;
       const way = this.#rows.reduce((sum, row) => sum + leftOf(row), bytes);
       this.#rows.push({ ...waiting, bytes, way, done: 0 });
-      this.#follow();
+      this.#holdAll();
     }
   }
 
-  /** This part of a range is copied. Returns true if the copying is urgent. */
-  advance(closed: ClosedRecords, done: number): boolean {
+  /** This part of a range is copied. */
+  advance(closed: ClosedRecords, done: number): void {
     const row = this.#rows.find((one) => one.closed === closed);
     if (row !== undefined) row.done = done;
-    return this.#follow();
+    this.#holdAll();
   }
 
-  #follow(): boolean {
-    let isUrgent = false;
+  #holdAll(): void {
+    for (const [{ replica }, progress] of this.#progress()) hold(replica, heldFill(progress));
+  }
+
+  *#progress(): Generator<[Row, number]> {
     let left = 0;
     for (const row of this.#rows) {
       left += leftOf(row);
-      const progress = 1 - left / row.way;
-      const { machine } = row.replica;
-      isUrgent ||= machine.closed.length > 1 || machine.fill > urgentFill(progress);
-      hold(row.replica, heldFill(progress));
+      yield [row, 1 - left / row.way];
     }
-    return isUrgent;
   }
 }
 

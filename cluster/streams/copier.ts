@@ -16,6 +16,8 @@ import type { SegmentFiller, Segments } from './segments.ts';
 
 /** Bytes of entries read at a time. */
 const readBytesMax = 1024 * 1024;
+/** A small range has rests too, like a large one: so the simulator's small ranges meet faults between two pieces. */
+const readsMin = 4;
 /** Entries are kept in slabs of up to this size. Several large ones fit, so little is left unused at a slab's end. */
 const slabBytesMax = 4 * 1024 * 1024;
 
@@ -49,7 +51,9 @@ export async function readEntries(
   let last = closed.from;
   for (const part of closed.parts.values()) last = Math.max(last, rowAt(part, closed, part.length - 1).entry);
   const payloads = new Map<number, Buffer>();
-  const slabBytes = Math.min(slabBytesMax, closed.range.totalBytes);
+  const { totalBytes } = closed.range;
+  const readBytes = Math.min(readBytesMax, Math.ceil(totalBytes / readsMin));
+  const slabBytes = Math.min(slabBytesMax, totalBytes);
   let room: Buffer = Buffer.alloc(0);
   const copyOf = (payload: Buffer) => {
     if (payload.length > room.length) room = allocate(Math.max(slabBytes, payload.length));
@@ -58,7 +62,7 @@ export async function readEntries(
     return copy;
   };
   for (let first = closed.from; first <= last; ) {
-    const entries = await readSome(log, group, first, last, readBytesMax);
+    const entries = await readSome(log, group, first, last, readBytes);
     for (const entry of entries) {
       if (entry.kind !== 'data') continue;
       const { payload } = entry.data;

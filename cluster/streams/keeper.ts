@@ -10,7 +10,7 @@
 //
 // Invariant: the log forgets a range only after `copied`, which follows the segment's sync.
 
-import { atRate, type Background } from '../background/background.ts';
+import { atRate, type Background, type Work } from '../background/background.ts';
 import { isDamage, LogError } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
 import { assert } from '../machine/streams/assert.ts';
@@ -67,10 +67,10 @@ const readingShare = 0.25;
 /** A segment is rewritten once less than this part of it is left. */
 const leftMin = 0.5;
 
-type Work = 'copying' | 'repair' | 'removal' | 'rewriting' | 'scrub';
+type TaskKind = 'copying' | 'repair' | 'removal' | 'rewriting' | 'scrub';
 
 interface Task {
-  readonly work: Work;
+  readonly work: TaskKind;
   /** Null: the task finds its segment itself. */
   readonly segment: SegmentId | null;
   run(): Promise<unknown>;
@@ -79,7 +79,7 @@ interface Task {
 export class Keeper {
   readonly #context: KeeperContext;
   readonly #backlog = new Backlog();
-  #isCopying = false;
+  #copying: Work | null = null;
   #isBusy = false;
   #isStopped = false;
   readonly #setbacks: Setbacks;
@@ -183,11 +183,13 @@ export class Keeper {
     }
     this.#backlog.set(waiting);
     const { first } = this.#backlog;
-    if (this.#isCopying || first === undefined) return;
-    this.#isCopying = true;
+    if (this.#backlog.isUrgent) this.#copying?.wake();
+    if (this.#copying !== null || first === undefined) return;
+    const work = this.#context.background.begin();
+    this.#copying = work;
     const segment = { group: first.replica.group.id, range: first.closed.number };
-    this.#run({ work: 'copying', segment, run: () => this.#copy(first) }, () => {
-      this.#isCopying = false;
+    this.#run({ work: 'copying', segment, run: () => this.#copy(first, work) }, () => {
+      this.#copying = null;
       this.drive();
     });
   }
@@ -217,7 +219,7 @@ export class Keeper {
     else failed(work, error, { ...segment });
   }
 
-  #mayDo(work: Work, segment: SegmentId | null): boolean {
+  #mayDo(work: TaskKind, segment: SegmentId | null): boolean {
     return !this.#setbacks.isPaused(work) && !this.#setbacks.isPaused(nameOf(work, segment));
   }
 
@@ -236,11 +238,13 @@ export class Keeper {
 
   // ---- copied from the log ----
 
-  async #copy({ replica: { group, machine }, closed }: Waiting): Promise<void> {
-    const { log, segments, background, buffers, damaged } = this.#context;
-    const work = background.begin();
-    // A process that stops has nobody to yield to.
-    const rest = (done: number) => work.rest({ isUrgent: this.#backlog.advance(closed, done) || this.#isStopped });
+  async #copy({ replica: { group, machine }, closed }: Waiting, work: Work): Promise<void> {
+    const { log, segments, buffers, damaged } = this.#context;
+    const rest = (done: number) => {
+      this.#backlog.advance(closed, done);
+      // A process that stops has nobody to yield to.
+      return work.rest({ isUrgent: this.#backlog.isUrgent || this.#isStopped });
+    };
     const read = (done: number) => rest(readingShare * done);
     // An earlier process may have written it, and the log closes it again.
     if (!segments.has({ group: group.id, range: closed.number })) {
@@ -417,7 +421,7 @@ export class Keeper {
   }
 }
 
-const nameOf = (work: Work, segment: SegmentId | null): string => `${work} ${segment?.group}/${segment?.range}`;
+const nameOf = (work: TaskKind, segment: SegmentId | null): string => `${work} ${segment?.group}/${segment?.range}`;
 
 const bytesOf = (parts: Iterable<RangePart>): number => {
   let sum = 0;

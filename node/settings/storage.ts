@@ -29,7 +29,7 @@ export const storageSettings = {
     20,
     1,
     100,
-    'share of the time that copying, compaction, repair and encrypting anew take together while the node takes messages; work that falls behind takes more',
+    'share of the time that copying, compaction, repair and encrypting anew take together while the node takes messages; copying and compaction take more when they fall behind',
   ),
   'background.rest.milliseconds': integer(100, 1, 1000, 'longest pause in which that work yields, after about a MiB'),
   'log.file.bytes': bytes(32 * MiB, 1 * MiB, 1 * GiB, 'size at which a log file is closed and the next one begins'),

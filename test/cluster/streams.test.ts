@@ -467,8 +467,12 @@ describe('copying ranges', () => {
   const recordBytes = 64 * 1024;
 
   /** One node with three groups, whose disk writes segments at 20 MB/s, and its log at 200. */
-  async function withSlowSegments(): Promise<{ group: number; uid: number }[]> {
-    cluster = new MemoryCluster(1, 1, { shards: 1, streams: { ...defaultLimits.streams, groupsPerNode: 3 } });
+  async function withSlowSegments(background = defaultLimits.background): Promise<{ group: number; uid: number }[]> {
+    cluster = new MemoryCluster(1, 1, {
+      shards: 1,
+      background,
+      streams: { ...defaultLimits.streams, groupsPerNode: 3 },
+    });
     cluster.machineVersions = { ...machineVersions, streams: { ...streamBounds, rangeBytesMax: 12 * mib } };
     cluster.groupKinds = groupKinds;
     await cluster.start();
@@ -513,6 +517,13 @@ describe('copying ranges', () => {
     const streams = await withSlowSegments();
     // A range takes 600 ms.
     expect(await longestWait(streams, (60 * mib) / recordBytes)).toBeLessThan(300);
+  }, 60_000);
+
+  test('ends its rest when publishers begin to need it', async () => {
+    const [stream] = await withSlowSegments({ share: 0.01, restMillisecondsMax: 1_000 });
+    await longestWait([stream!], (12 * mib) / recordBytes);
+    await within(() => segmentsOn(1).some(({ bytes }) => bytes > mib), 'the first piece');
+    expect(await longestWait([stream!], (12 * mib) / recordBytes)).toBeLessThan(300);
   }, 60_000);
 
   test('never leaves more than a few pieces of a segment for one sync', async () => {
