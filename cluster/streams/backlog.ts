@@ -10,7 +10,7 @@
 // State owned: the order of the waiting ranges, and how far each has come. Invariant: only a range that is being copied, or waits behind one, holds its replica.
 
 import type { ClosedRecords } from '../machine/streams/open-range.ts';
-import type { StreamReplica } from './keeper.ts';
+import type { StreamReplica } from './stream-replica.ts';
 
 /** Fills of the open range, by progress. */
 const urgentFill = (progress: number): number => 0.05 + 0.45 * progress;

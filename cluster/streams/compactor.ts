@@ -19,12 +19,12 @@ import type { CompactionLimits, ReportEvent, ReportFailure } from '../options.ts
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { StreamRecord } from './api.ts';
-import type { StreamReplica } from './keeper.ts';
 import { LatestKeys } from './latest-keys.ts';
 import type { KeyedRecord, RecordFormat } from './record-format.ts';
 import { Rewriter } from './rewriter.ts';
 import type { Segments } from './segments.ts';
 import { Setbacks } from './setbacks.ts';
+import type { StreamReplica } from './stream-replica.ts';
 
 export interface CompactorContext {
   readonly limits: CompactionLimits;

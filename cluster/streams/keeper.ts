@@ -18,7 +18,6 @@ import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { ReportEvent, ReportFailure } from '../options.ts';
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
-import type { Replica } from '../replica/replica.ts';
 import { Backlog, type Waiting } from './backlog.ts';
 import { readEntries, writeRange } from './copier.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
@@ -27,11 +26,7 @@ import type { ReadBuffers } from './read-buffers.ts';
 import { type BlockRow, checkBlock, readBlock, SegmentError, type SegmentId } from './segment-format.ts';
 import type { Segments } from './segments.ts';
 import { Setbacks } from './setbacks.ts';
-
-export interface StreamReplica {
-  readonly group: Replica;
-  readonly machine: StreamMachine;
-}
+import type { StreamReplica } from './stream-replica.ts';
 
 export interface KeeperContext {
   readonly log: Pick<Log, 'read' | 'cachedPayload'>;

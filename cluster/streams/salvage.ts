@@ -16,8 +16,8 @@ import type { StreamMachine, StreamsRestoring } from '../machine/streams/stream-
 import type { Clock } from '../ports.ts';
 import type { Replica } from '../replica/replica.ts';
 import { readEntries, readSome, writeRange } from './copier.ts';
-import type { StreamReplica } from './keeper.ts';
 import type { Segments } from './segments.ts';
+import type { StreamReplica } from './stream-replica.ts';
 import { Turns } from './turns.ts';
 
 export interface SalvageContext {

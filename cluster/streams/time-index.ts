@@ -9,12 +9,12 @@ import { endOf } from '../machine/streams/ranges.ts';
 import type { RecordPlace, StreamMachine } from '../machine/streams/stream-machine.ts';
 import { isDiskFailure, isWithoutRoom } from '../ports.ts';
 import type { StreamRecord, TimeQuestion } from './api.ts';
-import type { StreamReplica } from './keeper.ts';
 import { highestTimeOf, LogTimes, type LogTimesContext, unknownTime } from './log-times.ts';
 import { readBlock, type SegmentId } from './segment-format.ts';
 import type { Span } from './segment-times.ts';
 import type { Segments } from './segments.ts';
 import { Setbacks } from './setbacks.ts';
+import type { StreamReplica } from './stream-replica.ts';
 
 export interface TimeIndexContext extends LogTimesContext {
   readonly segments: Segments;

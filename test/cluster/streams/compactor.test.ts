@@ -10,8 +10,8 @@ import { StreamMachine } from '../../../cluster/machine/streams/stream-machine.t
 import { defaultLimits } from '../../../cluster/options.ts';
 import { Compactor, type CompactorContext } from '../../../cluster/streams/compactor.ts';
 import { writeRange } from '../../../cluster/streams/copier.ts';
-import type { StreamReplica } from '../../../cluster/streams/keeper.ts';
 import { Segments } from '../../../cluster/streams/segments.ts';
+import type { StreamReplica } from '../../../cluster/streams/stream-replica.ts';
 import { unexpected } from '../../support/bulkhead.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 import { createMemoryDisk } from '../../support/memory-disk.ts';

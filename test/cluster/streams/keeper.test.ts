@@ -3,9 +3,10 @@
 import { expect, it } from 'vitest';
 import { Background } from '../../../cluster/background/background.ts';
 import { defaultLimits } from '../../../cluster/options.ts';
-import { Keeper, type KeeperContext, type StreamReplica } from '../../../cluster/streams/keeper.ts';
+import { Keeper, type KeeperContext } from '../../../cluster/streams/keeper.ts';
 import { ReadBuffers } from '../../../cluster/streams/read-buffers.ts';
 import { type BlockRow, BlockWriter, type SegmentId } from '../../../cluster/streams/segment-format.ts';
+import type { StreamReplica } from '../../../cluster/streams/stream-replica.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 
 const timed = (clock = createMemoryClock()) => ({ clock, background: new Background(clock, defaultLimits.background) });
