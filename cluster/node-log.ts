@@ -277,6 +277,7 @@ export function within(disk: Disk, folder: string): Disk {
     open: (path, mode) => disk.open(inside(path), mode),
     readFile: (path) => disk.readFile(inside(path)),
     rename: (from, to) => disk.rename(inside(from), inside(to)),
+    link: (from, to) => disk.link(inside(from), inside(to)),
     remove: (path) => disk.remove(inside(path)),
     syncFolder: (path) => disk.syncFolder(inside(path)),
     space: () => disk.space(),

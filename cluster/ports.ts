@@ -40,6 +40,8 @@ export interface Disk {
   /** The content of a small file, or null if it does not exist. */
   readFile(path: string): Promise<Buffer | null>;
   rename(from: string, to: string): Promise<void>;
+  /** Gives a file a further name, which must not exist (a hard link). Some file systems cannot, and fail with a code of their own. */
+  link(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
   syncFolder(path: string): Promise<void>;
   /** Bytes free for this process, and total bytes, of the file system. */
@@ -53,6 +55,7 @@ export const withOpen = (disk: Disk, open: Disk['open']): Disk => ({
   list: (path) => disk.list(path),
   readFile: (path) => disk.readFile(path),
   rename: (from, to) => disk.rename(from, to),
+  link: (from, to) => disk.link(from, to),
   remove: (path) => disk.remove(path),
   syncFolder: (path) => disk.syncFolder(path),
   space: () => disk.space(),

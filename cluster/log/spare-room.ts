@@ -8,7 +8,7 @@
 // State owned: whether writes may wait. Invariants: a retried write writes all of its bytes again; no write waits during the start, or once the log
 // closes.
 
-import { type Clock, type Disk, type DiskFile, isWithoutRoom } from '../ports.ts';
+import { type Clock, type Disk, type DiskFile, isWithoutRoom, withOpen } from '../ports.ts';
 import { writeAll } from './whole-files.ts';
 
 export const sparePath = 'spare';
@@ -37,13 +37,12 @@ export class SpareRoom {
     this.#clock = clock;
     this.#bytesMax = bytesMax;
     this.patient = {
-      ...wrapped(disk),
-      makeFolder: (path) => this.#retryUntilRoom(() => disk.makeFolder(path)),
-      rename: (from, to) => this.#retryUntilRoom(() => disk.rename(from, to)),
-      open: async (path, mode) => {
+      ...withOpen(disk, async (path, mode) => {
         const file = await this.#retryUntilRoom(() => disk.open(path, mode));
         return mode === 'read' || mode === 'direct' ? file : this.#file(file);
-      },
+      }),
+      makeFolder: (path) => this.#retryUntilRoom(() => disk.makeFolder(path)),
+      rename: (from, to) => this.#retryUntilRoom(() => disk.rename(from, to)),
     };
   }
 
@@ -139,19 +138,6 @@ export class SpareRoom {
     if (isFirst) void this.giveUp().then(next);
     else this.#clock.after(retryMilliseconds, next);
   }
-}
-
-function wrapped(disk: Disk): Disk {
-  return {
-    makeFolder: (path) => disk.makeFolder(path),
-    list: (path) => disk.list(path),
-    open: (path, mode) => disk.open(path, mode),
-    readFile: (path) => disk.readFile(path),
-    rename: (from, to) => disk.rename(from, to),
-    remove: (path) => disk.remove(path),
-    syncFolder: (path) => disk.syncFolder(path),
-    space: () => disk.space(),
-  };
 }
 
 /** Pseudo-random bytes, which no file system can compress. Through a typed array, since Buffer's methods take four times as long. */

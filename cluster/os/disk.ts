@@ -55,6 +55,9 @@ export function createDisk(root: string): Disk {
     async rename(from, to) {
       await fs.promises.rename(resolve(from), resolve(to));
     },
+    async link(from, to) {
+      await fs.promises.link(resolve(from), resolve(to));
+    },
     async remove(file) {
       const target = resolve(file);
       if (target === base) throw new Error('the root of the disk cannot be removed');

@@ -3,7 +3,7 @@
 //
 // Model
 //   - a write is seen by readers when it completes and is durable when a sync that began later completes; a durable write is both at once;
-//   - creating, renaming and removing are durable after `syncFolder` of the parent, and only then (harsher than most file systems);
+//   - creating, renaming, linking and removing are durable after `syncFolder` of the parent, and only then (harsher than most file systems);
 //   - `crash` keeps any part of the unsynced bytes, in sectors of 512 or 4,096 bytes, also of writes without a callback yet; lost sectors
 //     below the new end of a file are zeros or garbage. Older handles and pending callbacks are dead;
 //   - `kill` is a process that dies: written bytes stay readable, and stay unsynced;
@@ -26,6 +26,7 @@ export type DiskOperation =
   | 'truncate'
   | 'open'
   | 'rename'
+  | 'link'
   | 'remove'
   | 'syncFolder'
   | 'makeFolder'
@@ -148,6 +149,7 @@ class SimulatedDisk implements MemoryDisk {
     truncate: 0,
     open: 0,
     rename: 0,
+    link: 0,
     remove: 0,
     syncFolder: 0,
     makeFolder: 0,
@@ -198,6 +200,7 @@ class SimulatedDisk implements MemoryDisk {
       }
       if (inode === undefined) throw diskError('ENOENT', path);
       if (inode === 'folder') throw diskError('EISDIR', path);
+      if (mode === 'overwrite' && this.#namesOf(inode) > 1) throw diskError('EMLINK', path);
       if (mode === 'direct' && this.dropsLostBlocks && inode.hasLost(0, firstBlockBytes)) throw diskError('EIO', path);
       return new Handle(this, inode, path, mode);
     });
@@ -219,6 +222,15 @@ class SimulatedDisk implements MemoryDisk {
       if (inode === undefined) throw diskError('ENOENT', from);
       if (inode === 'folder') throw diskError('EISDIR', from);
       Folder.move(folder, nameOf(from), this.#folder(parentOf(to)), nameOf(to), inode);
+    });
+  }
+
+  link(from: string, to: string): Promise<void> {
+    return this.#run('link', to, () => {
+      const [inode, folder] = [this.#inode(from), this.#folder(parentOf(to))];
+      if (folder.seen.has(nameOf(to))) throw diskError('EEXIST', to);
+      this.#checkRoom(to);
+      folder.change([nameOf(to), inode]);
     });
   }
 
@@ -257,6 +269,7 @@ class SimulatedDisk implements MemoryDisk {
       open: alive(this.open),
       readFile: alive(this.readFile),
       rename: alive(this.rename),
+      link: alive(this.link),
       remove: alive(this.remove),
       syncFolder: alive(this.syncFolder),
       space: alive(this.space),
@@ -492,6 +505,11 @@ class SimulatedDisk implements MemoryDisk {
     const node = this.#folder(parentOf(path)).seen.get(nameOf(path));
     if (!(node instanceof Inode)) throw diskError('ENOENT', path);
     return node;
+  }
+
+  #namesOf(inode: Inode): number {
+    return [...this.#folders.values()].flatMap(({ seen }) => [...seen.values()]).filter((node) => node === inode)
+      .length;
   }
 
   #inodes(): Set<Inode> {

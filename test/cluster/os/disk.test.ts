@@ -302,6 +302,19 @@ describe('disk: real', () => {
     await expect(disk.open('log', 'overwrite')).rejects.toMatchObject({ code: 'EMLINK' });
   });
 
+  it('gives a file a further name, under which it stays whole', async () => {
+    const disk = await prepare();
+    const file = await disk.open('one', 'create');
+    await new Promise((resolve) => file.write([Buffer.alloc(3 << 20, 'a')], 0, resolve));
+    await file.close();
+    await disk.link('one', 'two');
+    await expect(disk.link('one', 'two')).rejects.toMatchObject({ code: 'EEXIST' });
+    await expect(disk.open('one', 'overwrite')).rejects.toMatchObject({ code: 'EMLINK' });
+    await disk.remove('one');
+    await (await disk.open('two', 'overwrite')).close();
+    expect((await disk.readFile('two'))!.equals(Buffer.alloc(3 << 20, 'a'))).toBe(true);
+  });
+
   it('closes after pending operations, and refuses later ones', async () => {
     const disk = await prepare();
     const file = await disk.open('file', 'create');

@@ -178,6 +178,7 @@ function bound(disk: Disk): Disk {
     open: (path, mode) => disk.open(path, mode),
     readFile: (path) => disk.readFile(path),
     rename: (from, to) => disk.rename(from, to),
+    link: (from, to) => disk.link(from, to),
     remove: (path) => disk.remove(path),
     syncFolder: (path) => disk.syncFolder(path),
     space: () => disk.space(),
