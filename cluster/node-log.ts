@@ -17,6 +17,7 @@ import type {
   LogEntry,
   LogOptions,
   PieceSource,
+  PinnedPayloads,
   RecoveredGroup,
   SnapshotReader,
   SnapshotStaging,
@@ -187,6 +188,9 @@ export class NodeLog implements Log {
   }
   readLive(group: number, index: number, done: (error: Error | null, entry: LogEntry | null) => void): void {
     this.#of(group).readLive(group, index, done);
+  }
+  pinPayloads(group: number, first: number, last: number): Promise<PinnedPayloads> {
+    return this.#of(group).pinPayloads(group, first, last);
   }
   has(group: number, index: number): boolean {
     return this.#of(group).has(group, index);

@@ -235,7 +235,7 @@ export class LogFolder {
     this.#leaving.delete(file);
     await this.openFiles.close(file);
     if (file.isDamaged) await this.moveAside(file.path);
-    else if (!(await this.#reusable.keep(file))) await removeIfPresent(this.#context.disk, file.path);
+    else if (file.isLinked || !(await this.#reusable.keep(file))) await removeIfPresent(this.#context.disk, file.path);
     this.#discarded.delete(file);
   }
 

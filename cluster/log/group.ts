@@ -296,7 +296,7 @@ export function noteTruncation(truncations: Truncation[], position: number, from
   truncations.push({ position, from });
 }
 
-function findRun(runs: readonly Run[], index: number): Run | null {
+export function findRun(runs: readonly Run[], index: number): Run | null {
   let low = 0;
   let high = runs.length - 1;
   while (low <= high) {

@@ -9,7 +9,7 @@
 //   life.ts         open, closed or failed                kept-writer.ts                              live entries, in separate files
 //   spare-room.ts   room for writes on a full disk        fitting-disk.ts                             smaller bounds for a small disk
 //   scrub.ts        finds damage early                    volatile-groups.ts                          groups that are never synced
-//   reusable-files.ts   obsolete files for new ones
+//   reusable-files.ts   obsolete files for new ones       pinned-payloads.ts                          files that segments share
 //   time-histogram.ts   how long writes take              rewriting.ts                                bytes readable at a start, but not on the disk
 
 import type { Clock, Disk } from '../ports.ts';

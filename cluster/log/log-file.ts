@@ -51,6 +51,8 @@ export class LogFile {
   doomed = false;
   /** Some bytes are known to be damaged: the file is never deleted, only set aside. */
   isDamaged = false;
+  /** A segment may have given the file a further name. For files of earlier processes only the disk knows that. */
+  isLinked = false;
   /** Live content at the last examination: references to messages, and the bytes that a rewriting would have left. */
   live: { readonly references: number; readonly bytes: number } | null = null;
   /** Kept files: sequence of the log file with the record from which this file counts. */

@@ -26,6 +26,7 @@ import { LogFolder } from './folder.ts';
 import type { GroupLog } from './group.ts';
 import { Life } from './life.ts';
 import { ManifestKeeper } from './manifest-keeper.ts';
+import { pinPayloads } from './pinned-payloads.ts';
 import { Reads } from './reads.ts';
 import { Recorder } from './records.ts';
 import type { Recovered } from './recovery.ts';
@@ -40,6 +41,7 @@ import type {
   LogEntry,
   LogOptions,
   PieceSource,
+  PinnedPayloads,
   SnapshotReader,
   SnapshotStaging,
   StateSink,
@@ -250,6 +252,14 @@ export class Store implements Log {
     if (group === undefined || run === null || index > group.compacted.index || group.cached(index) !== undefined)
       return this.read(id, index, index, 1, (error, entries) => done(error, entries[0] ?? null));
     this.#reads.remains(group, run, index, done);
+  }
+
+  async pinPayloads(id: number, first: number, last: number): Promise<PinnedPayloads> {
+    this.#life.checkOpen();
+    const group = this.#group(id);
+    const pinned = pinPayloads(group, first, last);
+    if (group.durableIndex < last) await this.#life.flushed(this.#writer);
+    return pinned;
   }
 
   #group(id: number): GroupLog {

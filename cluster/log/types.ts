@@ -106,6 +106,23 @@ export interface RecoveredGroup {
   readonly damage: readonly string[];
 }
 
+/** A log file that a segment may give a further name. */
+export interface SharedFile {
+  /** Within the folder of its log. */
+  readonly path: string;
+  /** Differs from that of every other log file that this node has had. */
+  readonly key: string;
+  readonly bytes: number;
+}
+
+/** Durable payloads in plain log files. Their bytes never change, also after the log has removed its name of the file. */
+export interface PinnedPayloads {
+  /** Null: the entry is in no such file. */
+  find(index: number): { readonly file: SharedFile; readonly place: number } | null;
+  /** The log may remove the files from now on. `areLinked`: they may have further names, so it must not overwrite them. */
+  release(areLinked: boolean): void;
+}
+
 /** One group's part of the next write. Order within it: truncate, entries, hard state. */
 export interface GroupWrite {
   readonly group: number;
@@ -164,6 +181,8 @@ export interface Log {
    * must never be applied or sent. `read` treats a reduced entry as missing.
    */
   readLive(group: number, index: number, done: (error: Error | null, entry: LogEntry | null) => void): void;
+  /** Keeps the files of the committed entries [first, last] until `release`. Resolves once these entries are durable. */
+  pinPayloads(group: number, first: number, last: number): Promise<PinnedPayloads>;
   /** True if the entry can be read: it follows the compaction point, or has live messages. */
   has(group: number, index: number): boolean;
   /**

@@ -72,3 +72,30 @@ describe('a pending read', () => {
     await log.close();
   });
 });
+
+it('pinned payloads are durable, are where the log says, and keep their files', async () => {
+  const disk = createMemoryDisk();
+  const { log } = await reopen(disk, { fileBytesMax: 2048 });
+  log.createGroup(1, 1, origin);
+  const written = entries(1, 1, 60, 1);
+  log.append([write(1, { entries: written })], () => {});
+  const pinned = await log.pinPayloads(1, 3, 60);
+  const check = () => {
+    for (const entry of written.slice(2)) {
+      const { file, place } = pinned.find(entry.index)!;
+      const durable = disk.contents(file.path).subarray(0, disk.syncedBytes(file.path));
+      expect(entry).toMatchObject({ data: { payload: durable.subarray(place, place + entry.bytes) } });
+    }
+  };
+  check();
+  await log.saveSnapshot(1, { index: 60, term: 1, configuration }, piecesOf([Buffer.from('state')]));
+  log.compactionPoint(1);
+  await log.collect(living(() => false));
+  check();
+  const { files } = log.status();
+  pinned.release(true);
+  await log.collect(living(() => false));
+  expect(log.status().files).toBeLessThan(files);
+  expect(disk.paths().filter(({ path }) => path.includes('reused'))).toEqual([]);
+  await log.close();
+});
