@@ -3,9 +3,11 @@
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { assert } from './assert.ts';
 import type { StreamBounds } from './bounds.ts';
+import { Extents, noPieces } from './extents.ts';
 import type { BodyStart, JoinedParts } from './parts.ts';
 import { ClosedRange, endOf, type RangePart } from './ranges.ts';
 import { foldRecord, type RecordHead, recordHeadBytes } from './record-sum.ts';
+import { rowAt } from './rows.ts';
 import { OpenPart, rowWords, type Stream } from './stream.ts';
 
 /** Where records are that are in the log. Rows of the parts count from these first values. */
@@ -25,6 +27,19 @@ export interface ClosedRecords extends LogRange {
   readonly parts: ReadonlyMap<number, OpenPart>;
 }
 
+/** The last entry with a record of the range. */
+export function lastEntryOf(closed: ClosedRecords): number {
+  let last = closed.from;
+  for (const part of closed.parts.values()) last = Math.max(last, rowAt(part, closed, part.length - 1).entry);
+  return last;
+}
+
+/** A record's head, and where its publish is in the payload of its entry. */
+export interface PlacedHead extends RecordHead {
+  readonly at: number;
+  readonly length: number;
+}
+
 export class OpenRange {
   /** 0 while there are no records. */
   from = 0;
@@ -33,6 +48,7 @@ export class OpenRange {
   /** Bytes of the records. */
   bytes = 0;
   #rows = 0;
+  #extents = new Extents();
   /** Streams with an open part, in the order of their first record. */
   #streams: Stream[] = [];
   /** Counts publishes that a stream was named in and did not get. Rows end with them. Not part of the state. */
@@ -56,7 +72,7 @@ export class OpenRange {
     stream: Stream,
     index: number,
     ordinal: number,
-    head: RecordHead,
+    head: PlacedHead,
     content: Buffer,
     start: BodyStart | null,
     offsets = 1,
@@ -70,6 +86,7 @@ export class OpenRange {
     if (stream.open === null) {
       stream.open = new OpenPart(stream.next);
       stream.open.firstTime = time;
+      stream.open.extents = [];
       this.#streams.push(stream);
     }
     const part = stream.open;
@@ -81,12 +98,18 @@ export class OpenRange {
     } else if (part.lastOrdinal === ordinal) return;
     else part.extendRow();
     const bytes = recordHeadBytes + head.beforeBytes + content.length;
+    const extent = this.#extents.add(part, index, head.at, head.length, start === null ? noPieces : start.pieces, time);
     part.lastEntry = index;
     part.lastOrdinal = ordinal;
     part.count += offsets;
     part.bytes += bytes;
     part.sum = foldRecord(part.sum, head, content);
     part.lastTime = time;
+    if (extent !== null) {
+      extent.count += offsets;
+      extent.bytes += bytes;
+      extent.sum = part.sum;
+    }
     if (stream.next === 0) stream.firstTime = time;
     stream.next += offsets;
     stream.bytes += bytes;
@@ -117,6 +140,7 @@ export class OpenRange {
     }
     this.from = this.bytes = this.#rows = 0;
     this.#streams = [];
+    this.#extents = new Extents();
     if (rows.length === 0) return null;
     return { number, from, firstEntry, firstTime, joined, parts, range: new ClosedRange(number, rows.length, rows) };
   }

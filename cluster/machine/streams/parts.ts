@@ -5,6 +5,7 @@
 import { crc32 } from '../../checksums/sums.ts';
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import type { PartPlace } from '../messages/parts.ts';
+import type { Piece } from './extents.ts';
 
 /** The parts of one body before its last. */
 export interface BodyStart {
@@ -12,6 +13,8 @@ export interface BodyStart {
   readonly bytes: number;
   /** CRC-32 of all of them. */
   readonly sum: number;
+  /** Where their bytes are; null: that is not known. Not part of the state. */
+  readonly pieces: readonly Piece[] | null;
 }
 
 export class RecordParts {
@@ -31,12 +34,14 @@ export class RecordParts {
     return from;
   }
 
-  add(node: number, isFirst: boolean, place: PartPlace, content: Buffer): void {
-    const before = isFirst ? { places: [], bytes: 0, sum: 0 } : this.#waiting.get(node);
+  /** `at`: of the content in the payload of its entry. */
+  add(node: number, isFirst: boolean, place: PartPlace, content: Buffer, at: number): void {
+    const before = isFirst ? { places: [], bytes: 0, sum: 0, pieces: [] } : this.#waiting.get(node);
     if (before === undefined) return;
     const bytes = before.bytes + content.length;
-    if (bytes > this.#bytesMax) this.#waiting.delete(node);
-    else this.#waiting.set(node, { places: [...before.places, place], bytes, sum: crc32(content, before.sum) });
+    if (bytes > this.#bytesMax) return this.drop(node);
+    const pieces = before.pieces && [...before.pieces, { entry: place.index, at, length: content.length }];
+    this.#waiting.set(node, { places: [...before.places, place], bytes, sum: crc32(content, before.sum), pieces });
   }
 
   drop(node: number): void {
@@ -115,5 +120,5 @@ function serialiseStart(writer: ByteWriter, { places, bytes, sum }: BodyStart): 
 function restoreStart(reader: ByteReader): BodyStart {
   const [bytes, sum] = [reader.u32(), reader.u32()];
   const places = Array.from({ length: reader.u32() }, () => ({ index: reader.u64(), ordinal: reader.u32() }));
-  return { places, bytes, sum };
+  return { places, bytes, sum, pieces: null };
 }

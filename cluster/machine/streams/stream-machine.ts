@@ -15,6 +15,7 @@ import { type BatchHeader, checkBatch, commandOffset, OriginKind, readBatchHeade
 import { ByteReader, ByteWriter, dataViewOf, foldHash, type Steps } from '../bytes.ts';
 import {
   CommandKind,
+  commandBytes,
   hasParts,
   PartFlag,
   PlaceFlag,
@@ -59,13 +60,12 @@ import { type StreamBounds, streamBounds } from './bounds.ts';
 import { applyCompaction, forgetCompacted, type Offer, parseCompaction, Rewriting } from './compaction.ts';
 import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
 import { limitsOf } from './limits.ts';
-import { type ClosedRecords, type LogRange, OpenRange } from './open-range.ts';
+import { type ClosedRecords, type LogRange, OpenRange, type PlacedHead } from './open-range.ts';
 import { type BodyStart, RecordParts } from './parts.ts';
 import { forgettingByTime, ProducerPlaces } from './producer-places.ts';
 import { type Forgetting, Producers, Verdict } from './producers.ts';
 import { type ClosedRange, type RangePart, Ranges } from './ranges.ts';
 import { batchHeadBytes, batchKeyBytes, readClaim } from './record-batch.ts';
-import type { RecordHead } from './record-sum.ts';
 import { Retention } from './retention.ts';
 import { restoreTables, snapshotOf } from './snapshot.ts';
 import { type OpenPart, Stream } from './stream.ts';
@@ -538,7 +538,13 @@ export class StreamMachine implements Machine {
         return this.#transfer(batch, ordinal, at);
       case CommandKind.part: {
         const { flags, bytes } = readPart(payload, at);
-        parts.add(node, (flags & PartFlag.first) !== 0, { index, ordinal }, bytes);
+        parts.add(
+          node,
+          (flags & PartFlag.first) !== 0,
+          { index, ordinal },
+          bytes,
+          bytes.byteOffset - payload.byteOffset,
+        );
         return ResultCode.ok;
       }
       case CommandKind.place: {
@@ -614,7 +620,8 @@ export class StreamMachine implements Machine {
       range.refusals++;
       return ResultCode.rejected;
     }
-    const head = { flags, keyBytes, propertiesBytes, beforeBytes, beforeSum, time: this.#now };
+    const length = commandBytes(view, at, payload.length);
+    const head = { flags, keyBytes, propertiesBytes, beforeBytes, beforeSum, time: this.#now, at, length };
     const content = payload.subarray(from, to);
     const extraFlags = view.getUint8(at + publishLayout.extras);
     const extras = extraFlags === 0 ? noExtras : readExtras(payload, to, extraFlags);
@@ -653,7 +660,7 @@ export class StreamMachine implements Machine {
     uid: number,
     index: number,
     ordinal: number,
-    head: RecordHead,
+    head: PlacedHead,
     content: Buffer,
     start: BodyStart | null,
   ): ResultCode | Placed {

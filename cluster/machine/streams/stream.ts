@@ -7,6 +7,7 @@ import { repeatsMax } from '../queue/features.ts';
 import { Repeats } from '../queue/repeats.ts';
 import { type Compacted, notCompacted } from './compacted.ts';
 import type { ConsumerGroups } from './consumer-groups.ts';
+import type { Extent } from './extents.ts';
 import type { StreamLimits } from './limits.ts';
 import type { Producers } from './producers.ts';
 
@@ -33,6 +34,8 @@ export class OpenPart {
   lastEntry = 0;
   lastOrdinal = 0;
   refusals = 0;
+  /** Null: they are not known. Not part of the state. */
+  extents: Extent[] | null = null;
 
   constructor(first: number, rows = new Uint32Array(rowWords), length = 0) {
     this.first = first;

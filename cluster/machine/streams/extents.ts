@@ -1,0 +1,79 @@
+// Where the bytes of a stream's records are in the payloads of entries, so that a segment can refer to the log's files instead of copying them. PURE.
+//
+// Not part of the state: a part that comes from a snapshot has no extents, and is copied. So is a part whose extents would take too much memory.
+
+/** Bytes of an entry's payload. */
+export interface Piece {
+  readonly entry: number;
+  readonly at: number;
+  readonly length: number;
+}
+
+/** Publishes that follow each other without a gap in one entry, and are the next records of a stream. */
+export interface Extent extends Piece {
+  length: number;
+  /** The beginning of a body that came in parts. Such an extent has one record. */
+  readonly before: readonly Piece[];
+  /** Offset of the first record, and the number of offsets. */
+  readonly first: number;
+  count: number;
+  /** As `OpenPart.bytes` counts them. */
+  bytes: number;
+  readonly time: number;
+  /** The part's running checksum before the first record, and after the last one. */
+  readonly sumBefore: number;
+  sum: number;
+}
+
+/** An extent of this size takes no further record: it is checked as a whole, and must fit in one block of a segment. */
+const extentBytesMax = 32 * 1024;
+/** A part keeps this many extents, and one more for each `bytesPerExtent`. So the index of a segment stays below a hundredth of its records. */
+const freeExtents = 32;
+const bytesPerExtent = 8 * 1024;
+/** Of all parts of a range. */
+const extentsMax = 32_768;
+
+export const noPieces: readonly Piece[] = [];
+
+/** What is needed of `OpenPart`, before it gets the record. */
+interface Part {
+  extents: Extent[] | null;
+  readonly first: number;
+  readonly count: number;
+  readonly bytes: number;
+  readonly sum: number;
+}
+
+/** Keeps the extents of the parts of one range, within their bounds. */
+export class Extents {
+  #count = 0;
+
+  /** Returns the extent that has the command of the part's next record now; null: the part has no extents. `before`: null if it is unknown. */
+  add(
+    part: Part,
+    entry: number,
+    at: number,
+    length: number,
+    before: readonly Piece[] | null,
+    time: number,
+  ): Extent | null {
+    const { extents, sum } = part;
+    if (extents === null) return null;
+    const last = extents.length === 0 ? null : extents[extents.length - 1]!;
+    const follows = last !== null && last.entry === entry && last.at + last.length === at;
+    if (follows && last.bytes < extentBytesMax && last.before === noPieces && before === noPieces) {
+      last.length += length;
+      return last;
+    }
+    if (before === null || extents.length >= freeExtents + part.bytes / bytesPerExtent || this.#count >= extentsMax) {
+      this.#count -= extents.length;
+      part.extents = null;
+      return null;
+    }
+    const first = part.first + part.count;
+    const extent = { entry, at, length, before, first, count: 0, bytes: 0, time, sumBefore: sum, sum };
+    extents.push(extent);
+    this.#count++;
+    return extent;
+  }
+}
