@@ -202,10 +202,25 @@ export interface StreamLimits {
   readonly scrubBytesPerSecond: number;
   /** A node that leaves the cluster and is silent for so long has lost its disk: records that it alone may have count as lost. */
   readonly leftMilliseconds: number;
+  readonly links: LinkLimits;
   readonly compaction: CompactionLimits;
   readonly search: SearchLimits;
   /** The log of streams is one of its own. */
   readonly log: ClusterLimits['log'];
+}
+
+/** Of segments that link to the log's files instead of copying records. */
+export interface LinkLimits {
+  /** A stream with fewer bytes in a range is copied; 0: all are. */
+  readonly bytesMin: number;
+  /** A stream is copied if others' records between its own would add more than this share to the cost of reading it. */
+  readonly seekShareMax: number;
+  /** A range is copied if less than this share of its log files would be linked to. */
+  readonly fileShareMin: number;
+  /** Room of linked files that no segment needs, as a share of the needed room. Above it, segments are rewritten. */
+  readonly wasteShareMax: number;
+  /** Younger links do not count as waste: other ranges may still link to their files, and retention may remove them first. */
+  readonly settleMilliseconds: number;
 }
 
 /** Of searches by the records' own times. */
@@ -413,6 +428,7 @@ export const defaultLimits: ClusterLimits = {
     earlyCloseBytesMin: 8 * mib,
     scrubBytesPerSecond: 2 * mib,
     leftMilliseconds: 600_000,
+    links: { bytesMin: mib, seekShareMax: 0.25, fileShareMin: 0.1, wasteShareMax: 0.1, settleMilliseconds: 60_000 },
     compaction: {
       lookMilliseconds: 10_000,
       dirtyShare: 0.5,

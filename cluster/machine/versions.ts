@@ -78,6 +78,7 @@ export const shardVersions: readonly StoreBounds[] = [
   seventeenthStoreBounds,
   eighteenthStoreBounds,
   eighteenthStoreBounds,
+  eighteenthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -110,6 +111,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
+  eighteenthMetadataRules,
   eighteenthMetadataRules,
   eighteenthMetadataRules,
 ];
@@ -174,6 +176,8 @@ export const since = {
   matchedStreams: 18,
   /** `expects` of `configureTopic`. */
   expectedSettings: 19,
+  /** Segments of format 2. No other node reads them, but an earlier release that starts on the same folder would take them for damaged. */
+  linkedSegments: 20,
 } as const;
 export type Novelty = keyof typeof since;
 

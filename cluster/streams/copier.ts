@@ -1,6 +1,6 @@
 // Copies the records of closed ranges from the log into segments, one range at a time.
 //
-// All entries of the range are in memory meanwhile, because its records are sorted by stream.
+// All entries with such records are in memory meanwhile, because the records are sorted by stream. Those that the segment links to are not read (`linking.ts`).
 
 import type { Log, LogEntry } from '../log/types.ts';
 import { findCommand } from '../machine/batch.ts';
@@ -8,10 +8,11 @@ import { PublishFlag, readPart } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import { viewMessage } from '../machine/message-view.ts';
 import { assert } from '../machine/streams/assert.ts';
-import type { ClosedRecords } from '../machine/streams/open-range.ts';
+import { type ClosedRecords, lastEntryOf } from '../machine/streams/open-range.ts';
 import { offsetsOf } from '../machine/streams/record-batch.ts';
 import { ordinalsOf, rowAt } from '../machine/streams/rows.ts';
 import type { Allocate } from '../ports.ts';
+import type { Linking } from './linking.ts';
 import type { SegmentFiller, Segments } from './segments.ts';
 
 /** Bytes of entries read at a time. */
@@ -20,6 +21,8 @@ const readBytesMax = 1024 * 1024;
 const readsMin = 4;
 /** Entries are kept in slabs of up to this size. Several large ones fit, so little is left unused at a slab's end. */
 const slabBytesMax = 4 * 1024 * 1024;
+/** Entries that are not needed are read too if they have about this many bytes, rather than starting another read. */
+const gapBytesMax = 64 * 1024;
 
 /** Payloads by the index of their entry. */
 export type Payloads = ReadonlyMap<number, Buffer>;
@@ -34,11 +37,16 @@ export const writeRange = (
   closed: ClosedRecords,
   payloads: Payloads,
   progress?: Progress,
+  linking: Linking | null = null,
 ): Promise<void> =>
-  segments.write({ group, range: closed.number }, (filler) => fill(filler, closed, payloads, progress));
+  segments.write(
+    { group, range: closed.number },
+    (filler) => fill(filler, closed, payloads, linking, progress),
+    linking?.files,
+  );
 
 /**
- * Reads all entries of a range. Those from the disk are copied into memory from `allocate`: the buffer of a read also has entries of other groups,
+ * Reads the entries of a range that have records to copy. Those from the disk are copied into memory from `allocate`: the buffer of a read also has entries of other groups,
  * and must not stay alive for the whole copy.
  */
 export async function readEntries(
@@ -47,9 +55,9 @@ export async function readEntries(
   closed: ClosedRecords,
   allocate: Allocate = Buffer.allocUnsafeSlow,
   progress?: Progress,
+  linking: Linking | null = null,
 ): Promise<Payloads> {
-  let last = closed.from;
-  for (const part of closed.parts.values()) last = Math.max(last, rowAt(part, closed, part.length - 1).entry);
+  const end = lastEntryOf(closed) + 1;
   const payloads = new Map<number, Buffer>();
   const { totalBytes } = closed.range;
   const readBytes = Math.min(readBytesMax, Math.ceil(totalBytes / readsMin));
@@ -61,18 +69,40 @@ export async function readEntries(
     room = room.subarray(copy.length);
     return copy;
   };
-  for (let first = closed.from; first <= last; ) {
-    const entries = await readSome(log, group, first, last, readBytes);
-    for (const entry of entries) {
-      if (entry.kind !== 'data') continue;
-      const { payload } = entry.data;
-      const isCached = log.cachedPayload(group, entry.index)?.buffer === payload.buffer;
-      payloads.set(entry.index, isCached ? payload : copyOf(payload));
+  for (const { from, last } of linking === null
+    ? [{ from: closed.from, last: end - 1 }]
+    : neededEntries(closed, linking))
+    for (let first = from; first <= last; ) {
+      const entries = await readSome(log, group, first, last, readBytes);
+      for (const entry of entries) {
+        if (entry.kind !== 'data') continue;
+        const { payload } = entry.data;
+        const isCached = log.cachedPayload(group, entry.index)?.buffer === payload.buffer;
+        payloads.set(entry.index, isCached ? payload : copyOf(payload));
+      }
+      first += entries.length;
+      if (first < end) await progress?.((first - closed.from) / (end - closed.from));
     }
-    first += entries.length;
-    if (first <= last) await progress?.((first - closed.from) / (last + 1 - closed.from));
-  }
   return payloads;
+}
+
+/** Ascending runs of entries that have all records of the parts that are not linked. */
+function neededEntries(closed: ClosedRecords, { blocks }: Linking): { from: number; last: number }[] {
+  const needed = new Set<number>();
+  for (const [uid, part] of closed.parts)
+    for (let number = 0; number < part.length && !blocks.has(uid); number++)
+      needed.add(rowAt(part, closed, number).entry);
+  for (const entry of [...needed])
+    for (const { places } of closed.joined.get(entry)?.values() ?? [])
+      for (const { index } of places) needed.add(index);
+  const gapMax = (gapBytesMax * (lastEntryOf(closed) + 1 - closed.from)) / closed.range.totalBytes;
+  const runs: { from: number; last: number }[] = [];
+  for (const entry of Float64Array.from(needed).sort()) {
+    const run = runs.at(-1);
+    if (run !== undefined && entry - run.last - 1 <= gapMax) run.last = entry;
+    else runs.push({ from: entry, last: entry });
+  }
+  return runs;
 }
 
 /** `Log.read` as a promise. */
@@ -91,11 +121,17 @@ async function fill(
   filler: SegmentFiller,
   closed: ClosedRecords,
   payloads: Payloads,
+  linking: Linking | null,
   progress?: Progress,
 ): Promise<void> {
   const { blocks } = filler;
   const bytes = closed.range.totalBytes;
   for (const [uid, part] of closed.parts) {
+    const linked = linking?.blocks.get(uid);
+    if (linked !== undefined) {
+      blocks.refer(linked);
+      continue;
+    }
     blocks.begin(uid, part.first);
     let copied = 0;
     for (let number = 0; number < part.length; number++) {

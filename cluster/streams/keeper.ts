@@ -1,8 +1,8 @@
 // Keeps the segments of this node's replicas: one for each closed range, with all records that are left.
 //
-//   closed here → copied from the log → the state is saved, the log forgets
+//   closed here → copied from the log, or linked to its files → the state is saved, the log forgets
 //   missing (a new replica, one that was behind, a damaged file) → copied from another replica, checked by the state's checksums; without one: lost
-//   without records → removed          mostly removed records → rewritten
+//   without records → removed          mostly removed records, or links that waste room → rewritten
 //
 // Publishers wait if copying from the log falls behind (`backlog.ts`), so it runs beside the other tasks.
 //
@@ -16,20 +16,26 @@ import type { Log } from '../log/types.ts';
 import { assert } from '../machine/streams/assert.ts';
 import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
-import type { ReportEvent, ReportFailure } from '../options.ts';
+import { isInForce } from '../machine/versions.ts';
+import type { LinkLimits, ReportEvent, ReportFailure } from '../options.ts';
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import { Backlog, type Waiting } from './backlog.ts';
 import { readEntries, writeRange } from './copier.ts';
+import { LinkWaste } from './link-waste.ts';
+import { planLinking } from './linking.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
-import { PartSum } from './part-sum.ts';
+import { RangeCheck } from './range-check.ts';
 import type { ReadBuffers } from './read-buffers.ts';
-import { type BlockRow, checkBlock, readBlock, SegmentError, type SegmentId } from './segment-format.ts';
+import { SegmentError, type SegmentId } from './segment-format.ts';
+import { CannotLink } from './segment-links.ts';
 import type { Segments } from './segments.ts';
 import { Setbacks } from './setbacks.ts';
+import type { StoredBlock } from './stored-block.ts';
 import type { StreamReplica } from './stream-replica.ts';
 
 export interface KeeperContext {
-  readonly log: Pick<Log, 'read' | 'cachedPayload'>;
+  readonly log: Pick<Log, 'read' | 'cachedPayload' | 'pinPayloads'>;
+  readonly links: LinkLimits;
   readonly clock: Clock;
   readonly segments: Segments;
   readonly background: Background;
@@ -86,10 +92,12 @@ export class Keeper {
   /** Bytes of records that a segment had when it was rewritten, by its name. */
   readonly #rewritten = new Map<string, number>();
   readonly #missing = new MissingRanges();
+  readonly #waste: LinkWaste;
 
   constructor(context: KeeperContext) {
     this.#context = context;
     this.#setbacks = new Setbacks(context.clock);
+    this.#waste = new LinkWaste(context.clock, context.links);
   }
 
   stop(): void {
@@ -119,7 +127,7 @@ export class Keeper {
     if (machine?.ranges.get(id.range) === undefined) return null;
     if (machine.isWaiting(id.range)) return null;
     const { segments } = this.#context;
-    if (isChecked) await segments.eachBlock(id, (_row, block) => void checkBlock(block, 0));
+    if (isChecked) await segments.eachBlock(id, (block) => block.check());
     return segments.has(id);
   }
 
@@ -139,9 +147,9 @@ export class Keeper {
     this.#isScrubbing = true;
     const work = background.begin();
     let owed = 0;
-    const paced = async (_row: BlockRow, block: Buffer) => {
-      checkBlock(block, 0);
-      owed += block.length;
+    const paced = async (block: StoredBlock) => {
+      block.check();
+      owed += block.row.bytes;
       if (owed < pieceBytes) return;
       const milliseconds = atRate(owed, scrubBytesPerSecond);
       owed = 0;
@@ -228,32 +236,52 @@ export class Keeper {
         if (others === null) break;
         return { work: 'repair', segment: id, run: () => this.#repair(id, machine, others) };
       }
-    return this.#obsolete(replicas) ?? this.#sparse(replicas) ?? this.#outdated();
+    return this.#obsolete(replicas) ?? this.#sparse(replicas) ?? this.#outdated() ?? this.#wasteful(replicas);
   }
 
   // ---- copied from the log ----
 
-  async #copy({ replica: { group, machine }, closed }: Waiting, work: Work): Promise<void> {
-    const { log, segments, buffers, damaged } = this.#context;
+  async #copy(waiting: Waiting, work: Work): Promise<void> {
+    const { segments, report } = this.#context;
+    const { replica, closed } = waiting;
+    const { group, machine } = replica;
+    // An earlier process may have written it, and the log closes it again.
+    if (!segments.has({ group: group.id, range: closed.number }))
+      await this.#write(waiting, work).catch((error: Error) => {
+        if (!(error instanceof CannotLink)) throw error;
+        report('info', 'busy streams are written twice, because the file system makes no hard links', {
+          error: error.message,
+        });
+        return this.#write(waiting, work);
+      });
+    assert(segments.has({ group: group.id, range: closed.number }), 'the log would forget a range without a segment');
+    machine.copied(closed.number);
+    group.copied();
+  }
+
+  async #write({ replica: { group, machine }, closed }: Waiting, work: Work): Promise<void> {
+    const { log, links, segments, buffers, damaged } = this.#context;
     const rest = (done: number) => {
       this.#backlog.advance(closed, done);
       // A process that stops has nobody to yield to.
       return work.rest({ isUrgent: this.#backlog.isUrgent || this.#isStopped });
     };
     const read = (done: number) => rest(readingShare * done);
-    // An earlier process may have written it, and the log closes it again.
-    if (!segments.has({ group: group.id, range: closed.number })) {
+    const written = (done: number) => rest(readingShare + (1 - readingShare) * done);
+    const mayLink =
+      isInForce('linkedSegments', machine.version) && segments.mayLink({ group: group.id, range: closed.number });
+    const linking = mayLink ? await planLinking(log, group.id, closed, links) : null;
+    try {
       const loan = buffers.lend();
-      const payloads = await readEntries(log, group.id, closed, loan.allocate, read).catch((error: Error) => {
+      const payloads = await readEntries(log, group.id, closed, loan.allocate, read, linking).catch((error: Error) => {
         if (isDamage(error)) damaged(group.id, error);
         throw error instanceof LogError ? error : new Unavailable(error.message);
       });
-      await writeRange(segments, group.id, closed, payloads, (done) => rest(readingShare + (1 - readingShare) * done));
+      await writeRange(segments, group.id, closed, payloads, written, linking);
       loan.giveBack();
+    } finally {
+      linking?.release();
     }
-    assert(segments.has({ group: group.id, range: closed.number }), 'the log would forget a range without a segment');
-    machine.copied(closed.number);
-    group.copied();
   }
 
   // ---- copied from other nodes ----
@@ -311,7 +339,7 @@ export class Keeper {
       await segments.receive(
         { group, range },
         next,
-        (row, block) => check.block(row, block),
+        (block) => check.block(block),
         () => check.end(),
       );
       return null;
@@ -341,6 +369,8 @@ export class Keeper {
     for (const id of segments.setAside())
       if (isOver(id) && this.#mayDo('removal', id))
         return { work: 'removal', segment: id, run: () => segments.removeSetAside(id) };
+    for (const id of segments.spentLinks())
+      if (this.#mayDo('removal', id)) return { work: 'removal', segment: id, run: () => segments.removeLinks(id) };
     return null;
   }
 
@@ -396,16 +426,27 @@ export class Keeper {
     return { work: 'rewriting', segment: null, run };
   }
 
+  /** A segment whose links keep log files on the disk of which too little is needed. */
+  #wasteful(replicas: readonly StreamReplica[]): Task | null {
+    const { segments } = this.#context;
+    const machines = new Map(replicas.map(({ group, machine }) => [group.id, machine]));
+    const found = this.#waste.next(segments.linked(), machines, (id) => this.#mayDo('rewriting', id));
+    if (found === null) return null;
+    const { id, parts } = found;
+    const run = () => (parts === null ? segments.measureLinks(id) : this.#rewrite(id.group, id.range, parts));
+    return { work: 'rewriting', segment: id, run };
+  }
+
   async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
     const { segments, background } = this.#context;
     const id = { group, range };
     const work = background.begin();
     await segments.write(id, async (filler) => {
       const ends = new Map<number, number>();
-      const read = await segments.eachBlock(id, (row, block) => {
-        if (!parts.has(row.uid)) return;
-        checkBlock(block, 0);
-        filler.blocks.copy(row, block);
+      const read = await segments.eachBlock(id, (block) => {
+        if (!parts.has(block.row.uid)) return;
+        const { row, bytes } = block.encode();
+        filler.blocks.copy(row, bytes);
         ends.set(row.uid, endOf(row));
         if (filler.isFull) return filler.flush().then(() => work.rest());
       });
@@ -426,39 +467,3 @@ const bytesOf = (parts: Iterable<RangePart>): number => {
 
 /** Not now, or not from this node: another attempt follows. */
 class Unavailable extends Error {}
-
-/** Checks the blocks of a segment against what the state says of its range. */
-export class RangeCheck {
-  readonly #left: Map<number, RangePart>;
-  #uid = 0;
-  #sum = new PartSum(0);
-
-  /** `parts`: those that the segment must have, by uid. */
-  constructor(parts: ReadonlyMap<number, RangePart>) {
-    this.#left = new Map(parts);
-  }
-
-  block({ uid }: BlockRow, block: Buffer): void {
-    const part = this.#left.get(uid);
-    if (part === undefined) return;
-    if (uid !== this.#uid) {
-      this.#uid = uid;
-      this.#sum = new PartSum(part.first);
-    }
-    const sum = this.#sum;
-    readBlock(block, 0, 0, (record) => {
-      if (record.offset < sum.next) throw new SegmentError(`record ${record.offset} of stream ${uid} is out of place`);
-      sum.add(record);
-    });
-    if (sum.next < endOf(part)) return;
-    if (sum.next > endOf(part) || sum.sum !== part.sum)
-      throw new SegmentError(`the records of stream ${uid} are not those that were confirmed`);
-    this.#left.delete(uid);
-  }
-
-  /** All blocks were read. */
-  end(): void {
-    const [uid] = this.#left.keys();
-    if (uid !== undefined) throw new SegmentError(`it lacks records of stream ${uid}`);
-  }
-}

@@ -10,11 +10,13 @@ export class PartSum {
   readonly first: number;
   /** The offset after the last record. */
   next: number;
-  sum = 0;
+  sum: number;
   bytes = 0;
   lastTime = 0;
 
-  constructor(first: number) {
+  /** `sum`: of the part's records before `first`. */
+  constructor(first: number, sum = 0) {
+    this.sum = sum;
     this.first = first;
     this.next = first;
   }
@@ -23,17 +25,18 @@ export class PartSum {
   add({ offset, time, message }: StreamRecord): void {
     const { payload, flags, keyStart, propertiesStart, bodyStart, bodyEnd, before } = message;
     if (offset !== this.next) this.sum = foldHash(this.sum, offset);
-    const start = before.length > 1 ? Buffer.concat(before) : before[0];
+    let [beforeBytes, beforeSum] = [0, 0];
+    for (const part of before) [beforeBytes, beforeSum] = [beforeBytes + part.length, crc32(part, beforeSum)];
     const head = {
       flags,
       keyBytes: propertiesStart - keyStart,
       propertiesBytes: bodyStart - propertiesStart,
-      beforeBytes: start?.length ?? 0,
-      beforeSum: start === undefined ? 0 : crc32(start),
+      beforeBytes,
+      beforeSum,
       time,
     };
     this.sum = foldRecord(this.sum, head, payload.subarray(keyStart, bodyEnd));
-    this.bytes += recordHeadBytes + head.beforeBytes + bodyEnd - keyStart;
+    this.bytes += recordHeadBytes + beforeBytes + bodyEnd - keyStart;
     this.next = offset + offsetsOf(message);
     this.lastTime = time;
   }

@@ -1,10 +1,19 @@
-// A segment: the records of one closed range of a group, sorted by stream. Format 1.
+// A segment: the records of one closed range of a group, sorted by stream.
 //
 //   header (64) | blocks of each stream, ascending by uid | index: a row (40) for each block | trailer (32)
 //
 //   header:   0 u32 magic 'WSEG' | 4 u16 format | 6 u16 encryption, 0: none | 8 u32 group | 12 u32 range | 16 … 60 0 | 60 u32 checksum of the bytes before
 //   row:      0 u32 uid | 4 u32 records | 8 u64 first offset | 16 u64 time of the last record | 24 u64 place | 32 u32 bytes | 36 u32 checksum
 //   trailer:  0 u64 place of the index | 8 u32 rows | 12 u32 checksum of the index | 16 u32 group | 20 u32 range | 24 u32 checksum of the bytes before | 28 u32 magic
+//
+// That is format 1, the only one that nodes send each other. Format 2 leaves the records of busy streams in the log's files (`segment-links.ts`), and so its index is:
+//
+//   a row (52) for each block | pieces (12)
+//
+//   row:      as above | 40 u32 number of its first piece | 44 u32 pieces, 0: the block is in this file | 48 u32 running checksum of the stream before the block
+//   piece:    0 u32 number of the link | 4 u32 place in its file | 8 u32 bytes
+//
+// A row with pieces has no place, the bytes that its block would take in format 1, and the running checksum after it (`stored-block.ts`).
 //
 // A block can be read alone, so each can be encrypted alone; checksums are of the plain bytes. It begins like a batch of Kafka, with 61 bytes in network order:
 //
@@ -28,19 +37,17 @@ import { recordHeadBytes } from '../machine/streams/record-sum.ts';
 import type { StreamRecord } from './api.ts';
 
 const segmentMagic = 0x47455357;
-const format = 1;
 export const headerBytes = 64;
-export const rowBytes = 40;
+const rowBytes = { 1: 40, 2: 52 } as const;
+const pieceBytes = 12;
 export const trailerBytes = 32;
-const blockHeadBytes = 61;
+export const blockHeadBytes = 61;
 /** The checksum of a block begins here. */
 const checkedFrom = 21;
 /** Kafka's own batches have the magic 2. */
 const amqpMagic = 64;
 /** A block of this size takes no further record. */
 export const blockBytesMax = 64 * 1024;
-/** Blocks are gathered in memory of this size. */
-const chunkBytes = 512 * 1024;
 
 /** A segment is not as it was written. */
 export class SegmentError extends Error {
@@ -52,6 +59,16 @@ export interface SegmentId {
   readonly range: number;
 }
 
+export type SegmentFormat = 1 | 2;
+
+/** Bytes of the segment's own file, or of a log file. */
+export interface FilePiece {
+  /** From 1 on; 0: the segment's own file. */
+  readonly link: number;
+  readonly place: number;
+  readonly length: number;
+}
+
 export interface BlockRow {
   readonly uid: number;
   readonly count: number;
@@ -60,9 +77,11 @@ export interface BlockRow {
   readonly place: number;
   readonly bytes: number;
   readonly sum: number;
+  /** Set if the records are in log files. The last piece has their publishes; those before it are the beginning of a body that came in parts. */
+  readonly linked?: { readonly pieces: readonly FilePiece[]; readonly sumBefore: number };
 }
 
-export function encodeHeader({ group, range }: SegmentId): Buffer {
+export function encodeHeader({ group, range }: SegmentId, format: SegmentFormat = 1): Buffer {
   const bytes = Buffer.alloc(headerBytes);
   const view = viewOf(bytes);
   view.setUint32(0, segmentMagic, true);
@@ -73,22 +92,31 @@ export function encodeHeader({ group, range }: SegmentId): Buffer {
   return bytes;
 }
 
-export function checkHeader(bytes: Buffer, { group, range }: SegmentId): void {
+export function checkHeader(bytes: Buffer, { group, range }: SegmentId): SegmentFormat {
   const view = viewOf(bytes);
   if (bytes.length < headerBytes || view.getUint32(0, true) !== segmentMagic)
     throw new SegmentError('it is not a segment');
   const isWhole = view.getUint32(60, true) === crc32(bytes.subarray(0, 60));
   if (!isWhole || view.getUint32(8, true) !== group || view.getUint32(12, true) !== range)
     throw new SegmentError('its header is damaged');
-  if (view.getUint16(4, true) !== format || view.getUint16(6, true) !== 0)
+  const format = view.getUint16(4, true);
+  if ((format !== 1 && format !== 2) || view.getUint16(6, true) !== 0)
     throw new SegmentError('a later version has written it');
+  return format;
 }
 
 /** The index and the trailer. `place`: where the index begins. */
-export function encodeEnd(rows: readonly BlockRow[], place: number, { group, range }: SegmentId): Buffer {
-  const bytes = Buffer.alloc(rows.length * rowBytes + trailerBytes);
+export function encodeEnd(
+  rows: readonly BlockRow[],
+  place: number,
+  { group, range }: SegmentId,
+  format: SegmentFormat = 1,
+): Buffer {
+  const pieces = rows.flatMap(({ linked }) => linked?.pieces ?? []);
+  const bytes = Buffer.alloc(rows.length * rowBytes[format] + pieces.length * pieceBytes + trailerBytes);
   const view = viewOf(bytes);
   let at = 0;
+  let firstPiece = 0;
   for (const row of rows) {
     view.setUint32(at, row.uid, true);
     view.setUint32(at + 4, row.count, true);
@@ -97,8 +125,16 @@ export function encodeEnd(rows: readonly BlockRow[], place: number, { group, ran
     writeU64(view, at + 24, row.place);
     view.setUint32(at + 32, row.bytes, true);
     view.setUint32(at + 36, row.sum, true);
-    at += rowBytes;
+    if (row.linked !== undefined) {
+      view.setUint32(at + 40, firstPiece, true);
+      view.setUint32(at + 44, row.linked.pieces.length, true);
+      view.setUint32(at + 48, row.linked.sumBefore, true);
+      firstPiece += row.linked.pieces.length;
+    }
+    at += rowBytes[format];
   }
+  for (const piece of pieces)
+    for (const value of [piece.link, piece.place, piece.length]) at = bytes.writeUInt32LE(value, at);
   writeU64(view, at, place);
   view.setUint32(at + 8, rows.length, true);
   view.setUint32(at + 12, crc32(bytes.subarray(0, at)), true);
@@ -116,7 +152,12 @@ export interface IndexPlace {
 }
 
 /** `bytes`: the last ones of a file of `size` bytes. */
-export function decodeTrailer(bytes: Buffer, size: number, { group, range }: SegmentId): IndexPlace {
+export function decodeTrailer(
+  bytes: Buffer,
+  size: number,
+  { group, range }: SegmentId,
+  format: SegmentFormat,
+): IndexPlace {
   const view = viewOf(bytes);
   const isWhole =
     bytes.length === trailerBytes &&
@@ -126,7 +167,8 @@ export function decodeTrailer(bytes: Buffer, size: number, { group, range }: Seg
     view.getUint32(20, true) === range;
   if (!isWhole) throw new SegmentError('its end is damaged');
   const [place, rows] = [readU64(view, 0), view.getUint32(8, true)];
-  if (place + rows * rowBytes + trailerBytes !== size) throw new SegmentError('it is not as long as it was');
+  const piecesBytes = size - trailerBytes - rows * rowBytes[format] - place;
+  if (format === 1 ? piecesBytes !== 0 : piecesBytes < 0) throw new SegmentError('it is not as long as it was');
   return { place, rows, sum: view.getUint32(12, true) };
 }
 
@@ -136,18 +178,20 @@ export class SegmentIndex {
   /** Covers the checksums of all blocks, so it tells segments apart. */
   readonly sum: number;
   readonly #view: DataView;
+  readonly #format: SegmentFormat;
 
-  constructor(bytes: Buffer, sum: number) {
+  constructor(bytes: Buffer, { rows, sum }: IndexPlace, format: SegmentFormat) {
     if (crc32(bytes) !== sum) throw new SegmentError('its index is damaged');
-    this.length = bytes.length / rowBytes;
+    this.length = rows;
     this.sum = sum;
     this.#view = viewOf(bytes);
+    this.#format = format;
   }
 
   row(number: number): BlockRow {
-    const at = number * rowBytes;
+    const at = number * rowBytes[this.#format];
     const view = this.#view;
-    return {
+    const row = {
       uid: view.getUint32(at, true),
       count: view.getUint32(at + 4, true),
       first: readU64(view, at + 8),
@@ -156,6 +200,25 @@ export class SegmentIndex {
       bytes: view.getUint32(at + 32, true),
       sum: view.getUint32(at + 36, true),
     };
+    const count = this.#format === 1 ? 0 : view.getUint32(at + 44, true);
+    if (count === 0) return row;
+    const pieces: FilePiece[] = [];
+    for (let n = 0; n < count; n++) pieces.push(this.#piece(view.getUint32(at + 40, true) + n));
+    return Object.assign(row, { linked: { pieces, sumBefore: view.getUint32(at + 48, true) } });
+  }
+
+  #piece(number: number): FilePiece {
+    const at = this.length * rowBytes[2] + number * pieceBytes;
+    const view = this.#view;
+    return {
+      link: view.getUint32(at, true),
+      place: view.getUint32(at + 4, true),
+      length: view.getUint32(at + 8, true),
+    };
+  }
+
+  *rows(): Generator<BlockRow> {
+    for (let number = 0; number < this.length; number++) yield this.row(number);
   }
 
   /** The first block of the stream that ends behind this offset and not before this time. `length` if there is none. */
@@ -169,7 +232,7 @@ export class SegmentIndex {
       if (isBefore) low = middle + 1;
       else high = middle;
     }
-    return low < this.length && this.#view.getUint32(low * rowBytes, true) === uid ? low : this.length;
+    return low < this.length && this.row(low).uid === uid ? low : this.length;
   }
 }
 
@@ -196,9 +259,12 @@ export class BlockWriter {
   #taken: Buffer[] = [];
   readonly #spare: Buffer[] = [];
 
-  /** `place`: of the first block. */
-  constructor(place: number) {
+  readonly #chunkBytes: number;
+
+  /** `place`: of the first block. `chunkBytes`: blocks are gathered in memory of this size. */
+  constructor(place: number, chunkBytes = 512 * 1024) {
     this.bytes = place;
+    this.#chunkBytes = chunkBytes;
   }
 
   /** The next records are of this stream, from this offset on. */
@@ -250,6 +316,12 @@ export class BlockWriter {
     this.#full.push(block);
   }
 
+  /** Adds blocks whose records stay in log files. */
+  refer(rows: readonly BlockRow[]): void {
+    this.endBlock();
+    for (const row of rows) this.rows.push(row);
+  }
+
   endBlock(): void {
     if (this.#count === 0) return;
     const view = this.#view;
@@ -293,7 +365,7 @@ export class BlockWriter {
 
   /** The bytes that were taken are needed no more: their memory is written again. Otherwise they never change. */
   release(): void {
-    for (const chunk of this.#taken) if (chunk.length === chunkBytes) this.#spare.push(chunk);
+    for (const chunk of this.#taken) if (chunk.length === this.#chunkBytes) this.#spare.push(chunk);
     this.#taken = [];
   }
 
@@ -302,8 +374,8 @@ export class BlockWriter {
     if (this.#start > this.#from) this.#full.push(this.#chunk.subarray(this.#from, this.#start));
     if (this.#chunk.length > 0) this.#filled.push(this.#chunk);
     const bytes = blockHeadBytes + recordBytes;
-    const spare = bytes <= chunkBytes ? this.#spare.pop() : undefined;
-    this.#chunk = spare ?? Buffer.allocUnsafeSlow(Math.max(chunkBytes, bytes));
+    const spare = bytes <= this.#chunkBytes ? this.#spare.pop() : undefined;
+    this.#chunk = spare ?? Buffer.allocUnsafeSlow(Math.max(this.#chunkBytes, bytes));
     this.#view = viewOf(this.#chunk);
     this.#from = this.#start = this.#end = 0;
   }

@@ -2,7 +2,7 @@
 //
 //   written beside, synced, renamed → read, rewritten, copied by others → removed, once nobody reads it
 //
-// State owned: which segments there are, the indexes of those read lately, the times of their records (`segment-times.ts`), and who reads each.
+// State owned: which segments there are, the indexes of those read lately, the times of their records (`segment-times.ts`), their links to log files (`segment-links.ts`), and who reads each.
 //
 // Invariants: a file under its name is whole and durable, and never changes: a rewritten one replaces it. A file that is being read is removed only afterwards, also
 // if its segment is gone or replaced. A damaged one is set aside until there is a sound one in its place, because it may have the last copy of some records.
@@ -10,28 +10,24 @@
 
 import { isEncrypted } from '../encryption/encrypted-file.ts';
 import type { Encryption } from '../encryption/encryption.ts';
-import { isDamage } from '../log/index.ts';
-import { nextTurn, readBytes, removeIfPresent, replaceFile, syncFile, writeAll } from '../log/whole-files.ts';
+import type { SharedFile } from '../log/index.ts';
+import { removeIfPresent, replaceFile, syncFile, writeAll } from '../log/whole-files.ts';
 import { type Allocate, type Clock, type Disk, type DiskFile, isWithoutRoom } from '../ports.ts';
 import type { StreamRecord } from './api.ts';
+import { openSegment, readSegment, type SegmentFile, type VisitBlock } from './segment-file.ts';
 import {
   type BlockRow,
   BlockWriter,
   blockBytesMax,
-  checkHeader,
-  checkIdentity,
-  decodeTrailer,
   encodeEnd,
   encodeHeader,
   headerBytes,
-  readBlock,
-  rowBytes,
   SegmentError,
   type SegmentId,
-  SegmentIndex,
-  trailerBytes,
 } from './segment-format.ts';
+import { type LinkedSegment, SegmentLinks } from './segment-links.ts';
 import { SegmentTimes, TimeFiles } from './segment-times.ts';
+import type { StoredBlock } from './stored-block.ts';
 import { Turns, TurnsByPath } from './turns.ts';
 
 export const segmentsFolder = 'streams/ranges';
@@ -51,7 +47,7 @@ class Segment implements SegmentId {
   isGone = false;
   /** The file is from before encryption was turned on, or off. Null: that is not known yet. */
   isOutdated: boolean | null = null;
-  opened: Promise<Opened> | null = null;
+  opened: Promise<SegmentFile> | null = null;
   /** Null until `findTimes` has them. */
   times: SegmentTimes | null = null;
 
@@ -60,11 +56,6 @@ class Segment implements SegmentId {
     this.range = range;
     this.path = path;
   }
-}
-
-interface Opened {
-  readonly file: DiskFile;
-  readonly index: SegmentIndex;
 }
 
 /** Fills a new segment. Call `flush` whenever it says that it is full. */
@@ -102,11 +93,13 @@ export class Segments {
   #isThere = false;
   readonly #turns: Turns;
   readonly #timeFiles: TimeFiles;
+  readonly #links: SegmentLinks;
 
   constructor(context: SegmentsContext) {
     this.#context = context;
     this.#turns = new Turns(context.readsMax);
     this.#timeFiles = new TimeFiles(context.disk, context.encryption);
+    this.#links = new SegmentLinks(context.disk, context.clock, segmentsFolder);
   }
 
   /** Finds the segments that earlier processes wrote, by their names alone. */
@@ -125,6 +118,7 @@ export class Segments {
       // Half-written, or about to replace another.
       else if (name.endsWith('.tmp')) await disk.remove(`${segmentsFolder}/${name}`);
     }
+    this.#links.start(names ?? [], (id) => this.#groups.get(id.group)?.get(id.range));
     await this.#timeFiles.start((id) => this.has(id));
   }
 
@@ -148,9 +142,22 @@ export class Segments {
 
   // ---- writing ----
 
-  /** Writes a segment; it counts once it is durable. Rejects with ENOSPC if there is no room: then nothing has changed. */
-  async write(id: SegmentId, fill: (filler: SegmentFiller) => Promise<void>): Promise<void> {
-    await this.#replace(id, async (file) => {
+  /** False if a new segment must have all records itself. */
+  mayLink(id: SegmentId): boolean {
+    return this.#context.encryption?.isOn !== true && this.#links.mayMake(id);
+  }
+
+  /**
+   * Writes a segment; it counts once it is durable. Rejects with ENOSPC if there is no room: then nothing has changed. `shared`: the log files that its blocks refer to;
+   * it rejects with `CannotLink` if the file system has no links.
+   */
+  async write(
+    id: SegmentId,
+    fill: (filler: SegmentFiller) => Promise<void>,
+    shared: readonly SharedFile[] = [],
+  ): Promise<void> {
+    const format = shared.length === 0 ? 1 : 2;
+    await this.#replace(id, shared, async (file) => {
       const blocks = new BlockWriter(headerBytes);
       let at = 0;
       const put = async (pieces: readonly Buffer[]) => {
@@ -159,7 +166,7 @@ export class Segments {
         for (const { length } of pieces) at += length;
         await writeAll(file, pieces, from);
       };
-      await put([encodeHeader(id)]);
+      await put([encodeHeader(id, format)]);
       await fill({
         blocks,
         get isFull() {
@@ -172,7 +179,7 @@ export class Segments {
       });
       blocks.endBlock();
       await put(blocks.take());
-      await put([encodeEnd(blocks.rows, blocks.bytes, id)]);
+      await put([encodeEnd(blocks.rows, blocks.bytes, id, format)]);
     });
   }
 
@@ -186,24 +193,28 @@ export class Segments {
     visit: VisitBlock,
     end: () => void,
   ): Promise<void> {
-    await this.#replace(id, async (file) => {
+    await this.#replace(id, [], async (file) => {
       let at = 0;
       for (let bytes = await next(at); bytes.length > 0; bytes = await next(at)) {
         await writeAll(file, [bytes], at);
         at += bytes.length;
       }
-      await eachBlockOf(await open(file, at, id), this.#context.clock, visit);
+      await (await readSegment(file, at, id)).eachBlock(this.#context.clock, visit);
       end();
     });
   }
 
-  #replace(id: SegmentId, fill: (file: DiskFile) => Promise<void>): Promise<void> {
-    return this.#writers.run(pathOf(id), () => this.#writeFile(id, fill));
+  #replace(id: SegmentId, shared: readonly SharedFile[], fill: (file: DiskFile) => Promise<void>): Promise<void> {
+    return this.#writers.run(pathOf(id), async () => {
+      if (!this.#isThere) await this.#makeFolders();
+      if (shared.length === 0) await this.#writeFile(id, fill);
+      else await this.#links.make(id, shared, () => this.#writeFile(id, fill));
+      if (this.#aside.has(pathOf(id))) await this.removeSetAside(id);
+    });
   }
 
-  async #writeFile(id: SegmentId, fill: (file: DiskFile) => Promise<void>): Promise<void> {
+  async #writeFile(id: SegmentId, fill: (file: DiskFile) => Promise<void>): Promise<Segment> {
     const { disk } = this.#context;
-    if (!this.#isThere) await this.#makeFolders();
     const old = this.#groups.get(id.group)?.get(id.range);
     // The file of times may be from before encryption was turned on, or off, like the old segment.
     await this.#timeFiles.remove(id);
@@ -216,11 +227,35 @@ export class Segments {
         endTurn = await this.#names.take(pathOf(id));
       });
       if (old !== undefined) this.#leave(old);
-      this.#add(id).isOutdated = false;
+      return Object.assign(this.#add(id), { isOutdated: false });
     } finally {
       endTurn();
     }
-    if (this.#aside.has(pathOf(id))) await this.removeSetAside(id);
+  }
+
+  // ---- links to log files ----
+
+  /** The segments that have links. */
+  linked(): Iterable<LinkedSegment> {
+    return this.#links.inUse();
+  }
+
+  /** Finds out how much room the links of a segment take. */
+  async measureLinks(id: SegmentId): Promise<void> {
+    await this.#using(id, async (file, segment) => this.#links.measured(segment, await file.measureLinks()));
+  }
+
+  /** Segments whose links nobody needs any more. A damaged segment keeps its links. */
+  *spentLinks(): Generator<SegmentId> {
+    for (const id of this.#links.spent()) if (!this.#aside.has(pathOf(id))) yield id;
+  }
+
+  removeLinks(id: SegmentId): Promise<void> {
+    return this.#names.run(pathOf(id), async () => {
+      // A write or a removal that has failed may have left the file, and the next start would take it for whole.
+      if (!this.has(id)) await removeIfPresent(this.#context.disk, pathOf(id));
+      await this.#links.remove(id);
+    });
   }
 
   // ---- after encryption was turned on, or off ----
@@ -248,6 +283,7 @@ export class Segments {
   get outdatedFiles(): number | null {
     if (this.#context.encryption === undefined) return 0;
     let files = this.#outdatedLeaving.size;
+    if (this.#context.encryption.isOn) for (const id of this.#links.left()) if (!this.#aside.has(pathOf(id))) files++;
     for (const ranges of this.#groups.values())
       for (const { isOutdated } of ranges.values()) {
         if (isOutdated === null) return null;
@@ -297,7 +333,8 @@ export class Segments {
     bytesMax: number,
     allocate?: Allocate,
   ): Promise<StreamRecord[] | null> {
-    return this.#using(id, async ({ file, index }) => {
+    return this.#using(id, async (file) => {
+      const { index } = file;
       const records: StreamRecord[] = [];
       const first = index.find(uid, from, time);
       if (first === index.length) return records;
@@ -312,14 +349,10 @@ export class Segments {
         length += row.bytes;
         rows.push(row);
       }
-      const read = await this.#turns.run(() => readPart(file, rows[0]!.place, length, allocate));
-      if (read.length < length) throw new SegmentError('it ends too early');
       let taken = 0;
-      let at = 0;
-      for (const row of rows) {
+      for (const block of await file.read(rows, this.#turns, allocate)) {
         if (taken >= bytesMax) break;
-        checkIdentity(read, at, row);
-        at = readBlock(read, at, from, (record) => {
+        block.eachRecord(from, (record) => {
           if (record.time < time) return;
           taken += record.message.bodyEnd - record.message.keyStart;
           records.push(record);
@@ -331,19 +364,18 @@ export class Segments {
 
   /** Reads all blocks of a segment, a few at a time. Null: it is not here, or was found damaged. */
   eachBlock(id: SegmentId, visit: VisitBlock): Promise<true | null> {
-    return this.#using(id, async (opened) => {
-      await eachBlockOf(opened, this.#context.clock, visit);
+    return this.#using(id, async (file) => {
+      await file.eachBlock(this.#context.clock, visit);
       return true as const;
     });
   }
 
   /** The same past the system's cache, which may have the right bytes where the disk has not. */
   scrub(id: SegmentId, visit: VisitBlock): Promise<true | null> {
-    const { disk, clock } = this.#context;
-    return this.#using(id, async () => {
-      const file = await disk.open(pathOf(id), 'direct').catch(throwAsDamage);
+    return this.#using(id, async (_file, segment) => {
+      const file = await this.#openFile(segment, 'direct');
       try {
-        await eachBlockOf(await open(file, file.size, id), clock, visit);
+        await file.eachBlock(this.#context.clock, visit);
       } finally {
         await file.close();
       }
@@ -351,9 +383,9 @@ export class Segments {
     });
   }
 
-  /** Bytes of the file, for another node. Empty at its end; null: it is not here. */
+  /** Up to `length` bytes of the segment in format 1, for another node. Empty at its end; null: it is not here. */
   bytes(id: SegmentId, at: number, length: number): Promise<Buffer | null> {
-    return this.#using(id, ({ file }) => this.#turns.run(() => readPart(file, at, length)));
+    return this.#using(id, (file) => file.bytes(at, length, this.#turns));
   }
 
   /** The times of a segment's records. Null: they are not known yet. Undefined: the segment is not here. */
@@ -362,13 +394,13 @@ export class Segments {
   }
 
   /** Reads the times of a segment from their file. Without a sound one, `highestTime` gets each block, and the file is written. */
-  async findTimes(id: SegmentId, highestTime: (block: Buffer) => Promise<number>): Promise<void> {
+  async findTimes(id: SegmentId, highestTime: (block: StoredBlock) => Promise<number>): Promise<void> {
     await this.#using(id, async (opened, segment) => {
       segment.times = await this.#timeFiles.read(id, opened.index.sum);
       if (segment.times !== null) return;
       const [rows, times]: [BlockRow[], number[]] = [[], []];
-      await eachBlockOf(opened, this.#context.clock, async (row, block) => {
-        rows.push(row);
+      await opened.eachBlock(this.#context.clock, async (block) => {
+        rows.push(block.row);
         times.push(await highestTime(block));
       });
       segment.times = SegmentTimes.of(rows, times, opened.index.sum);
@@ -376,7 +408,7 @@ export class Segments {
     });
   }
 
-  async #using<T>(id: SegmentId, use: (opened: Opened, segment: Segment) => Promise<T>): Promise<T | null> {
+  async #using<T>(id: SegmentId, use: (file: SegmentFile, segment: Segment) => Promise<T>): Promise<T | null> {
     const segment = this.#groups.get(id.group)?.get(id.range);
     if (segment === undefined) return null;
     segment.readers++;
@@ -392,11 +424,11 @@ export class Segments {
     }
   }
 
-  #opened(segment: Segment): Promise<Opened> {
+  #opened(segment: Segment): Promise<SegmentFile> {
     this.#open.delete(segment);
     this.#open.add(segment);
     if (segment.opened === null) {
-      const opening = this.#openFile(segment);
+      const opening = this.#openFile(segment, 'read');
       segment.opened = opening;
       opening.catch(() => {
         if (segment.opened === opening) segment.opened = null;
@@ -409,14 +441,8 @@ export class Segments {
     return segment.opened;
   }
 
-  async #openFile(segment: Segment): Promise<Opened> {
-    const file = await this.#context.disk.open(segment.path, 'read').catch(throwAsDamage);
-    try {
-      return await open(file, file.size, segment);
-    } catch (error) {
-      await file.close();
-      throw error;
-    }
+  #openFile(segment: Segment, mode: 'read' | 'direct'): Promise<SegmentFile> {
+    return openSegment(this.#context.disk, mode, segment, segment.path, this.#links.pathsOf(segment));
   }
 
   #close(segment: Segment): void {
@@ -425,7 +451,7 @@ export class Segments {
     const { opened } = segment;
     segment.opened = null;
     // Nothing was written, so an error while closing tells nothing.
-    opened?.then(({ file }) => file.close()).catch(() => {});
+    opened?.then((file) => file.close()).catch(() => {});
   }
 
   // ---- removing ----
@@ -456,12 +482,14 @@ export class Segments {
     const { disk, damaged } = this.#context;
     try {
       await this.#unlessReplaced(segment, async () => {
-        await disk.rename(segment.path, damagedPathOf(segment.path));
+        await disk.rename(segment.path, damagedPathOf(segment.path)).catch((failure: Error) => {
+          // Without room the file keeps its name, and counts as set aside all the same.
+          if (!isWithoutRoom(failure)) throw failure;
+        });
         this.#aside.set(segment.path, { group: segment.group, range: segment.range });
       });
     } catch (failure) {
-      const isMissing = (failure as NodeJS.ErrnoException).code === 'ENOENT';
-      if (!isMissing && !isWithoutRoom(failure as Error)) throw failure;
+      if ((failure as NodeJS.ErrnoException).code !== 'ENOENT') throw failure;
     }
     damaged(segment, error);
     await this.#timeFiles.remove(segment);
@@ -479,50 +507,5 @@ export class Segments {
   }
 }
 
-/** A segment that the disk cannot read is as damaged as one with wrong bytes. */
-async function readPart(file: DiskFile, at: number, length: number, allocate?: Allocate): Promise<Buffer> {
-  try {
-    return await readBytes(file, at, length, allocate);
-  } catch (error) {
-    throwAsDamage(error);
-  }
-}
-
-/** A missing file, and bytes that the disk cannot read, are damage of their segment. Other errors stay as they are. */
-function throwAsDamage(error: unknown): never {
-  if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw new SegmentError('it is missing');
-  throw isDamage(error) ? new SegmentError((error as Error).message) : error;
-}
-
-type VisitBlock = (row: BlockRow, block: Buffer) => Promise<void> | void;
-
-async function eachBlockOf({ file, index }: Opened, clock: Clock, visit: VisitBlock): Promise<void> {
-  for (let first = 0; first < index.length; ) {
-    const { place } = index.row(first);
-    const rows: BlockRow[] = [];
-    for (let bytes = 0; first < index.length && bytes < writeBytes; first++) {
-      const row = index.row(first);
-      bytes += row.bytes;
-      rows.push(row);
-    }
-    const last = rows[rows.length - 1]!;
-    const read = await readPart(file, place, last.place + last.bytes - place);
-    for (const row of rows) {
-      const at = row.place - place;
-      if (at + row.bytes > read.length) throw new SegmentError('it ends too early');
-      checkIdentity(read, at, row);
-      await visit(row, read.subarray(at, at + row.bytes));
-    }
-    await nextTurn(clock);
-  }
-}
-
 const damagedPathOf = (path: string): string => `${path}.damaged`;
 const pathOf = ({ group, range }: SegmentId): string => `${segmentsFolder}/${group}-${range}.range`;
-
-async function open(file: DiskFile, size: number, id: SegmentId): Promise<Opened> {
-  if (size < headerBytes + trailerBytes) throw new SegmentError('it is too short');
-  checkHeader(await readPart(file, 0, headerBytes), id);
-  const { place, rows, sum } = decodeTrailer(await readPart(file, size - trailerBytes, trailerBytes), size, id);
-  return { file, index: new SegmentIndex(await readPart(file, place, rows * rowBytes), sum) };
-}

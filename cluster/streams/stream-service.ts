@@ -51,7 +51,9 @@ export interface StreamServiceContext {
   readonly metadata: MetadataView & { readonly lastUid: number };
   readonly groups: ReadonlyMap<number, Replica>;
   readonly batches: LeaderBatches;
-  readonly reader: Pick<LocalReaderContext, 'log' | 'readMessages' | 'damaged'> & Pick<SalvageContext, 'log'>;
+  readonly reader: Pick<LocalReaderContext, 'log' | 'readMessages' | 'damaged'> &
+    Pick<SalvageContext, 'log'> &
+    Pick<KeeperContext, 'log'>;
   readonly asker: Pick<AskerContext, 'sources' | 'send'>;
   readonly answerer: Pick<AnswererContext, 'send' | 'bufferedBytes'>;
   readonly keeper: Pick<KeeperContext, 'report' | 'failed' | 'fatal' | 'isForeign' | 'holders'>;
@@ -167,6 +169,7 @@ export class StreamService implements Streams {
       background,
       buffers: context.buffers,
       log: reader.log,
+      links: limits.streams.links,
       damaged: reader.damaged,
       repairBytesPerSecond: limits.catchUpBytesPerSecond,
       scrubBytesPerSecond: limits.streams.scrubBytesPerSecond,

@@ -10,10 +10,11 @@ import type { RecordPlace, StreamMachine } from '../machine/streams/stream-machi
 import { isDiskFailure, isWithoutRoom } from '../ports.ts';
 import type { StreamRecord, TimeQuestion } from './api.ts';
 import { highestTimeOf, LogTimes, type LogTimesContext, unknownTime } from './log-times.ts';
-import { readBlock, type SegmentId } from './segment-format.ts';
+import type { SegmentId } from './segment-format.ts';
 import type { Span } from './segment-times.ts';
 import type { Segments } from './segments.ts';
 import { Setbacks } from './setbacks.ts';
+import type { StoredBlock } from './stored-block.ts';
 import type { StreamReplica } from './stream-replica.ts';
 
 export interface TimeIndexContext extends LogTimesContext {
@@ -155,10 +156,10 @@ export class TimeIndex {
     else if (!isWithoutRoom(error)) this.#context.failed('indexing', error, { ...id });
   }
 
-  async #highestTime(id: SegmentId, block: Buffer): Promise<number> {
+  async #highestTime(id: SegmentId, block: StoredBlock): Promise<number> {
     const { clock, format, limits } = this.#context;
     const records: StreamRecord[] = [];
-    readBlock(block, 0, 0, (record) => records.push(record));
+    block.eachRecord(0, (record) => records.push(record));
     let highest = Number.NEGATIVE_INFINITY;
     for (const record of records) {
       highest = Math.max(highest, highestTimeOf(format, record));

@@ -38,6 +38,19 @@ export const streamSettings = {
     64 * MiB,
     'fewer records of a group are written again in the log instead of becoming a segment early',
   ),
+  'streams.links.bytes.min': bytes(
+    1 * MiB,
+    0,
+    64 * MiB,
+    "a stream with this many bytes in a segment may stay in the log's files, by hard links, instead of being written again; 0: none does",
+  ),
+  'streams.links.waste.percent': integer(
+    10,
+    0,
+    100,
+    'room in such files that no record needs, beside the needed room; above it records are copied out of them',
+  ),
+  'streams.links.settle.milliseconds': integer(60_000, 1_000, 86_400_000, 'younger files do not count for that'),
   'streams.reads.max': integer(2, 1, 64, 'reads of segments at a time; each takes one of the threads for files'),
   'streams.reads.spare.bytes': bytes(
     80 * MiB,
@@ -96,6 +109,13 @@ export const streamLimits = (settings: Values<typeof streamSettings>, log: Clust
     earlyCloseBytesMin: settings['streams.close.bytes.min'],
     scrubBytesPerSecond: settings['streams.scrub.rate'],
     leftMilliseconds: settings['streams.left.milliseconds'],
+    links: {
+      bytesMin: settings['streams.links.bytes.min'],
+      seekShareMax: 0.25,
+      fileShareMin: 0.1,
+      wasteShareMax: settings['streams.links.waste.percent'] / 100,
+      settleMilliseconds: settings['streams.links.settle.milliseconds'],
+    },
     compaction: {
       lookMilliseconds: settings['streams.compaction.milliseconds'],
       dirtyShare: 0.5,

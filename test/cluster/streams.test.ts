@@ -1,128 +1,30 @@
 // Streams on whole nodes in one process: declared, published to, read on every node, also on those without a replica, across restarts, moves and damage.
 
 import { afterEach, describe, expect, test } from 'vitest';
-import type { StreamAnswer, StreamPiece, StreamStart } from '../../cluster/index.ts';
-import { defaultLimits, isStream } from '../../cluster/index.ts';
-import { groupKinds } from '../../cluster/machine/kinds.ts';
+import type { StreamAnswer } from '../../cluster/index.ts';
+import { defaultLimits } from '../../cluster/index.ts';
 import { streamBounds } from '../../cluster/machine/streams/bounds.ts';
 import { machineVersions } from '../../cluster/machine/versions.ts';
 import { segmentsFolder } from '../../cluster/streams/segments.ts';
-import { MemoryCluster } from '../support/memory-cluster.ts';
 import { newMessage } from '../support/new-message.ts';
+import {
+  ask,
+  bodies,
+  bodyOf,
+  cluster,
+  declare,
+  publish,
+  read,
+  readAll,
+  segmentsOn,
+  started,
+  within,
+  withStreams,
+} from '../support/stream-cluster.ts';
 
-const withStreams = {
-  ...machineVersions,
-  streams: { ...streamBounds, rangeBytesMax: 8_000, bodyBytesMax: 600_000 },
-};
-
-let cluster: MemoryCluster;
 afterEach(() => {
   for (const row of cluster.nodes) expect(row.fatal, `node ${row.node}`).toBeNull();
 });
-
-async function started(nodes: number, seed: number, limits = {}): Promise<void> {
-  cluster = new MemoryCluster(nodes, seed, { shards: 2, ...limits });
-  cluster.machineVersions = withStreams;
-  cluster.groupKinds = groupKinds;
-  await cluster.start();
-}
-
-async function within(condition: () => boolean, what: string, milliseconds = 20_000): Promise<void> {
-  if (!(await cluster.until(condition, milliseconds))) throw new Error(`not in time: ${what}`);
-}
-
-async function declare(node: number, name: string, further = {}): Promise<{ group: number; uid: number }> {
-  let code: number | null | undefined;
-  const { cluster: warren } = cluster.node(node);
-  warren.changeMetadata(
-    {
-      kind: 'declareQueue',
-      vhost: '/',
-      name,
-      durable: true,
-      autoDelete: false,
-      exclusive: null,
-      arguments: { 'x-queue-type': 'stream', ...further },
-      home: { node, incarnation: warren.incarnation },
-    },
-    (result) => {
-      code = result?.code ?? null;
-    },
-  );
-  await within(() => code !== undefined, `the declaration of ${name}`);
-  expect(code).toBe(0);
-  const { shard, uid } = warren.metadata.queue('/', name)!;
-  expect(isStream(warren.metadata, shard)).toBe(true);
-  return { group: shard, uid };
-}
-
-const bodyOf = (number: number, bytes = 200) => Buffer.alloc(bytes, `${number}.`);
-
-/** Publishes numbers [from, to), each in a batch of its own turn, and waits for their confirms. */
-async function publish(
-  node: number,
-  { group, uid }: { group: number; uid: number },
-  from: number,
-  to: number,
-  bytes?: number,
-) {
-  let confirmed = 0;
-  const target = {
-    confirmed: (first: number, last: number, ok: boolean) => void (confirmed += ok ? last - first + 1 : 0),
-  };
-  for (let number = from; number < to; number++) {
-    const { cluster: warren } = cluster.node(node);
-    warren.pipe(group).publish({}, [uid], newMessage(bodyOf(number, bytes)), { ...target, unroutable() {} }, number);
-    if (number % 5 === 0) await cluster.clock.run(2);
-  }
-  await within(() => confirmed === to - from, `${to - from} confirms`);
-}
-
-async function ask(node: number, { group, uid }: { group: number; uid: number }, from: StreamStart, bytesMax = 3_000) {
-  let piece: StreamAnswer | undefined;
-  cluster.node(node).cluster.readStream(
-    group,
-    uid,
-    from,
-    bytesMax,
-    () => true,
-    (found) => {
-      piece = found;
-    },
-  );
-  await within(() => piece !== undefined, `an answer on node ${node}`);
-  return piece!;
-}
-
-async function read(node: number, stream: { group: number; uid: number }, from: StreamStart): Promise<StreamPiece> {
-  const answer = await ask(node, stream, from);
-  if (answer?.lostFrom !== undefined) throw new Error(`records ${answer.lostFrom} to ${answer.next} are lost`);
-  return answer!;
-}
-
-/** The bodies of all records from an offset on, which must follow each other. */
-async function readAll(node: number, stream: { group: number; uid: number }, from = 0): Promise<string[]> {
-  const bodies: string[] = [];
-  for (let next = from; ; ) {
-    const { records, next: after } = await read(node, stream, next);
-    if (records.length === 0) return bodies;
-    for (const { offset, message } of records) {
-      expect(offset).toBe(next++);
-      const { payload, bodyStart, bodyEnd, before } = message;
-      bodies.push(Buffer.concat([...before, payload.subarray(bodyStart, bodyEnd)]).toString('latin1'));
-    }
-    expect(after).toBe(next);
-  }
-}
-
-const bodies = (from: number, to: number, bytes?: number) =>
-  Array.from({ length: to - from }, (_, i) => bodyOf(from + i, bytes).toString('latin1'));
-
-const segmentsOn = (node: number) =>
-  cluster
-    .node(node)
-    .disk.paths()
-    .filter(({ path }) => path.startsWith(segmentsFolder));
 
 describe('a stream', () => {
   test('is read on every node, from segments and from the log, also after all have restarted', async () => {
@@ -468,14 +370,13 @@ describe('copying ranges', () => {
 
   /** One node with three groups, whose disk writes segments at 20 MB/s, and its log at 200. */
   async function withSlowSegments(background = defaultLimits.background): Promise<{ group: number; uid: number }[]> {
-    cluster = new MemoryCluster(1, 1, {
-      shards: 1,
-      background,
-      streams: { ...defaultLimits.streams, groupsPerNode: 3 },
-    });
-    cluster.machineVersions = { ...machineVersions, streams: { ...streamBounds, rangeBytesMax: 12 * mib } };
-    cluster.groupKinds = groupKinds;
-    await cluster.start();
+    const copying = {
+      ...defaultLimits.streams,
+      groupsPerNode: 3,
+      links: { ...defaultLimits.streams.links, bytesMin: 0 },
+    };
+    const versions = { ...machineVersions, streams: { ...streamBounds, rangeBytesMax: 12 * mib } };
+    await started(1, 1, { shards: 1, background, streams: copying }, versions);
     const streams = [await declare(1, 'a'), await declare(1, 'b'), await declare(1, 'c')];
     expect(new Set(streams.map(({ group }) => group)).size).toBe(3);
     const { disk } = cluster.node(1);

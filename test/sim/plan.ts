@@ -220,6 +220,8 @@ function limitsOf(pick: <T>(...from: readonly T[]) => T, shards: number): Cluste
       log,
       scrubBytesPerSecond: log.scrubBytesPerSecond,
       earlyCloseBytesMin: kib,
+      // Ranges are small here, so that nearly every one would be copied by the usual limits.
+      links: { bytesMin: 400, seekShareMax: 1_000, fileShareMin: 0, wasteShareMax: 0.1, settleMilliseconds: 3_000 },
       compaction: {
         lookMilliseconds: 500,
         dirtyShare: 0.2,

@@ -5,11 +5,18 @@ import { Background } from '../../../cluster/background/background.ts';
 import { defaultLimits } from '../../../cluster/options.ts';
 import { Keeper, type KeeperContext } from '../../../cluster/streams/keeper.ts';
 import { ReadBuffers } from '../../../cluster/streams/read-buffers.ts';
-import { type BlockRow, BlockWriter, type SegmentId } from '../../../cluster/streams/segment-format.ts';
+import { BlockWriter, type SegmentId } from '../../../cluster/streams/segment-format.ts';
+import { StoredBlock } from '../../../cluster/streams/stored-block.ts';
 import type { StreamReplica } from '../../../cluster/streams/stream-replica.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
 
-const timed = (clock = createMemoryClock()) => ({ clock, background: new Background(clock, defaultLimits.background) });
+const timed = (clock = createMemoryClock()) => ({
+  clock,
+  background: new Background(clock, defaultLimits.background),
+  links: defaultLimits.streams.links,
+});
+/** Segments without encryption and links. */
+const plain = { outdatedFiles: 0, linked: () => [], spentLinks: () => [] };
 
 it.each([true, false])(
   'a range that is removed while other nodes are asked for it is not missing (they have it: %s)',
@@ -26,7 +33,7 @@ it.each([true, false])(
     let asked = 0;
     const context = {
       ...timed(),
-      segments: { has: () => false, groups: () => [], setAside: () => [], outdatedFiles: 0 },
+      segments: { has: () => false, groups: () => [], setAside: () => [], ...plain },
       replicas: () => [{ group: { id: 3 }, machine }] as unknown as StreamReplica[],
       holders: () => [2],
       async holds() {
@@ -58,7 +65,7 @@ function failingKeeper(error: Error, { isWritten = true, firstRange = 0 } = {}) 
     return { group: { id, copied() {} }, machine: { ...machine, ...waits } };
   });
   const segments = {
-    ...{ has: ({ group }: SegmentId) => written.has(group), isRead: () => false, setAside: () => [], outdatedFiles: 0 },
+    ...{ has: ({ group }: SegmentId) => written.has(group), isRead: () => false, setAside: () => [], ...plain },
     ...{ groups: () => [4], ranges: () => obsolete },
     write: async ({ group }: SegmentId) => (group === 3 ? Promise.reject(error) : isWritten && written.add(group)),
     remove: async ({ range }: SegmentId) => obsolete.delete(range) && done.push(`removed ${range}`),
@@ -123,13 +130,13 @@ it.each([
   const neededParts = () => new Map([[7, { uid: 7, first: 0, count: 10, bytes: 10 }]]);
   const outcome = await new Promise((resolve) => {
     const segments = {
-      ...{ has: () => true, groups: () => [], setAside: () => [], outdatedFiles: 0 },
+      ...{ has: () => true, groups: () => [], setAside: () => [], ...plain },
       async write(_id: SegmentId, fill: (filler: object) => Promise<void>) {
         await fill({ blocks: new BlockWriter(0) });
         resolve('replaced');
       },
-      async eachBlock(_id: SegmentId, visit: (row: BlockRow, block: Buffer) => void) {
-        for (const row of blocks.rows) visit(row, bytes.subarray(row.place, row.place + row.bytes));
+      async eachBlock(_id: SegmentId, visit: (block: StoredBlock) => void) {
+        for (const row of blocks.rows) visit(new StoredBlock(row, [bytes.subarray(row.place, row.place + row.bytes)]));
         return true;
       },
     };

@@ -134,7 +134,9 @@ async function untilIndexed(): Promise<void> {
   await cluster.clock.run(5_000);
   const namesOf = (paths: string[]) => paths.map((path) => /\d+-\d+/.exec(path)![0]).sort();
   for (const { node } of cluster.nodes)
-    expect(namesOf(filesOn(node, timesFolder))).toEqual(namesOf(filesOn(node, segmentsFolder)));
+    expect(namesOf(filesOn(node, timesFolder))).toEqual(
+      namesOf(filesOn(node, segmentsFolder).filter((path) => !path.endsWith('.log'))),
+    );
 }
 
 /** The messages and batches that `work` has looked into. */

@@ -26,10 +26,15 @@ function mayHit(disk: MemoryDisk, { oneIn }: FaultContext): (path: string) => bo
   const logs = disk.paths().filter(({ path }) => isLogFile(path));
   const sequences = logs.map(({ path }) => sequenceOf(path)).sort((a, b) => b - a);
   const newest = sequences[newestFiles - 1] ?? 0;
+  const isOfStreams = (path: string) =>
+    path.startsWith(`${streamsFolder}/`) && isLogFile(path.slice(streamsFolder.length + 1));
+  const ofStreams = new Set(disk.paths().flatMap(({ path }) => (isOfStreams(path) ? [sequenceOf(path)] : [])));
   return (path) => {
     if (isLogFile(path)) return sequenceOf(path) < newest;
     if (path === manifest || /^(log\/\d+\.kept|snapshots\/[\w-]+)$/.test(path)) return true;
-    // Of streams: their segments.
+    // Of streams: their segments, and the log files that only these keep.
+    const linked = /^streams\/ranges\/[\d-]+\.\d+\.(\d+)-\d+\.log$/.exec(path)?.[1];
+    if (linked !== undefined) return !ofStreams.has(Number(linked));
     return /^streams\/ranges\/[\d-]+\.range$/.test(path);
   };
 }

@@ -126,6 +126,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'processes-of-a-node-keep-their-leases-alive': 3,
   'two-witnesses-of-one-node': 1,
   'log-forgets-before-the-segment-is-durable': 1,
+  'links-of-a-found-segment-are-removed': 1,
   'snapshot-replaces-a-log-with-ranges': 56,
   'reader-is-not-told-of-new-records': 1,
   'offset-of-a-group-moves-back': 31,

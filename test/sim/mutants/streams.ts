@@ -16,6 +16,15 @@ const rows: readonly Row[] = [
     besides: ['power-loss', 'crash'],
   },
   {
+    name: 'links-of-a-found-segment-are-removed',
+    pitfall: 'streams',
+    mistake: 'a start takes the links to log files for remains of a crash',
+    file: 'cluster/streams/segment-links.ts',
+    find: 'segmentOf(id) ?? null',
+    replace: 'null',
+    besides: ['power-loss'],
+  },
+  {
     name: 'new-replica-votes-without-its-ranges',
     pitfall: 'streams',
     mistake: 'a new replica votes, and an old one goes, before it has the records of closed ranges',
@@ -134,6 +143,11 @@ export const streamMutants: readonly Mutant[] = rows.map((row) => ({
 }));
 
 export const streamNoMutants: readonly NoMutant[] = [
+  {
+    pitfall: 'streams',
+    mistake: 'a segment gets its name before its links, or the entries that they lead to, are durable',
+    why: 'the power must fail within one operation of the disk; test/cluster/streams/linked-segments.test.ts and test/cluster/log/reads.test.ts have it',
+  },
   {
     pitfall: 'streams',
     mistake: 'retention deletes a segment that is being read',

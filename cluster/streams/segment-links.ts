@@ -1,0 +1,144 @@
+// The hard links by which segments of format 2 keep log files: `<group>-<range>.<number of the link>.<key of the file>.log`, beside the segments.
+//
+//   made, synced → their segment is written → it is removed or replaced, and nobody reads it → spent → removed
+//
+// The log removes its own name of a file as ever, and knows nothing of segments. The file system frees the room with the last name.
+//
+// State owned: the links on the disk, the segment that each belongs to, and whether the file system makes links.
+//
+// Invariants: links are durable before their segment has its name, and until that name is durably gone. A range gets no links while it has earlier ones.
+
+import type { SharedFile } from '../log/index.ts';
+import { removeIfPresent } from '../log/whole-files.ts';
+import { assert } from '../machine/streams/assert.ts';
+import { streamsFolder } from '../node-log.ts';
+import { type Clock, type Disk, isDiskFailure, isWithoutRoom } from '../ports.ts';
+import type { LinkUse } from './segment-file.ts';
+import type { SegmentId } from './segment-format.ts';
+
+/** The file system makes no links. No further one is tried. */
+export class CannotLink extends Error {}
+
+export interface LinkedSegment {
+  readonly id: SegmentId;
+  /** When the segment was written, or found by this process; infinite while it is being written. */
+  readonly since: number;
+  /** The keys of the files, by the number of the link. */
+  readonly keys: ReadonlyMap<number, string>;
+  /** Null until it is measured. */
+  readonly use: LinkUse | null;
+}
+
+interface Owner extends SegmentId {
+  readonly isGone: boolean;
+  readonly readers: number;
+}
+
+interface Links extends LinkedSegment {
+  since: number;
+  readonly keys: Map<number, string>;
+  use: LinkUse | null;
+  /** Null: no segment needs them. */
+  owner: Owner | 'coming' | null;
+}
+
+export class SegmentLinks {
+  readonly #disk: Disk;
+  readonly #clock: Clock;
+  readonly #folder: string;
+  /** By `nameOf`. */
+  readonly #all = new Map<string, Links>();
+  #canLink = true;
+
+  constructor(disk: Disk, clock: Clock, folder: string) {
+    this.#disk = disk;
+    this.#clock = clock;
+    this.#folder = folder;
+  }
+
+  /** Takes the links among the names in the folder. Whether their segment still needs them shows when it is measured. */
+  start(names: readonly string[], segmentOf: (id: SegmentId) => Owner | undefined): void {
+    for (const name of names) {
+      const [, group, range, number, key] = /^(\d+)-(\d+)\.(\d+)\.([\d-]+)\.log$/.exec(name) ?? [];
+      if (key === undefined) continue;
+      const id = { group: Number(group), range: Number(range) };
+      (this.#all.get(nameOf(id)) ?? this.#add(id, segmentOf(id) ?? null)).keys.set(Number(number), key);
+    }
+  }
+
+  #add(id: SegmentId, owner: Links['owner']): Links {
+    const since = owner === 'coming' ? Number.POSITIVE_INFINITY : this.#clock.now();
+    const links = { id, since, keys: new Map(), use: null, owner };
+    this.#all.set(nameOf(id), links);
+    return links;
+  }
+
+  mayMake(id: SegmentId): boolean {
+    return this.#canLink && !this.#all.has(nameOf(id));
+  }
+
+  /** Links to these files of the streams' log, with numbers from 1 on, for the segment that `write` then writes. */
+  async make(id: SegmentId, files: readonly SharedFile[], write: () => Promise<Owner>): Promise<void> {
+    assert(!this.#all.has(nameOf(id)), 'a range would get links beside earlier ones');
+    const links = this.#add(id, 'coming');
+    let owner: Owner | null = null;
+    try {
+      for (const [at, { path, key }] of files.entries()) {
+        links.keys.set(at + 1, key);
+        await this.#disk.link(`${streamsFolder}/${path}`, this.#pathOf(id, at + 1, key)).catch((error: Error) => {
+          if (isWithoutRoom(error) || isDiskFailure(error)) throw error;
+          this.#canLink = false;
+          throw new CannotLink(error.message);
+        });
+      }
+      await this.#disk.syncFolder(this.#folder);
+      owner = await write();
+    } finally {
+      links.owner = owner;
+      links.since = this.#clock.now();
+    }
+  }
+
+  /** By the number of the link. */
+  pathsOf(segment: Owner): ReadonlyMap<number, string> {
+    const keys = this.#all.get(nameOf(segment))?.keys ?? [];
+    return new Map(Array.from(keys, ([number, key]) => [number, this.#pathOf(segment, number, key)]));
+  }
+
+  /** A crash may have left the links of an earlier segment beside one that needs none. */
+  measured(segment: Owner, use: LinkUse): void {
+    const links = this.#all.get(nameOf(segment));
+    if (links?.owner !== segment) return;
+    if (use.files.size === 0) links.owner = null;
+    else links.use = use;
+  }
+
+  *inUse(): Generator<LinkedSegment> {
+    for (const links of this.#all.values()) if (links.owner !== null && !hasLeft(links)) yield links;
+  }
+
+  /** Segments that are gone and still have links. */
+  *left(): Generator<SegmentId> {
+    for (const links of this.#all.values()) if (hasLeft(links)) yield links.id;
+  }
+
+  /** Segments that are gone, still have links, and are read by nobody. */
+  *spent(): Generator<SegmentId> {
+    for (const links of this.#all.values()) if (hasLeft(links) && readersOf(links) === 0) yield links.id;
+  }
+
+  async remove(id: SegmentId): Promise<void> {
+    await this.#disk.syncFolder(this.#folder);
+    for (const [number, key] of this.#all.get(nameOf(id))?.keys ?? [])
+      await removeIfPresent(this.#disk, this.#pathOf(id, number, key));
+    this.#all.delete(nameOf(id));
+  }
+
+  #pathOf(id: SegmentId, number: number, key: string): string {
+    return `${this.#folder}/${nameOf(id)}.${number}.${key}.log`;
+  }
+}
+
+const nameOf = ({ group, range }: SegmentId): string => `${group}-${range}`;
+const hasLeft = ({ owner }: Links): boolean => owner === null || (owner !== 'coming' && owner.isGone);
+const readersOf = ({ owner }: Links): number => (owner === null || owner === 'coming' ? 0 : owner.readers);

@@ -1,0 +1,221 @@
+// Busy streams stay in the log's files, by hard links: on whole nodes in one process, across restarts, damage, deletions, and disks that make no links.
+
+import { afterEach, expect, test } from 'vitest';
+import { defaultLimits } from '../../../cluster/index.ts';
+import { since } from '../../../cluster/machine/versions.ts';
+import type { LinkLimits } from '../../../cluster/options.ts';
+import { segmentsFolder } from '../../../cluster/streams/segments.ts';
+import { diskError } from '../../support/memory-disk.ts';
+import {
+  bodies,
+  cluster,
+  declare,
+  publish,
+  readAll,
+  segmentsOn,
+  started,
+  within,
+  withStreams,
+} from '../../support/stream-cluster.ts';
+
+afterEach(() => {
+  for (const row of cluster.nodes) expect(row.fatal, `node ${row.node}`).toBeNull();
+});
+
+const rangeBytesMax = 400_000;
+const fileBytesMax = 200_000;
+const recordBytes = 20_000;
+const settleMilliseconds = 5_000;
+const versions = { ...withStreams, streams: { ...withStreams.streams, rangeBytesMax } };
+
+function start(
+  nodes: number,
+  { groupsPerNode = 1, links = {} as Partial<LinkLimits>, known = versions, seed = 1 } = {},
+) {
+  const { streams } = defaultLimits;
+  const log = { ...streams.log, fileBytesMax, keptBytesMax: 0, cacheBytesMax: 50_000, spareBytes: 1024 };
+  const linking = { ...streams.links, bytesMin: 50_000, settleMilliseconds, ...links };
+  return started(nodes, seed, { streams: { ...streams, groupsPerNode, log, links: linking } }, known);
+}
+
+const filesOn = (node: number, ending: string) => segmentsOn(node).filter(({ path }) => path.endsWith(ending));
+const copiedBytes = (node: number) => filesOn(node, '.range').reduce((sum, { bytes }) => sum + bytes, 0);
+const eventsOf = (node: number, text: RegExp) => cluster.node(node).logs.filter(({ event }) => text.test(event));
+
+async function restartAll(): Promise<void> {
+  for (const { node } of cluster.nodes) cluster.crash(node);
+  for (const { node } of cluster.nodes) await cluster.restart(node);
+  await within(() => cluster.nodes.every((row) => row.cluster.isReady), 'the cluster is back');
+}
+
+async function remove({ uid }: { uid: number }): Promise<void> {
+  void cluster.node(1).cluster.changeMetadata({ kind: 'deleteQueue', uid }, () => {});
+  await cluster.clock.run(2_000);
+}
+
+/** Each of the streams gets `each` records in turn, until all have `records`. */
+async function alternate(
+  streams: readonly { group: number; uid: number }[],
+  records: number,
+  each: number,
+  bytes = recordBytes,
+) {
+  for (let next = 0; next < records; next += each)
+    for (const stream of streams) await publish(1, stream, next, next + each, bytes);
+  await cluster.clock.run(1_000);
+}
+
+test('a busy stream is written once, and a quiet one beside it is copied', async () => {
+  await start(1);
+  const [busy, quiet] = [await declare(1, 'busy'), await declare(1, 'quiet')];
+  for (let round = 0; round < 20; round++) {
+    await publish(1, busy, 10 * round, 10 * round + 10, recordBytes);
+    await publish(1, quiet, round, round + 1);
+  }
+  await restartAll();
+  expect(filesOn(1, '.range').length).toBeGreaterThanOrEqual(8);
+  expect(copiedBytes(1)).toBeLessThan(20_000);
+  expect(await readAll(1, busy)).toEqual(bodies(0, 200, recordBytes));
+  for (const { path } of filesOn(1, '.log')) cluster.node(1).disk.makeUnreadable(path, 0, 1_000);
+  expect(await readAll(1, quiet)).toEqual(bodies(0, 20));
+});
+
+test('records in parts are linked too', async () => {
+  await start(1);
+  const stream = await declare(1, 's');
+  await alternate([stream], 5, 1, 550_000);
+  await restartAll();
+  expect([filesOn(1, '.range').length, copiedBytes(1) < 2_000]).toEqual([5, true]);
+  expect(await readAll(1, stream)).toEqual(bodies(0, 5, 550_000));
+});
+
+test('the log overwrites no linked file, also none that an earlier process has linked', async () => {
+  await start(1);
+  const stream = await declare(1, 's');
+  for (let round = 0; round < 6; round++) {
+    await publish(1, stream, 25 * round, 25 * round + 25, recordBytes);
+    await cluster.clock.run(200);
+    await restartAll();
+  }
+  await cluster.clock.run(3_000);
+  await publish(1, stream, 150, 250, recordBytes);
+  expect(await readAll(1, stream)).toEqual(bodies(0, 250, recordBytes));
+  expect(filesOn(1, '.log').length).toBeGreaterThan(6);
+  expect(eventsOf(1, /damaged/)).toEqual([]);
+});
+
+test.each([
+  ['small batches that alternate', () => start(1), 1],
+  ['all streams if links are turned off', () => start(1, { links: { bytesMin: 0 } }), 20],
+  [
+    'all streams until the upgrade is final',
+    () => {
+      const before = <T>(list: readonly T[]) => list.slice(0, since.linkedSegments - 1);
+      return start(1, { known: { ...versions, shard: before(versions.shard), metadata: before(versions.metadata) } });
+    },
+    20,
+  ],
+])('copies %s', async (_, begin, each) => {
+  await begin();
+  await alternate([await declare(1, 'a'), await declare(1, 'b')], 40, each);
+  expect(copiedBytes(1)).toBeGreaterThan(3 * rangeBytesMax);
+  expect(filesOn(1, '.log')).toEqual([]);
+});
+
+test('a file system without links gets copies, and one line in the log', async () => {
+  await start(1);
+  const { disk } = cluster.node(1);
+  disk.fault = (operation, path) => (operation === 'link' ? diskError('EPERM', path) : null);
+  const stream = await declare(1, 's');
+  await alternate([stream], 70, 10);
+  expect(copiedBytes(1)).toBeGreaterThan(3 * rangeBytesMax);
+  expect([disk.counts.link, eventsOf(1, /no hard links/).length]).toEqual([1, 1]);
+  expect(await readAll(1, stream)).toEqual(bodies(0, 70, recordBytes));
+});
+
+test.each(['damaged', 'missing'])(
+  'a %s log file is replaced by records from the links of another node',
+  async (fault) => {
+    await start(3);
+    const stream = await declare(1, 's');
+    await alternate([stream], 100, 10);
+    await cluster.clock.run(3_000);
+    const { path, bytes } = filesOn(2, '.log')[0]!;
+    const { disk } = cluster.node(2);
+    if (fault === 'damaged') disk.corrupt(path, bytes >> 1);
+    else disk.put(path, null);
+    await restartAll();
+    expect(await readAll(2, stream)).toEqual(bodies(0, 100, recordBytes));
+    await within(() => eventsOf(2, /copied from another node$/).some(({ details }) => 'node' in details), 'the repair');
+    await cluster.clock.run(2_000);
+    expect(segmentsOn(2).filter((file) => file.path.startsWith(path.slice(0, path.indexOf('.') + 1)))).toEqual([
+      { path: expect.stringMatching(/\.range$/), bytes: expect.toSatisfy((size) => size > rangeBytesMax) },
+    ]);
+    expect(copiedBytes(1) + copiedBytes(3)).toBeLessThan(20_000);
+  },
+);
+
+test('files that alternate between two groups are not rewritten until one of them is gone', async () => {
+  await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  await alternate([gone, kept], 200, 2);
+  await cluster.clock.run(3 * settleMilliseconds);
+  expect(copiedBytes(1)).toBeLessThan(40_000);
+  await remove(gone);
+  await restartAll();
+  await cluster.clock.run(3 * settleMilliseconds);
+  expect(cluster.node(1).disk.usedBytes()).toBeLessThan(1.1 * 200 * recordBytes + 6 * fileBytesMax);
+  expect(await readAll(1, kept)).toEqual(bodies(0, 200, recordBytes));
+  await remove(kept);
+  await within(() => segmentsOn(1).length === 0, 'no file is left');
+});
+
+test('a power loss at any step of linking and rewriting loses no record, and leaves no link behind', async () => {
+  for (let step = 1; ; step++) {
+    await start(1, { links: { settleMilliseconds: 500 }, seed: step });
+    const [kept, gone] = [await declare(1, 'kept'), await declare(1, 'gone')];
+    const { disk } = cluster.node(1);
+    await publish(1, kept, 0, 5, recordBytes);
+    await publish(1, gone, 0, 14, recordBytes);
+    let left = step;
+    disk.watch = (operation, path, phase) => {
+      if (operation !== 'read' && path.startsWith(segmentsFolder) && phase === 'after' && --left === 0) disk.halt();
+    };
+    await publish(1, gone, 14, 15, recordBytes);
+    await cluster.clock.run(300);
+    await remove(gone);
+    const wasReached = left <= 0;
+    disk.watch = null;
+    await restartAll();
+    await remove(gone);
+    await cluster.clock.run(2_000);
+    expect(await readAll(1, kept), `step ${step}`).toEqual(bodies(0, 5, recordBytes));
+    expect(
+      segmentsOn(1).map(({ path }) => path.split('.').pop()),
+      `step ${step}`,
+    ).toEqual(['range']);
+    expect(eventsOf(1, /damaged|lost/)).toEqual([]);
+    if (wasReached) continue;
+    expect([disk.counts.link > 0, step > 20]).toEqual([true, true]);
+    break;
+  }
+}, 60_000);
+
+test('a segment whose write has failed after it got its name does not outlive its links', async () => {
+  await start(1);
+  const stream = await declare(1, 's');
+  const { disk } = cluster.node(1);
+  let failures = 0;
+  disk.fault = (operation, path) => {
+    const isNamed = operation === 'syncFolder' && path === segmentsFolder && filesOn(1, '.range').length > 0;
+    if (isNamed && failures++ === 0) return diskError('ENOSPC', path);
+    return operation === 'open' && path.endsWith('.range.tmp') && failures > 0 ? diskError('ENOSPC', path) : null;
+  };
+  await publish(1, stream, 0, 20, recordBytes);
+  await within(() => failures > 0 && filesOn(1, '.log').length === 0, 'the links are removed');
+  cluster.kill(1);
+  disk.fault = null;
+  await restartAll();
+  await cluster.clock.run(2_000);
+  expect(await readAll(1, stream)).toEqual(bodies(0, 20, recordBytes));
+});
