@@ -56,7 +56,14 @@ export function createDisk(root: string): Disk {
       await fs.promises.rename(resolve(from), resolve(to));
     },
     async link(from, to) {
-      await fs.promises.link(resolve(from), resolve(to));
+      const names = [resolve(from), resolve(to)] as const;
+      await fs.promises.link(...names);
+      // `overwrite` and `Remains` take a file with one name for unused.
+      for (const name of names) {
+        if ((await fs.promises.stat(name)).nlink > 1) continue;
+        await fs.promises.unlink(names[1]);
+        throw Object.assign(new Error('the file system does not count the names of a file'), { code: 'ENOTSUP' });
+      }
     },
     async remove(file) {
       const target = resolve(file);

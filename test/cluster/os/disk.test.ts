@@ -1,11 +1,11 @@
 // Requirements for every Disk, on a real folder and in memory.
 
 import { execFileSync } from 'node:child_process';
-import { constants, fstatSync, readdirSync, readFileSync } from 'node:fs';
+import { constants, fstatSync, promises, readdirSync, readFileSync, type Stats } from 'node:fs';
 import { link, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { readBytes } from '../../../cluster/log/whole-files.ts';
 import { blockBytesOf, blockBytesOfTotal, durableWriteFlag } from '../../../cluster/os/disk.ts';
 import { createDisk } from '../../../cluster/os/index.ts';
@@ -291,6 +291,15 @@ describe('disk: real', () => {
     }
     expect(nameless()).toEqual([]);
     expect(sizes.size).toBeGreaterThan(2);
+  });
+
+  it('makes no link on a file system that does not count the names of a file', async () => {
+    const disk = await subjects.real!();
+    await disk.makeFolder('');
+    await (await disk.open('log', 'create')).close();
+    const stat = vi.spyOn(promises, 'stat').mockResolvedValue({ nlink: 1 } as Stats);
+    await expect(disk.link('log', 'copy').finally(() => stat.mockRestore())).rejects.toMatchObject({ code: 'ENOTSUP' });
+    expect(await disk.list('')).toEqual(['log']);
   });
 
   it('does not overwrite a file that has another name, such as in a copy made of links', async () => {
