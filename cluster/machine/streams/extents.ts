@@ -27,10 +27,10 @@ export interface Extent extends Piece {
 
 /** An extent of this size takes no further record: it is checked as a whole, and must fit in one block of a segment. */
 const extentBytesMax = 32 * 1024;
-/** A part keeps this many extents, and one more for each `bytesPerExtent`. So the index of a segment stays below a hundredth of its records. */
-const freeExtents = 32;
+/** A part may have an extent for each `bytesPerExtent`, so the index of a segment stays about a hundredth of its records. */
 const bytesPerExtent = 8 * 1024;
-/** Of all parts of a range. */
+/** A part that begins slowly may have this many more, while all parts of the range have fewer than `extentsMax`. */
+const spareExtents = 1_024;
 const extentsMax = 32_768;
 
 export const noPieces: readonly Piece[] = [];
@@ -65,7 +65,8 @@ export class Extents {
       last.length += length;
       return last;
     }
-    if (before === null || extents.length >= freeExtents + part.bytes / bytesPerExtent || this.#count >= extentsMax) {
+    const allowed = (part.bytes + length) / bytesPerExtent + (this.#count < extentsMax ? spareExtents : 0);
+    if (before === null || extents.length + 1 > allowed) {
       this.#count -= extents.length;
       part.extents = null;
       return null;
