@@ -217,10 +217,13 @@ export interface LinkLimits {
   readonly seekShareMax: number;
   /** A range is copied if less than this share of its log files would be linked to. */
   readonly fileShareMin: number;
-  /** Room of linked files that no segment needs, as a share of the needed room. Above it, segments are rewritten. */
+  /** Room of linked files that no record needs: this share of the needed room, and `slackBytes`. Above it, segments are rewritten. */
   readonly wasteShareMax: number;
-  /** Younger links do not count as waste: other ranges may still link to their files, and retention may remove them first. */
-  readonly settleMilliseconds: number;
+  readonly slackBytes: number;
+  /** How often that room is counted. */
+  readonly lookMilliseconds: number;
+  /** With less free room on the disk, all ranges are copied. */
+  readonly freeBytesMin: number;
 }
 
 /** Of searches by the records' own times. */
@@ -428,7 +431,15 @@ export const defaultLimits: ClusterLimits = {
     earlyCloseBytesMin: 8 * mib,
     scrubBytesPerSecond: 2 * mib,
     leftMilliseconds: 600_000,
-    links: { bytesMin: mib, seekShareMax: 0.25, fileShareMin: 0.1, wasteShareMax: 0.1, settleMilliseconds: 60_000 },
+    links: {
+      bytesMin: mib,
+      seekShareMax: 0.25,
+      fileShareMin: 0.1,
+      wasteShareMax: 0.1,
+      slackBytes: 256 * mib,
+      lookMilliseconds: 1_000,
+      freeBytesMin: 2048 * mib,
+    },
     compaction: {
       lookMilliseconds: 10_000,
       dirtyShare: 0.5,

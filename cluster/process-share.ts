@@ -34,6 +34,7 @@ export function limitsOfProcess(limits: ClusterLimits, processes: number): Clust
       ...streams,
       spareBytesMax: share(streams.spareBytesMax),
       scrubBytesPerSecond: share(streams.scrubBytesPerSecond),
+      links: { ...streams.links, slackBytes: share(streams.links.slackBytes) },
       log: shareLog(streams.log),
     },
   };

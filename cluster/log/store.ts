@@ -257,7 +257,7 @@ export class Store implements Log {
   async pinPayloads(id: number, first: number, last: number): Promise<PinnedPayloads> {
     this.#life.checkOpen();
     const group = this.#group(id);
-    const pinned = pinPayloads(group, first, last);
+    const pinned = pinPayloads(group, first, last, this.#options.fileBytesMax);
     if (group.durableIndex < last) await this.#life.flushed(this.#writer);
     return pinned;
   }

@@ -68,7 +68,7 @@ const readingShare = 0.25;
 /** A segment is rewritten once less than this part of it is left. */
 const leftMin = 0.5;
 
-type TaskKind = 'copying' | 'repair' | 'removal' | 'rewriting' | 'scrub';
+type TaskKind = 'copying' | 'repair' | 'removal' | 'rewriting' | 'measuring' | 'scrub';
 
 interface Task {
   readonly work: TaskKind;
@@ -86,6 +86,7 @@ export class Keeper {
   readonly #setbacks: Setbacks;
   /** No segment is rewritten because of encryption before this time. */
   #rewriteFrom = 0;
+  #isMeasuring = false;
   #isScrubbing = false;
   /** Number of segments that the scrub has begun to read. */
   #scrubbed = 0;
@@ -97,7 +98,7 @@ export class Keeper {
   constructor(context: KeeperContext) {
     this.#context = context;
     this.#setbacks = new Setbacks(context.clock);
-    this.#waste = new LinkWaste(context.clock, context.links);
+    this.#waste = new LinkWaste(context);
   }
 
   stop(): void {
@@ -165,6 +166,7 @@ export class Keeper {
   /** Does the next task, and those after it. Called every now and then, and whenever there may be one. */
   drive(): void {
     this.copy();
+    this.#measure();
     if (this.#isBusy || this.#isStopped) return;
     const task = this.#next();
     if (task === null) return;
@@ -194,6 +196,17 @@ export class Keeper {
     this.#run({ work: 'copying', segment, run: () => this.#copy(first, work) }, () => {
       this.#copying = null;
       this.drive();
+    });
+  }
+
+  /** Looks for waste in linked files beside the other tasks, so that linking ends in time also during a long repair. */
+  #measure(): void {
+    if (this.#isMeasuring || this.#isStopped || !this.#waste.isDue || !this.#mayDo('measuring', null)) return;
+    this.#isMeasuring = true;
+    const run = () => this.#waste.look((id) => this.#partsOf(id) !== undefined && this.#mayDo('rewriting', id));
+    this.#run({ work: 'measuring', segment: null, run }, () => {
+      this.#isMeasuring = false;
+      if (this.#waste.isOver) this.drive();
     });
   }
 
@@ -236,7 +249,7 @@ export class Keeper {
         if (others === null) break;
         return { work: 'repair', segment: id, run: () => this.#repair(id, machine, others) };
       }
-    return this.#obsolete(replicas) ?? this.#sparse(replicas) ?? this.#outdated() ?? this.#wasteful(replicas);
+    return this.#obsolete(replicas) ?? this.#sparse(replicas) ?? this.#wasteful() ?? this.#outdated();
   }
 
   // ---- copied from the log ----
@@ -269,7 +282,9 @@ export class Keeper {
     const read = (done: number) => rest(readingShare * done);
     const written = (done: number) => rest(readingShare + (1 - readingShare) * done);
     const mayLink =
-      isInForce('linkedSegments', machine.version) && segments.mayLink({ group: group.id, range: closed.number });
+      isInForce('linkedSegments', machine.version) &&
+      (await this.#waste.allowsLinks()) &&
+      segments.mayLink({ group: group.id, range: closed.number });
     const linking = mayLink ? await planLinking(log, group.id, closed, links) : null;
     try {
       const loan = buffers.lend();
@@ -406,13 +421,8 @@ export class Keeper {
     const { segments, clock, repairBytesPerSecond } = this.#context;
     if (segments.outdatedFiles === 0 || clock.now() < this.#rewriteFrom || !this.#mayDo('rewriting', null)) return null;
     const run = async () => {
-      const partsOf = ({ group, range }: SegmentId) => {
-        const machine = this.#machineOf(group);
-        const found = machine?.ranges.get(range);
-        return found === undefined ? undefined : machine!.neededParts(found);
-      };
-      const id = await segments.findOutdated((one) => partsOf(one) !== undefined);
-      const parts = id === null ? undefined : partsOf(id);
+      const id = await segments.findOutdated((one) => this.#partsOf(one) !== undefined);
+      const parts = id === null ? undefined : this.#partsOf(id);
       if (id === null || parts === undefined) {
         // The others are removed soon, or their replicas have no state yet.
         if (segments.outdatedFiles !== null) this.#rewriteFrom = clock.now() + restMilliseconds;
@@ -427,17 +437,26 @@ export class Keeper {
   }
 
   /** A segment whose links keep log files on the disk of which too little is needed. */
-  #wasteful(replicas: readonly StreamReplica[]): Task | null {
-    const { segments } = this.#context;
-    const machines = new Map(replicas.map(({ group, machine }) => [group.id, machine]));
-    const found = this.#waste.next(segments.linked(), machines, (id) => this.#mayDo('rewriting', id));
-    if (found === null) return null;
-    const { id, parts } = found;
-    const run = () => (parts === null ? segments.measureLinks(id) : this.#rewrite(id.group, id.range, parts));
+  #wasteful(): Task | null {
+    const found = this.#waste.take();
+    const parts = found === null ? undefined : this.#partsOf(found.id);
+    if (found === null || parts === undefined) return null;
+    const { id, isUrgent } = found;
+    const run = async () => {
+      await this.#rewrite(id.group, id.range, parts, isUrgent);
+      this.#waste.changed();
+    };
     return { work: 'rewriting', segment: id, run };
   }
 
-  async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
+  /** What the segment of a range must have. Undefined: no state here has the range. */
+  #partsOf({ group, range }: SegmentId): ReadonlyMap<number, RangePart> | undefined {
+    const machine = this.#machineOf(group);
+    const found = machine?.ranges.get(range);
+    return found === undefined ? undefined : machine!.neededParts(found);
+  }
+
+  async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>, isUrgent = false): Promise<void> {
     const { segments, background } = this.#context;
     const id = { group, range };
     const work = background.begin();
@@ -448,7 +467,7 @@ export class Keeper {
         const { row, bytes } = block.encode();
         filler.blocks.copy(row, bytes);
         ends.set(row.uid, endOf(row));
-        if (filler.isFull) return filler.flush().then(() => work.rest());
+        if (filler.isFull) return filler.flush().then(() => work.rest({ isUrgent }));
       });
       if (read === null) throw new Unavailable('it was found damaged');
       // After a restart the state may still have a part that an earlier rewrite has left out.

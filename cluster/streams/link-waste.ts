@@ -1,101 +1,143 @@
-// Finds the linked segment to rewrite, if log files stay on the disk of which too little is needed.
+// Bounds the room in linked log files that no record needs. Above the bound no range is linked, and segments are rewritten, the sparsest first.
 //
-// A log file has the entries of all groups, and goes only with its last link. So a deleted stream frees no room where its records alternate with those of another one.
+// A log file has the entries of all groups, and goes only with its last link. So deletion and retention free no room where records alternate with those of other streams.
 // The waste is bounded for the whole process, and not for each segment: a rewritten segment adds to the waste of its neighbours, and one after the other would follow.
 //
-// State owned: when it looks next.
+// State owned: what the last look has found, and when the next one is due.
 
-import type { RangePart } from '../machine/streams/ranges.ts';
+import type { Background, Work } from '../background/background.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { LinkLimits } from '../options.ts';
 import type { Clock } from '../ports.ts';
 import type { SegmentId } from './segment-format.ts';
 import type { LinkedSegment } from './segment-links.ts';
+import type { Segments } from './segments.ts';
+import type { StreamReplica } from './stream-replica.ts';
 
-/** The first and the last file of a busy stream are partly waste, so that many files are always allowed. */
-const freeFiles = 2;
-const looksPerSettling = 10;
-
-export interface WasteTask {
-  readonly id: SegmentId;
-  /** What the rewritten segment must have. Null: its links are to be measured. */
-  readonly parts: ReadonlyMap<number, RangePart> | null;
+export interface LinkWasteContext {
+  readonly clock: Clock;
+  readonly links: LinkLimits;
+  readonly segments: Pick<Segments, 'linked' | 'measureLinks' | 'freeBytes'>;
+  readonly background: Background;
+  replicas(): readonly StreamReplica[];
 }
 
-export class LinkWaste {
-  readonly #clock: Clock;
-  readonly #limits: LinkLimits;
-  #lookAt = 0;
-
-  constructor(clock: Clock, limits: LinkLimits) {
-    this.#clock = clock;
-    this.#limits = limits;
-  }
-
-  /** `machines`: by group. `mayTake`: false for a segment whose work is paused. */
-  next(
-    all: Iterable<LinkedSegment>,
-    machines: ReadonlyMap<number, StreamMachine>,
-    mayTake: (id: SegmentId) => boolean,
-  ): WasteTask | null {
-    const now = this.#clock.now();
-    if (now < this.#lookAt) return null;
-    const { settleMilliseconds } = this.#limits;
-    const measured: LinkedSegment[] = [];
-    const unsettled = new Set<string>();
-    for (const segment of all) {
-      const { id, use, since, keys } = segment;
-      if (use !== null) measured.push(segment);
-      else if (now - since >= settleMilliseconds && mayTake(id)) return { id, parts: null };
-      else for (const key of keys.values()) unsettled.add(key);
-    }
-    const task = this.#sparsest(measured, unsettled, machines, mayTake);
-    if (task === null) this.#lookAt = now + settleMilliseconds / looksPerSettling;
-    return task;
-  }
-
-  #sparsest(
-    segments: readonly LinkedSegment[],
-    unsettled: ReadonlySet<string>,
-    machines: ReadonlyMap<number, StreamMachine>,
-    mayTake: (id: SegmentId) => boolean,
-  ): WasteTask | null {
-    const files = new Map<string, Room>();
-    for (const segment of segments) {
-      const share = neededShare(segment, machines.get(segment.id.group));
-      for (const [link, { size, bytes }] of segment.use!.files) {
-        const key = segment.keys.get(link)!;
-        if (!unsettled.has(key)) files.set(key, { size, needed: (files.get(key)?.needed ?? 0) + share * bytes });
-      }
-    }
-    const { size, needed } = sumOf(files.values());
-    const largest = [...files.values()].reduce((most, file) => Math.max(most, file.size), 0);
-    if (size - needed <= this.#limits.wasteShareMax * needed + freeFiles * largest) return null;
-    let sparsest: { readonly id: SegmentId; readonly share: number } | null = null;
-    for (const { id, keys } of segments) {
-      const room = sumOf([...keys.values()].flatMap((key) => files.get(key) ?? []));
-      const share = room.needed / room.size;
-      const isNeeded = machines.get(id.group)?.ranges.get(id.range) !== undefined;
-      if (share < (sparsest?.share ?? 1) && isNeeded && mayTake(id)) sparsest = { id, share };
-    }
-    if (sparsest === null) return null;
-    const machine = machines.get(sparsest.id.group)!;
-    return { id: sparsest.id, parts: machine.neededParts(machine.ranges.get(sparsest.id.range)!) };
-  }
-}
+/** Waste may never be more than this share of the disk's free room. */
+const freeShareMax = 0.25;
+/** Looks at terabytes take a while. The next one is due after this many times as long. */
+const pauseFactor = 100;
+const segmentsPerPiece = 256;
 
 interface Room {
   readonly size: number;
   readonly needed: number;
 }
 
-function sumOf(rooms: Iterable<Room>): Room {
-  const sum = { size: 0, needed: 0 };
-  for (const { size, needed } of rooms) {
-    sum.size += size;
-    sum.needed += needed;
+/** A segment to rewrite. `isUrgent`: the disk needs the room. */
+export interface Wasteful {
+  readonly id: SegmentId;
+  readonly isUrgent: boolean;
+}
+
+export class LinkWaste {
+  readonly #context: LinkWasteContext;
+  #lookAt = 0;
+  #isOver = false;
+  #found: Wasteful | null = null;
+
+  constructor(context: LinkWasteContext) {
+    this.#context = context;
   }
-  return sum;
+
+  get isDue(): boolean {
+    return this.#context.clock.now() >= this.#lookAt;
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** True if a further range may be linked. Without free room, no segment could be rewritten to get rid of waste. */
+  async allowsLinks(): Promise<boolean> {
+    const { segments, links } = this.#context;
+    return !this.#isOver && (await segments.freeBytes()) >= links.freeBytesMin;
+  }
+
+  /** The segment to rewrite now, once. */
+  take(): Wasteful | null {
+    const found = this.#found;
+    this.#found = null;
+    return found;
+  }
+
+  /** A segment was rewritten. */
+  changed(): void {
+    this.#found = null;
+    this.#lookAt = 0;
+  }
+
+  /** `mayTake`: false for a segment that cannot be rewritten now. */
+  async look(mayTake: (id: SegmentId) => boolean): Promise<void> {
+    const { clock, links, segments, background } = this.#context;
+    const work = background.begin();
+    try {
+      for (const { id, use } of [...segments.linked()])
+        if (use === null) await segments.measureLinks(id).then(() => work.rest());
+      const began = clock.now();
+      this.#lookAt = began + links.lookMilliseconds;
+      await this.#judge(work, mayTake);
+      // A segment that was rewritten meanwhile may be the one that was found.
+      if (this.#lookAt === 0) this.#found = null;
+      else this.#lookAt = Math.max(this.#lookAt, began + pauseFactor * (clock.now() - began));
+    } catch (error) {
+      this.#isOver = true;
+      throw error;
+    }
+  }
+
+  async #judge(work: Work, mayTake: (id: SegmentId) => boolean): Promise<void> {
+    const { links, segments, replicas } = this.#context;
+    const all = [...segments.linked()].filter(({ use }) => use !== null);
+    const free = all.length === 0 ? 0 : await segments.freeBytes();
+    const machines = new Map(replicas().map(({ group, machine }) => [group.id, machine]));
+    const files = new Map<string, Room>();
+    const total = { size: 0, needed: 0 };
+    await each(all, work, (segment) => {
+      const share = neededShare(segment, machines.get(segment.id.group));
+      for (const [link, use] of segment.use!.files) {
+        const key = segment.keys.get(link)!;
+        const before = files.get(key) ?? noRoom;
+        const size = Math.max(use.size, before.size);
+        // Several streams may have the same record.
+        const needed = Math.min(size, before.needed + share * use.bytes);
+        files.set(key, { size, needed });
+        total.size += size - before.size;
+        total.needed += needed - before.needed;
+      }
+    });
+    let waste = total.size - total.needed;
+    // Open ranges may link to the same files, which the log needs for them anyway.
+    for (const { openSince } of machines.values()) waste -= openSince?.bytes ?? 0;
+    const isUrgent = waste > freeShareMax * free;
+    this.#isOver = isUrgent || waste > links.wasteShareMax * total.needed + links.slackBytes;
+    // Rewriting a denser one is not worth its room.
+    let sparsest = { id: null as SegmentId | null, share: 1 / (1 + links.wasteShareMax) };
+    await each(this.#isOver ? all : [], work, ({ id, keys }) => {
+      const rooms = [...keys.values()].map((key) => files.get(key) ?? noRoom);
+      const share = rooms.reduce((sum, { needed }) => sum + needed, 0) / rooms.reduce((sum, { size }) => sum + size, 0);
+      if (share < sparsest.share && mayTake(id)) sparsest = { id, share };
+    });
+    this.#found = sparsest.id && { id: sparsest.id, isUrgent };
+  }
+}
+
+const noRoom: Room = { size: 0, needed: 0 };
+
+async function each(all: readonly LinkedSegment[], work: Work, visit: (segment: LinkedSegment) => void): Promise<void> {
+  for (const [at, segment] of all.entries()) {
+    visit(segment);
+    if ((at + 1) % segmentsPerPiece === 0) await work.rest();
+  }
 }
 
 /** The share of a segment's linked bytes that its streams still have; all of them while that is not known. */

@@ -31,7 +31,7 @@ export type VisitBlock = (block: StoredBlock) => Promise<void> | void;
 /** What a segment needs of its log files. */
 export interface LinkUse {
   /** By the number of the link: the size of its file, and the bytes in it that the segment refers to. */
-  readonly files: ReadonlyMap<number, { readonly size: number; readonly bytes: number }>;
+  readonly files: ReadonlyMap<number, { size: number; readonly bytes: number }>;
   /** These bytes by uid. */
   readonly streams: ReadonlyMap<number, number>;
 }
@@ -88,6 +88,8 @@ export class SegmentFile {
   readonly #links = new Map<number, Promise<DiskFile>>();
   /** By the number of the block. */
   readonly #encodedSums = new Map<number, number>();
+  /** Blocks in format 1 of which another node has got only the beginning, and the number of the first. */
+  #begun: { readonly first: number; readonly bytes: Buffer } | null = null;
 
   constructor(id: SegmentId, file: DiskFile, index: SegmentIndex, openLink: OpenLink | null) {
     this.#id = id;
@@ -148,8 +150,7 @@ export class SegmentFile {
     const rows: BlockRow[] = [];
     let place = headerBytes;
     for (const { linked: _, ...row } of this.index.rows()) {
-      if (at < place + row.bytes)
-        return Buffer.concat(await this.#encode(rows.length, length, turns)).subarray(at - place, at - place + length);
+      if (at < place + row.bytes) return this.#encodedBytes(rows.length, at - place, length, turns);
       rows.push({ ...row, place });
       place += row.bytes;
     }
@@ -159,6 +160,14 @@ export class SegmentFile {
       rows[number] = { ...rows[number]!, sum: this.#encodedSums.get(number)! };
     }
     return encodeEnd(rows, place, this.#id).subarray(at - place, at - place + length);
+  }
+
+  /** `at`: counted from the beginning of block `first`. */
+  async #encodedBytes(first: number, at: number, length: number, turns: Turns): Promise<Buffer> {
+    const bytes =
+      this.#begun?.first === first ? this.#begun.bytes : Buffer.concat(await this.#encode(first, length, turns));
+    this.#begun = at + length < bytes.length ? { first, bytes } : null;
+    return bytes.subarray(at, at + length);
   }
 
   async #encode(first: number, bytesMax: number, turns: Turns): Promise<Buffer[]> {

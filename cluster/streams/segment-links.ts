@@ -12,7 +12,7 @@ import type { SharedFile } from '../log/index.ts';
 import { removeIfPresent } from '../log/whole-files.ts';
 import { assert } from '../machine/streams/assert.ts';
 import { streamsFolder } from '../node-log.ts';
-import { type Clock, type Disk, isDiskFailure, isWithoutRoom } from '../ports.ts';
+import { type Disk, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import type { LinkUse } from './segment-file.ts';
 import type { SegmentId } from './segment-format.ts';
 
@@ -21,8 +21,6 @@ export class CannotLink extends Error {}
 
 export interface LinkedSegment {
   readonly id: SegmentId;
-  /** When the segment was written, or found by this process; infinite while it is being written. */
-  readonly since: number;
   /** The keys of the files, by the number of the link. */
   readonly keys: ReadonlyMap<number, string>;
   /** Null until it is measured. */
@@ -35,7 +33,8 @@ interface Owner extends SegmentId {
 }
 
 interface Links extends LinkedSegment {
-  since: number;
+  /** By the number of the link: the size that its file may reach. Empty for links of earlier processes, whose files grow no more. */
+  readonly sizes: Map<number, number>;
   readonly keys: Map<number, string>;
   use: LinkUse | null;
   /** Null: no segment needs them. */
@@ -44,15 +43,13 @@ interface Links extends LinkedSegment {
 
 export class SegmentLinks {
   readonly #disk: Disk;
-  readonly #clock: Clock;
   readonly #folder: string;
   /** By `nameOf`. */
   readonly #all = new Map<string, Links>();
   #canLink = true;
 
-  constructor(disk: Disk, clock: Clock, folder: string) {
+  constructor(disk: Disk, folder: string) {
     this.#disk = disk;
-    this.#clock = clock;
     this.#folder = folder;
   }
 
@@ -67,8 +64,7 @@ export class SegmentLinks {
   }
 
   #add(id: SegmentId, owner: Links['owner']): Links {
-    const since = owner === 'coming' ? Number.POSITIVE_INFINITY : this.#clock.now();
-    const links = { id, since, keys: new Map(), use: null, owner };
+    const links = { id, keys: new Map(), sizes: new Map(), use: null, owner };
     this.#all.set(nameOf(id), links);
     return links;
   }
@@ -83,7 +79,8 @@ export class SegmentLinks {
     const links = this.#add(id, 'coming');
     let owner: Owner | null = null;
     try {
-      for (const [at, { path, key }] of files.entries()) {
+      for (const [at, { path, key, bytes }] of files.entries()) {
+        links.sizes.set(at + 1, bytes);
         links.keys.set(at + 1, key);
         await this.#disk.link(`${streamsFolder}/${path}`, this.#pathOf(id, at + 1, key)).catch((error: Error) => {
           if (isWithoutRoom(error) || isDiskFailure(error)) throw error;
@@ -95,7 +92,6 @@ export class SegmentLinks {
       owner = await write();
     } finally {
       links.owner = owner;
-      links.since = this.#clock.now();
     }
   }
 
@@ -110,16 +106,17 @@ export class SegmentLinks {
     const links = this.#all.get(nameOf(segment));
     if (links?.owner !== segment) return;
     if (use.files.size === 0) links.owner = null;
-    else links.use = use;
+    for (const [link, file] of use.files) file.size = Math.max(file.size, links.sizes.get(link) ?? 0);
+    links.sizes.clear();
+    links.use = use;
   }
 
   *inUse(): Generator<LinkedSegment> {
-    for (const links of this.#all.values()) if (links.owner !== null && !hasLeft(links)) yield links;
+    for (const links of this.#all.values()) if (links.owner !== 'coming' && !hasLeft(links)) yield links;
   }
 
-  /** Segments that are gone and still have links. */
-  *left(): Generator<SegmentId> {
-    for (const links of this.#all.values()) if (hasLeft(links)) yield links.id;
+  *all(): Generator<SegmentId> {
+    for (const { id } of this.#all.values()) yield id;
   }
 
   /** Segments that are gone, still have links, and are read by nobody. */

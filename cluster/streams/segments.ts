@@ -99,7 +99,7 @@ export class Segments {
     this.#context = context;
     this.#turns = new Turns(context.readsMax);
     this.#timeFiles = new TimeFiles(context.disk, context.encryption);
-    this.#links = new SegmentLinks(context.disk, context.clock, segmentsFolder);
+    this.#links = new SegmentLinks(context.disk, segmentsFolder);
   }
 
   /** Finds the segments that earlier processes wrote, by their names alone. */
@@ -240,6 +240,11 @@ export class Segments {
     return this.#links.inUse();
   }
 
+  /** Bytes that are free on the disk; 0 if it cannot tell. */
+  async freeBytes(): Promise<number> {
+    return (await this.#context.disk.space().catch(() => null))?.free ?? 0;
+  }
+
   /** Finds out how much room the links of a segment take. */
   async measureLinks(id: SegmentId): Promise<void> {
     await this.#using(id, async (file, segment) => this.#links.measured(segment, await file.measureLinks()));
@@ -283,7 +288,7 @@ export class Segments {
   get outdatedFiles(): number | null {
     if (this.#context.encryption === undefined) return 0;
     let files = this.#outdatedLeaving.size;
-    if (this.#context.encryption.isOn) for (const id of this.#links.left()) if (!this.#aside.has(pathOf(id))) files++;
+    if (this.#context.encryption.isOn) for (const id of this.#links.all()) if (!this.#aside.has(pathOf(id))) files++;
     for (const ranges of this.#groups.values())
       for (const { isOutdated } of ranges.values()) {
         if (isOutdated === null) return null;

@@ -50,7 +50,18 @@ export const streamSettings = {
     100,
     'room in such files that no record needs, beside the needed room; above it records are copied out of them',
   ),
-  'streams.links.settle.milliseconds': integer(60_000, 1_000, 86_400_000, 'younger files do not count for that'),
+  'streams.links.slack.bytes': bytes(
+    256 * MiB,
+    0,
+    1024 * GiB,
+    'further such room, which retention leaves in the oldest files all the time',
+  ),
+  'streams.links.free.bytes.min': bytes(
+    2 * GiB,
+    0,
+    1024 * GiB,
+    'with less free room on the disk no hard links are made, because copying records out of their files takes room',
+  ),
   'streams.reads.max': integer(2, 1, 64, 'reads of segments at a time; each takes one of the threads for files'),
   'streams.reads.spare.bytes': bytes(
     80 * MiB,
@@ -114,7 +125,9 @@ export const streamLimits = (settings: Values<typeof streamSettings>, log: Clust
       seekShareMax: 0.25,
       fileShareMin: 0.1,
       wasteShareMax: settings['streams.links.waste.percent'] / 100,
-      settleMilliseconds: settings['streams.links.settle.milliseconds'],
+      slackBytes: settings['streams.links.slack.bytes'],
+      lookMilliseconds: 1_000,
+      freeBytesMin: settings['streams.links.free.bytes.min'],
     },
     compaction: {
       lookMilliseconds: settings['streams.compaction.milliseconds'],

@@ -221,7 +221,15 @@ function limitsOf(pick: <T>(...from: readonly T[]) => T, shards: number): Cluste
       scrubBytesPerSecond: log.scrubBytesPerSecond,
       earlyCloseBytesMin: kib,
       // Ranges are small here, so that nearly every one would be copied by the usual limits.
-      links: { bytesMin: 400, seekShareMax: 1_000, fileShareMin: 0, wasteShareMax: 0.1, settleMilliseconds: 3_000 },
+      links: {
+        bytesMin: 400,
+        seekShareMax: 1_000,
+        fileShareMin: 0,
+        wasteShareMax: 0.1,
+        slackBytes: 4 * log.fileBytesMax,
+        lookMilliseconds: 1_000,
+        freeBytesMin: 0,
+      },
       compaction: {
         lookMilliseconds: 500,
         dirtyShare: 0.2,

@@ -1,10 +1,11 @@
 // Segments of format 2, from the golden files: what they give to readers and to other nodes, and what damage does to them.
 
 import { expect, it } from 'vitest';
+import { encryptedDisk } from '../../../cluster/encryption/encrypted-file.ts';
 import { Encryption } from '../../../cluster/encryption/encryption.ts';
 import type { StreamRecord } from '../../../cluster/streams/api.ts';
 import type { SegmentId } from '../../../cluster/streams/segment-format.ts';
-import { Segments, type SegmentsContext, segmentsFolder } from '../../../cluster/streams/segments.ts';
+import { Segments, segmentsFolder } from '../../../cluster/streams/segments.ts';
 import { readFolder } from '../../golden/folders.ts';
 import { busy, busyBytes, group, linksFolder, quiet, quietBytes } from '../../golden/links-scene.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
@@ -17,16 +18,16 @@ const ids = [1, 2, 3].map((range) => ({ group, range }));
 const first = ids[0]!;
 const clock = { ...createMemoryClock(), now: () => 0, nextTurn: queueMicrotask };
 
-async function opened(files = golden, further: Partial<SegmentsContext> = {}) {
+async function opened(files = golden, encryption?: Encryption) {
   const disk = createMemoryDisk();
   for (const [name, bytes] of files) disk.put(`${segmentsFolder}/${name}`, bytes);
   const damaged: string[] = [];
   const segments = new Segments({
-    disk,
+    disk: encryptedDisk(disk, encryption),
     clock,
     readsMax: 2,
     damaged: (_id, { message }) => damaged.push(message),
-    ...further,
+    encryption,
   });
   await segments.start();
   return { disk, segments, damaged };
@@ -74,6 +75,15 @@ it.each([777, 100_000, 1 << 20])(
   },
 );
 
+it('read a large record once for all pieces that another node asks for', async () => {
+  const { segments, disk } = await opened();
+  let at = 0;
+  for (let bytes = 1; bytes > 0; at += bytes) bytes = (await segments.bytes(first, at, 10_000))!.length;
+  // The large record alone is 30 pieces.
+  expect(at).toBeGreaterThan(370_000);
+  expect(disk.counts.read).toBeLessThan(30);
+});
+
 it('never give other records because of a changed byte', async () => {
   const expected = await recordsOf((await opened()).segments, first, busy);
   const own = new Map([...golden].filter(([name]) => name.startsWith(`${group}-1.`)));
@@ -115,9 +125,18 @@ it('keep their links while they are set aside, or still read', async () => {
 
 it('count as not encrypted until their links are gone, and get no new ones', async () => {
   const encryption = new Encryption(Buffer.alloc(32, 7), true, createMemoryRandom(7));
-  const { segments } = await opened(golden, { encryption });
+  const { segments, disk } = await opened(golden, encryption);
   for (const id of ids) await segments.write(id, async () => {});
   expect(segments.outdatedFiles).toBe(3);
+  const restarted = new Segments({
+    disk: encryptedDisk(disk, encryption),
+    clock,
+    encryption,
+    readsMax: 2,
+    damaged: () => {},
+  });
+  await restarted.start();
+  expect([await restarted.findOutdated(() => true), restarted.outdatedFiles]).toEqual([null, 3]);
   for (const id of ids) await segments.removeLinks(id);
   expect([segments.outdatedFiles, segments.mayLink(first)]).toEqual([0, false]);
 });

@@ -25,7 +25,6 @@ afterEach(() => {
 const rangeBytesMax = 400_000;
 const fileBytesMax = 200_000;
 const recordBytes = 20_000;
-const settleMilliseconds = 5_000;
 const versions = { ...withStreams, streams: { ...withStreams.streams, rangeBytesMax } };
 
 function start(
@@ -34,7 +33,13 @@ function start(
 ) {
   const { streams } = defaultLimits;
   const log = { ...streams.log, fileBytesMax, keptBytesMax: 0, cacheBytesMax: 50_000, spareBytes: 1024 };
-  const linking = { ...streams.links, bytesMin: 50_000, settleMilliseconds, ...links };
+  const linking = {
+    ...streams.links,
+    bytesMin: 50_000,
+    slackBytes: 2 * fileBytesMax,
+    freeBytesMin: 2_000_000,
+    ...links,
+  };
   return started(nodes, seed, { streams: { ...streams, groupsPerNode, log, links: linking } }, known);
 }
 
@@ -81,7 +86,8 @@ test('a busy stream is written once, and a quiet one beside it is copied', async
 });
 
 test('records in parts are linked too', async () => {
-  await start(1);
+  // Parts are larger than the files here, and leave others nearly empty.
+  await start(1, { links: { slackBytes: 1e9 } });
   const stream = await declare(1, 's');
   await alternate([stream], 5, 1, 550_000);
   await restartAll();
@@ -107,6 +113,7 @@ test('the log overwrites no linked file, also none that an earlier process has l
 test.each([
   ['small batches that alternate', () => start(1), 1],
   ['all streams if links are turned off', () => start(1, { links: { bytesMin: 0 } }), 20],
+  ['all streams while the disk has little room', () => start(1, { links: { freeBytesMin: 2 ** 41 } }), 20],
   [
     'all streams until the upgrade is final',
     () => {
@@ -159,20 +166,52 @@ test('files that alternate between two groups are not rewritten until one of the
   await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
   const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
   await alternate([gone, kept], 200, 2);
-  await cluster.clock.run(3 * settleMilliseconds);
+  await cluster.clock.run(5_000);
   expect(copiedBytes(1)).toBeLessThan(40_000);
   await remove(gone);
   await restartAll();
-  await cluster.clock.run(3 * settleMilliseconds);
+  await cluster.clock.run(5_000);
   expect(cluster.node(1).disk.usedBytes()).toBeLessThan(1.1 * 200 * recordBytes + 6 * fileBytesMax);
   expect(await readAll(1, kept)).toEqual(bodies(0, 200, recordBytes));
   await remove(kept);
   await within(() => segmentsOn(1).length === 0, 'no file is left');
 });
 
+test.each([
+  ['by its slack', 2 * fileBytesMax, Number.POSITIVE_INFINITY],
+  ['by the free room', 1e9, 14_000_000],
+])(
+  'retention beside a stream that keeps its records leaves waste that is bounded %s',
+  async (_, slackBytes, capacity) => {
+    await start(1, { groupsPerNode: 2, links: { slackBytes } });
+    const [kept, short] = [await declare(1, 'kept'), await declare(1, 'short', { 'x-max-length-bytes': 500_000 })];
+    const { disk } = cluster.node(1);
+    disk.capacity = capacity;
+    let peak = 0;
+    for (let round = 0; round < 50; round++) {
+      await publish(1, kept, round, round + 1, 70_000);
+      await publish(1, short, 5 * round, 5 * round + 5, 70_000);
+      await cluster.clock.run(500);
+      peak = Math.max(peak, disk.usedBytes());
+    }
+    // Of 21 MB that were published, 4 are kept.
+    expect([disk.counts.link > 20, peak < 10_000_000]).toEqual([true, true]);
+    expect(await readAll(1, kept)).toEqual(bodies(0, 50, 70_000));
+  },
+);
+
+test('a busy stream is linked though its range began with single small records', async () => {
+  await start(1, { links: { seekShareMax: 1 } });
+  const stream = await declare(1, 's');
+  await alternate([stream], 100, 1, 10);
+  await publish(1, stream, 100, 125, recordBytes);
+  await within(() => filesOn(1, '.range').length > 0, 'the segment');
+  expect(copiedBytes(1)).toBeLessThan(20_000);
+});
+
 test('a power loss at any step of linking and rewriting loses no record, and leaves no link behind', async () => {
   for (let step = 1; ; step++) {
-    await start(1, { links: { settleMilliseconds: 500 }, seed: step });
+    await start(1, { seed: step });
     const [kept, gone] = [await declare(1, 'kept'), await declare(1, 'gone')];
     const { disk } = cluster.node(1);
     await publish(1, kept, 0, 5, recordBytes);
