@@ -222,6 +222,8 @@ export interface LinkLimits {
   readonly slackBytes: number;
   /** How often that room is counted. */
   readonly lookMilliseconds: number;
+  /** Room that is kept for rewriting while groups share files. At most a tenth of the disk. */
+  readonly spareBytes: number;
   /** With less free room on the disk, all ranges are copied. */
   readonly freeBytesMin: number;
 }
@@ -438,6 +440,7 @@ export const defaultLimits: ClusterLimits = {
       wasteShareMax: 0.1,
       slackBytes: 256 * mib,
       lookMilliseconds: 1_000,
+      spareBytes: 256 * mib,
       freeBytesMin: 2048 * mib,
     },
     compaction: {

@@ -15,15 +15,20 @@ export const sparePath = 'spare';
 /** Bytes written at a time, so that other writes do not wait long for the disk. */
 const pieceBytes = 1024 * 1024;
 const retryMilliseconds = 250;
-/** The spare file takes at most 1/50 of the disk. */
-const shareMax = 50;
 
 type Done = (error: Error | null) => void;
+
+export interface SpareFile {
+  readonly path: string;
+  /** The file takes at most this fraction (1/n) of the disk. */
+  readonly part: number;
+}
 
 export class SpareRoom {
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #bytesMax: number;
+  readonly #spare: SpareFile;
   #waits = false;
   #isGrowing = false;
   /** The spare file has its full size. */
@@ -32,7 +37,8 @@ export class SpareRoom {
   /** The disk for writes that must succeed: they wait for room. */
   readonly patient: Disk;
 
-  constructor(disk: Disk, clock: Clock, bytesMax: number) {
+  constructor(disk: Disk, clock: Clock, bytesMax: number, spare: SpareFile = { path: sparePath, part: 50 }) {
+    this.#spare = spare;
     this.#disk = disk;
     this.#clock = clock;
     this.#bytesMax = bytesMax;
@@ -67,7 +73,7 @@ export class SpareRoom {
   /** Truncates the file instead of removing it, because the room of a removed file is freed only bit by bit. */
   async #empty(): Promise<void> {
     this.#isWhole = false;
-    const file = await this.#disk.open(sparePath, 'write').catch(() => null);
+    const file = await this.#disk.open(this.#spare.path, 'write').catch(() => null);
     await file?.truncate(0).catch(() => {});
     await file?.close().catch(() => {});
   }
@@ -78,10 +84,10 @@ export class SpareRoom {
     this.#isGrowing = true;
     try {
       const { total } = await this.#disk.space();
-      const wanted = Math.min(this.#bytesMax, Math.floor(total / shareMax));
+      const wanted = Math.min(this.#bytesMax, Math.floor(total / this.#spare.part));
       const file = await this.#disk
-        .open(sparePath, 'write')
-        .catch(() => (wanted > 0 ? this.#disk.open(sparePath, 'create') : null));
+        .open(this.#spare.path, 'write')
+        .catch(() => (wanted > 0 ? this.#disk.open(this.#spare.path, 'create') : null));
       if (file === null) return;
       try {
         const { size } = file;

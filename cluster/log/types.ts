@@ -112,7 +112,7 @@ export interface SharedFile {
   readonly path: string;
   /** Differs from that of every other log file that this node has had. */
   readonly key: string;
-  /** Its size; while it is being written, the size that it may reach. */
+  /** The size of the file; while it is being written, the size that it may reach. */
   readonly bytes: number;
 }
 

@@ -18,7 +18,7 @@ import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { LinkLimits, ReportEvent, ReportFailure } from '../options.ts';
-import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
+import { type Clock, type Disk, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import { Backlog, type Waiting } from './backlog.ts';
 import { readEntries, writeRange } from './copier.ts';
 import { LinkWaste } from './link-waste.ts';
@@ -37,6 +37,7 @@ export interface KeeperContext {
   readonly log: Pick<Log, 'read' | 'cachedPayload' | 'pinPayloads'>;
   readonly links: LinkLimits;
   readonly clock: Clock;
+  readonly disk: Disk;
   readonly segments: Segments;
   readonly background: Background;
   readonly buffers: ReadBuffers;

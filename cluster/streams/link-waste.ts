@@ -3,12 +3,16 @@
 // A log file has the entries of all groups, and goes only with its last link. So deletion and retention free no room where records alternate with those of other streams.
 // The waste is bounded for the whole process, and not for each segment: a rewritten segment adds to the waste of its neighbours, and one after the other would follow.
 //
-// State owned: what the last look has found, and when the next one is due.
+// Rewriting takes room before it frees any. So while groups share files, a spare file keeps that room, in case another program fills the disk.
+//
+// State owned: the spare file, what the last look has found, and when the next one is due.
 
 import type { Background, Work } from '../background/background.ts';
+import { SpareRoom } from '../log/spare-room.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
+import { streamsFolder } from '../node-log.ts';
 import type { LinkLimits } from '../options.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock, Disk } from '../ports.ts';
 import type { SegmentId } from './segment-format.ts';
 import type { LinkedSegment } from './segment-links.ts';
 import type { Segments } from './segments.ts';
@@ -16,6 +20,7 @@ import type { StreamReplica } from './stream-replica.ts';
 
 export interface LinkWasteContext {
   readonly clock: Clock;
+  readonly disk: Disk;
   readonly links: LinkLimits;
   readonly segments: Pick<Segments, 'linked' | 'measureLinks' | 'freeBytes'>;
   readonly background: Background;
@@ -27,10 +32,15 @@ const freeShareMax = 0.25;
 /** Looks at terabytes take a while. The next one is due after this many times as long. */
 const pauseFactor = 100;
 const segmentsPerPiece = 256;
+const spareFile = { path: `${streamsFolder}/spare-for-links`, part: 10 };
+/** MiB that the spare file gains with each look. */
+const spareSteps = 4;
 
 interface Room {
   readonly size: number;
   readonly needed: number;
+  /** The group that has linked to the file last. */
+  readonly group: number;
 }
 
 /** A segment to rewrite. `isUrgent`: the disk needs the room. */
@@ -41,12 +51,17 @@ export interface Wasteful {
 
 export class LinkWaste {
   readonly #context: LinkWasteContext;
+  readonly #spare: SpareRoom;
+  /** Null: an earlier process may have left it. */
+  #hasSpare: boolean | null = null;
   #lookAt = 0;
   #isOver = false;
   #found: Wasteful | null = null;
 
   constructor(context: LinkWasteContext) {
     this.#context = context;
+    this.#spare = new SpareRoom(context.disk, context.clock, context.links.spareBytes, spareFile);
+    this.#spare.opened();
   }
 
   get isDue(): boolean {
@@ -102,15 +117,18 @@ export class LinkWaste {
     const machines = new Map(replicas().map(({ group, machine }) => [group.id, machine]));
     const files = new Map<string, Room>();
     const total = { size: 0, needed: 0 };
+    let isShared = false;
     await each(all, work, (segment) => {
-      const share = neededShare(segment, machines.get(segment.id.group));
+      const { group } = segment.id;
+      const share = neededShare(segment, machines.get(group));
       for (const [link, use] of segment.use!.files) {
         const key = segment.keys.get(link)!;
         const before = files.get(key) ?? noRoom;
         const size = Math.max(use.size, before.size);
         // Several streams may have the same record.
         const needed = Math.min(size, before.needed + share * use.bytes);
-        files.set(key, { size, needed });
+        files.set(key, { size, needed, group });
+        isShared ||= before !== noRoom && before.group !== group;
         total.size += size - before.size;
         total.needed += needed - before.needed;
       }
@@ -127,11 +145,27 @@ export class LinkWaste {
       const share = rooms.reduce((sum, { needed }) => sum + needed, 0) / rooms.reduce((sum, { size }) => sum + size, 0);
       if (share < sparsest.share && mayTake(id)) sparsest = { id, share };
     });
+    // The room is needed for this segment and its neighbours, and is not given up for less than it brings.
+    const needsSpare = sparsest.id !== null && free < links.spareBytes && waste > links.spareBytes - free;
+    if (needsSpare || (!isShared && !this.#isOver)) await this.#giveUpSpare();
+    else if (isShared && free >= links.freeBytesMin) await this.#growSpare();
     this.#found = sparsest.id && { id: sparsest.id, isUrgent };
+  }
+
+  async #growSpare(): Promise<void> {
+    this.#hasSpare = true;
+    for (let step = 0; step < spareSteps; step++) await this.#spare.grow();
+  }
+
+  async #giveUpSpare(): Promise<void> {
+    // A node without streams touches no file.
+    if (!(this.#hasSpare ?? this.#context.replicas().length > 0)) return;
+    await this.#spare.giveUp();
+    this.#hasSpare = false;
   }
 }
 
-const noRoom: Room = { size: 0, needed: 0 };
+const noRoom: Room = { size: 0, needed: 0, group: -1 };
 
 async function each(all: readonly LinkedSegment[], work: Work, visit: (segment: LinkedSegment) => void): Promise<void> {
   for (const [at, segment] of all.entries()) {

@@ -56,7 +56,7 @@ export interface StreamServiceContext {
     Pick<KeeperContext, 'log'>;
   readonly asker: Pick<AskerContext, 'sources' | 'send'>;
   readonly answerer: Pick<AnswererContext, 'send' | 'bufferedBytes'>;
-  readonly keeper: Pick<KeeperContext, 'report' | 'failed' | 'fatal' | 'isForeign' | 'holders'>;
+  readonly keeper: Pick<KeeperContext, 'disk' | 'report' | 'failed' | 'fatal' | 'isForeign' | 'holders'>;
   readonly questions: Pick<Questions, 'ask' | 'answer'>;
   /** Null: no stream is compacted, and the time of a record is that of its storing. */
   readonly format: RecordFormat | null;

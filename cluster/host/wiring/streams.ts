@@ -50,6 +50,7 @@ export function createStreams(wiring: Wiring): StreamService {
       bufferedBytes: (other) => mail.bufferedBytes(other, 'bulk'),
     },
     keeper: {
+      disk: ports.disk,
       report,
       failed: context.events.failed,
       fatal,

@@ -9,11 +9,13 @@ import { BlockWriter, type SegmentId } from '../../../cluster/streams/segment-fo
 import { StoredBlock } from '../../../cluster/streams/stored-block.ts';
 import type { StreamReplica } from '../../../cluster/streams/stream-replica.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
+import { createMemoryDisk } from '../../support/memory-disk.ts';
 
 const timed = (clock = createMemoryClock()) => ({
   clock,
   background: new Background(clock, defaultLimits.background),
   links: defaultLimits.streams.links,
+  disk: createMemoryDisk(),
 });
 /** Segments without encryption and links. */
 const plain = { outdatedFiles: 0, linked: () => [], spentLinks: () => [] };

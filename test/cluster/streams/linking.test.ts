@@ -38,6 +38,7 @@ function start(
     bytesMin: 50_000,
     slackBytes: 2 * fileBytesMax,
     freeBytesMin: 2_000_000,
+    spareBytes: 3 * rangeBytesMax,
     ...links,
   };
   return started(nodes, seed, { streams: { ...streams, groupsPerNode, log, links: linking } }, known);
@@ -199,6 +200,23 @@ test.each([
     expect(await readAll(1, kept)).toEqual(bodies(0, 50, 70_000));
   },
 );
+
+test('a deletion frees shared files though another program has filled the disk', async () => {
+  await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  await alternate([gone, kept], 200, 2);
+  await cluster.clock.run(5_000);
+  const { disk } = cluster.node(1);
+  const before = disk.usedBytes();
+  disk.capacity = before + 100_000;
+  await cluster.clock.run(5_000);
+  const spareBytes = () => disk.contents('streams/spare-for-links').length;
+  expect(spareBytes()).toBe(3 * rangeBytesMax);
+  await remove(gone);
+  await cluster.clock.run(10_000);
+  expect(before - disk.usedBytes()).toBeGreaterThan(0.8 * 200 * recordBytes + 3 * rangeBytesMax);
+  expect(await readAll(1, kept)).toEqual(bodies(0, 200, recordBytes));
+});
 
 test('a busy stream is linked though its range began with single small records', async () => {
   await start(1, { links: { seekShareMax: 1 } });
