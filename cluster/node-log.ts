@@ -219,6 +219,9 @@ export class NodeLog implements Log {
   async compact(live: Liveness): Promise<void> {
     await Promise.all(this.#both((log) => log.compact(live)));
   }
+  fileKeys(): string[] {
+    return this.#both((log) => log.fileKeys()).flat();
+  }
   scrub(): void {
     this.#both((log) => log.scrub());
   }

@@ -217,13 +217,11 @@ export interface LinkLimits {
   readonly seekShareMax: number;
   /** A range is copied if less than this share of its log files would be linked to. */
   readonly fileShareMin: number;
-  /** Room of linked files that no record needs: this share of the needed room, and `slackBytes`. Above it, segments are rewritten. */
+  /** Room of linked files that no segment needs: this share of the needed room, and `slackBytes`. Above it, the sparsest files are given up. */
   readonly wasteShareMax: number;
   readonly slackBytes: number;
   /** How often that room is counted. */
   readonly lookMilliseconds: number;
-  /** Room that is kept for rewriting while groups share files. At most a tenth of the disk. */
-  readonly spareBytes: number;
   /** With less free room on the disk, all ranges are copied. */
   readonly freeBytesMin: number;
 }
@@ -440,7 +438,6 @@ export const defaultLimits: ClusterLimits = {
       wasteShareMax: 0.1,
       slackBytes: 256 * mib,
       lookMilliseconds: 1_000,
-      spareBytes: 256 * mib,
       freeBytesMin: 2048 * mib,
     },
     compaction: {

@@ -7,16 +7,18 @@ import { findRun, type GroupLog } from './group.ts';
 import type { LogFile } from './log-file.ts';
 import type { PinnedPayloads, SharedFile } from './types.ts';
 
+/** A log that was lost begins its sequences again, with other salts. */
+export const keyOf = ({ sequence, salt }: LogFile): string => `${sequence}-${salt}`;
+
 /** The entries [first, last] must be committed: no truncation changes their runs. */
 export function pinPayloads(group: GroupLog, first: number, last: number, fileBytesMax: number): PinnedPayloads {
   const isPlain = ({ kind, cipher, isDamaged }: LogFile) => kind === FileKind.log && cipher === null && !isDamaged;
   const runs = group.runs.filter((run) => run.last >= first && run.first <= last && isPlain(run.file));
   const files = new Map<LogFile, SharedFile>();
-  // A log that was lost begins its sequences again, with other salts.
   for (const { file } of runs)
     files.set(file, {
       path: file.path,
-      key: `${file.sequence}-${file.salt}`,
+      key: keyOf(file),
       bytes: Math.max(file.bytes, file.sealed ? 0 : fileBytesMax),
     });
   for (const file of files.keys()) file.pins++;

@@ -78,9 +78,9 @@ export class SpareRoom {
     await file?.close().catch(() => {});
   }
 
-  /** Called while there is room: adds a piece to the spare file until it has its full size. */
-  async grow(): Promise<void> {
-    if (this.#isWhole || this.#isGrowing || !this.#waits) return;
+  /** Called while there is room: adds a piece to the spare file until it has its full size. True: it has grown. */
+  async grow(): Promise<boolean> {
+    if (this.#isWhole || this.#isGrowing || !this.#waits) return false;
     this.#isGrowing = true;
     try {
       const { total } = await this.#disk.space();
@@ -88,17 +88,19 @@ export class SpareRoom {
       const file = await this.#disk
         .open(this.#spare.path, 'write')
         .catch(() => (wanted > 0 ? this.#disk.open(this.#spare.path, 'create') : null));
-      if (file === null) return;
+      if (file === null) return false;
       try {
         const { size } = file;
         const bytes = Math.min(pieceBytes, wanted - size);
         if (bytes > 0) await writeAll(file, [filling(bytes)], size);
         this.#isWhole = bytes <= 0;
+        return bytes > 0;
       } finally {
         await file.close();
       }
     } catch {
       // Without the spare file the node works as before. This is retried later.
+      return false;
     } finally {
       this.#isGrowing = false;
     }

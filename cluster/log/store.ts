@@ -26,7 +26,7 @@ import { LogFolder } from './folder.ts';
 import type { GroupLog } from './group.ts';
 import { Life } from './life.ts';
 import { ManifestKeeper } from './manifest-keeper.ts';
-import { pinPayloads } from './pinned-payloads.ts';
+import { keyOf, pinPayloads } from './pinned-payloads.ts';
 import { Reads } from './reads.ts';
 import { Recorder } from './records.ts';
 import type { Recovered } from './recovery.ts';
@@ -260,6 +260,10 @@ export class Store implements Log {
     const pinned = pinPayloads(group, first, last, this.#options.fileBytesMax);
     if (group.durableIndex < last) await this.#life.flushed(this.#writer);
     return pinned;
+  }
+
+  fileKeys(): string[] {
+    return this.#folder.files.map(keyOf);
   }
 
   #group(id: number): GroupLog {

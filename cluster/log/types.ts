@@ -184,6 +184,8 @@ export interface Log {
   readLive(group: number, index: number, done: (error: Error | null, entry: LogEntry | null) => void): void;
   /** Keeps the files of the committed entries [first, last] until `release`. Resolves once these entries are durable. */
   pinPayloads(group: number, first: number, last: number): Promise<PinnedPayloads>;
+  /** `SharedFile.key` of the files that the log has now. */
+  fileKeys(): string[];
   /** True if the entry can be read: it follows the compaction point, or has live messages. */
   has(group: number, index: number): boolean;
   /**

@@ -2,7 +2,7 @@
 //
 //   closed here → copied from the log, or linked to its files → the state is saved, the log forgets
 //   missing (a new replica, one that was behind, a damaged file) → copied from another replica, checked by the state's checksums; without one: lost
-//   without records → removed          mostly removed records, or links that waste room → rewritten
+//   without records → removed          mostly removed records → rewritten          links that waste room → packed
 //
 // Publishers wait if copying from the log falls behind (`backlog.ts`), so it runs beside the other tasks.
 //
@@ -10,18 +10,18 @@
 //
 // Invariant: the log forgets a range only after `copied`, which follows the segment's sync.
 
-import { atRate, type Background, type Work } from '../background/background.ts';
+import { atRate, type Work } from '../background/background.ts';
 import { isDamage, LogError } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
 import { assert } from '../machine/streams/assert.ts';
 import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import { isInForce } from '../machine/versions.ts';
-import type { LinkLimits, ReportEvent, ReportFailure } from '../options.ts';
-import { type Clock, type Disk, isDiskFailure, isWithoutRoom } from '../ports.ts';
+import type { ReportEvent, ReportFailure } from '../options.ts';
+import { isDiskFailure, isWithoutRoom } from '../ports.ts';
 import { Backlog, type Waiting } from './backlog.ts';
 import { readEntries, writeRange } from './copier.ts';
-import { LinkWaste } from './link-waste.ts';
+import { LinkWaste, type LinkWasteContext } from './link-waste.ts';
 import { planLinking } from './linking.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
 import { RangeCheck } from './range-check.ts';
@@ -33,13 +33,9 @@ import { Setbacks } from './setbacks.ts';
 import type { StoredBlock } from './stored-block.ts';
 import type { StreamReplica } from './stream-replica.ts';
 
-export interface KeeperContext {
-  readonly log: Pick<Log, 'read' | 'cachedPayload' | 'pinPayloads'>;
-  readonly links: LinkLimits;
-  readonly clock: Clock;
-  readonly disk: Disk;
+export interface KeeperContext extends LinkWasteContext {
+  readonly log: Pick<Log, 'read' | 'cachedPayload' | 'pinPayloads' | 'fileKeys'>;
   readonly segments: Segments;
-  readonly background: Background;
   readonly buffers: ReadBuffers;
   readonly report: ReportEvent;
   /** Bytes per second that are copied from other nodes. */
@@ -69,7 +65,7 @@ const readingShare = 0.25;
 /** A segment is rewritten once less than this part of it is left. */
 const leftMin = 0.5;
 
-type TaskKind = 'copying' | 'repair' | 'removal' | 'rewriting' | 'measuring' | 'scrub';
+type TaskKind = 'copying' | 'repair' | 'removal' | 'rewriting' | 'measuring' | 'packing' | 'scrub';
 
 interface Task {
   readonly work: TaskKind;
@@ -204,10 +200,9 @@ export class Keeper {
   #measure(): void {
     if (this.#isMeasuring || this.#isStopped || !this.#waste.isDue || !this.#mayDo('measuring', null)) return;
     this.#isMeasuring = true;
-    const run = () => this.#waste.look((id) => this.#partsOf(id) !== undefined && this.#mayDo('rewriting', id));
-    this.#run({ work: 'measuring', segment: null, run }, () => {
+    this.#run({ work: 'measuring', segment: null, run: () => this.#waste.look() }, () => {
       this.#isMeasuring = false;
-      if (this.#waste.isOver) this.drive();
+      if (this.#waste.hasWork) this.drive();
     });
   }
 
@@ -250,7 +245,7 @@ export class Keeper {
         if (others === null) break;
         return { work: 'repair', segment: id, run: () => this.#repair(id, machine, others) };
       }
-    return this.#obsolete(replicas) ?? this.#sparse(replicas) ?? this.#wasteful() ?? this.#outdated();
+    return this.#obsolete(replicas) ?? this.#wasteful() ?? this.#sparse(replicas) ?? this.#outdated();
   }
 
   // ---- copied from the log ----
@@ -283,10 +278,10 @@ export class Keeper {
     const read = (done: number) => rest(readingShare * done);
     const written = (done: number) => rest(readingShare + (1 - readingShare) * done);
     const mayLink =
-      isInForce('linkedSegments', machine.version) &&
-      (await this.#waste.allowsLinks()) &&
-      segments.mayLink({ group: group.id, range: closed.number });
-    const linking = mayLink ? await planLinking(log, group.id, closed, links) : null;
+      isInForce('linkedSegments', machine.version) && segments.mayLink({ group: group.id, range: closed.number });
+    const linking = mayLink
+      ? await planLinking(log, group.id, closed, links, () => this.#waste.allowsLinks(() => rest(0)))
+      : null;
     try {
       const loan = buffers.lend();
       const payloads = await readEntries(log, group.id, closed, loan.allocate, read, linking).catch((error: Error) => {
@@ -437,17 +432,10 @@ export class Keeper {
     return { work: 'rewriting', segment: null, run };
   }
 
-  /** A segment whose links keep log files on the disk of which too little is needed. */
+  /** A linked log file of which too little is needed. */
   #wasteful(): Task | null {
-    const found = this.#waste.take();
-    const parts = found === null ? undefined : this.#partsOf(found.id);
-    if (found === null || parts === undefined) return null;
-    const { id, isUrgent } = found;
-    const run = async () => {
-      await this.#rewrite(id.group, id.range, parts, isUrgent);
-      this.#waste.changed();
-    };
-    return { work: 'rewriting', segment: id, run };
+    if (!this.#waste.hasWork || !this.#mayDo('packing', null)) return null;
+    return { work: 'packing', segment: null, run: () => this.#waste.packNext() };
   }
 
   /** What the segment of a range must have. Undefined: no state here has the range. */
@@ -457,7 +445,7 @@ export class Keeper {
     return found === undefined ? undefined : machine!.neededParts(found);
   }
 
-  async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>, isUrgent = false): Promise<void> {
+  async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
     const { segments, background } = this.#context;
     const id = { group, range };
     const work = background.begin();
@@ -468,7 +456,7 @@ export class Keeper {
         const { row, bytes } = block.encode();
         filler.blocks.copy(row, bytes);
         ends.set(row.uid, endOf(row));
-        if (filler.isFull) return filler.flush().then(() => work.rest({ isUrgent }));
+        if (filler.isFull) return filler.flush().then(() => work.rest());
       });
       if (read === null) throw new Unavailable('it was found damaged');
       // After a restart the state may still have a part that an earlier rewrite has left out.

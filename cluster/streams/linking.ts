@@ -22,12 +22,13 @@ export interface Linking {
   release(): void;
 }
 
-/** Null: all records are copied. */
+/** Null: all records are copied. `hasRoom`: asked only if there is something to link; it never rejects. */
 export async function planLinking(
   log: Pick<Log, 'pinPayloads'>,
   group: number,
   closed: ClosedRecords,
   { bytesMin, seekShareMax, fileShareMin }: LinkLimits,
+  hasRoom: () => Promise<boolean>,
 ): Promise<Linking | null> {
   const busy = [...closed.parts].filter(([, { extents, bytes }]) => extents !== null && bytes >= bytesMin);
   if (bytesMin === 0 || busy.length === 0) return null;
@@ -44,8 +45,8 @@ export async function planLinking(
     linkedBytes += bytes;
   }
   const fileBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
-  if (linkedBytes >= linkedShareMin * closed.range.totalBytes && linkedBytes >= fileShareMin * fileBytes)
-    return { files, blocks, release: () => pinned.release(true) };
+  const isWorthIt = linkedBytes >= linkedShareMin * closed.range.totalBytes && linkedBytes >= fileShareMin * fileBytes;
+  if (isWorthIt && (await hasRoom())) return { files, blocks, release: () => pinned.release(true) };
   pinned.release(false);
   return null;
 }

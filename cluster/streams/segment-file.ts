@@ -28,29 +28,38 @@ const stepBytes = 1024 * 1024;
 
 export type VisitBlock = (block: StoredBlock) => Promise<void> | void;
 
-/** What a segment needs of its log files. */
-export interface LinkUse {
-  /** By the number of the link: the size of its file, and the bytes in it that the segment refers to. */
-  readonly files: ReadonlyMap<number, { size: number; readonly bytes: number }>;
-  /** These bytes by uid. */
-  readonly streams: ReadonlyMap<number, number>;
+/** By the number of the link: the size of its file, and the bytes in it that the segment refers to. */
+export type LinkUse = ReadonlyMap<number, { size: number; readonly bytes: number }>;
+
+/** The file of a link. `isPacked`: it is no longer the log file, but the segment's pieces of it, in the order of the index, and each once. */
+export interface LinkPath {
+  readonly path: string;
+  readonly isPacked: boolean;
 }
 
-type OpenLink = (link: number) => Promise<DiskFile>;
+type OpenLink = (link: number) => Promise<{ readonly file: DiskFile; readonly isPacked: boolean }>;
 
-/** `links`: paths by number. */
+interface Source {
+  readonly file: DiskFile;
+  /** Of a packed file: where its pieces are, by `nameOf`. */
+  readonly places: ReadonlyMap<string, number> | null;
+}
+
 export async function openSegment(
   disk: Disk,
   mode: 'read' | 'direct',
   id: SegmentId,
   path: string,
-  links: ReadonlyMap<number, string>,
+  pathOfLink: (link: number) => LinkPath | undefined,
 ): Promise<SegmentFile> {
   const open = (found: string | undefined, what: string) =>
     found === undefined ? missing(what) : disk.open(found, mode).catch((error) => throwAsDamage(error, what));
   const file = await open(path, 'it');
   try {
-    return await readSegment(file, file.size, id, (link) => open(links.get(link), aLogFile));
+    return await readSegment(file, file.size, id, async (link) => {
+      const found = pathOfLink(link);
+      return { file: await open(found?.path, aLogFile), isPacked: found?.isPacked === true };
+    });
   } catch (error) {
     await file.close();
     throw error;
@@ -85,7 +94,7 @@ export class SegmentFile {
   readonly #file: DiskFile;
   /** Null: the segment has format 1. */
   readonly #openLink: OpenLink | null;
-  readonly #links = new Map<number, Promise<DiskFile>>();
+  readonly #links = new Map<number, Promise<Source>>();
   /** By the number of the block. */
   readonly #encodedSums = new Map<number, number>();
   /** Blocks in format 1 of which another node has got only the beginning, and the number of the first. */
@@ -101,23 +110,25 @@ export class SegmentFile {
   /** The blocks may lie in memory from `allocate`. Nothing is read into it any more when this ends, also with an error. */
   async read(rows: readonly BlockRow[], turns: Turns, allocate?: Allocate): Promise<StoredBlock[]> {
     const piecesOfRows = rows.map(({ linked, place, bytes }) => linked?.pieces ?? [{ link: 0, place, length: bytes }]);
-    const found = new Map<FilePiece, Buffer>();
-    const readStretch = async ({ link, place, end, pieces }: Stretch) => {
-      const read = await readPart(await this.#fileOf(link), place, end - place, allocate);
-      if (read.length < end - place) throw new SegmentError('it ends too early');
-      for (const piece of pieces)
-        found.set(piece, read.subarray(piece.place - place, piece.place - place + piece.length));
-    };
-    await turns.run(async () => {
-      for (const stretch of stretchesOf(piecesOfRows.flat())) await readStretch(stretch);
+    const read = await turns.run(() => this.#readPieces(piecesOfRows.flat(), allocate));
+    let at = 0;
+    return rows.map((row, number) => new StoredBlock(row, read.slice(at, (at += piecesOfRows[number]!.length))));
+  }
+
+  async #readPieces(pieces: readonly FilePiece[], allocate?: Allocate): Promise<Buffer[]> {
+    const sources = new Map<number, Source>([[0, { file: this.#file, places: null }]]);
+    for (const { link } of pieces) if (!sources.has(link)) sources.set(link, await this.#sourceOf(link));
+    const placed = pieces.map((piece) => {
+      const { places } = sources.get(piece.link)!;
+      return places === null ? piece : { ...piece, place: places.get(nameOf(piece))! };
     });
-    return rows.map(
-      (row, at) =>
-        new StoredBlock(
-          row,
-          piecesOfRows[at]!.map((piece) => found.get(piece)!),
-        ),
-    );
+    const found: Buffer[] = [];
+    for (const { link, place, end, pieces: inside } of stretchesOf(placed)) {
+      const read = await readPart(sources.get(link)!.file, place, end - place, allocate);
+      if (read.length < end - place) throw new SegmentError('it ends too early');
+      for (const piece of inside) found.push(read.subarray(piece.place - place, piece.place - place + piece.length));
+    }
+    return found;
   }
 
   /** Reads all blocks, a few at a time. */
@@ -178,32 +189,68 @@ export class SegmentFile {
     });
   }
 
-  async measureLinks(): Promise<LinkUse> {
-    const files = new Map<number, { readonly size: number; bytes: number }>();
-    const streams = new Map<number, number>();
-    for (const { uid, linked } of this.index.rows())
-      for (const { link, length } of linked?.pieces ?? []) {
-        if (!files.has(link)) files.set(link, { size: (await this.#fileOf(link)).size, bytes: 0 });
-        files.get(link)!.bytes += length;
-        streams.set(uid, (streams.get(uid) ?? 0) + length);
-      }
-    return { files, streams };
+  /** The pieces in the file of a link, by `nameOf`, as a packed file has them. */
+  #piecesOf(link: number): Map<string, FilePiece> {
+    const pieces = new Map<string, FilePiece>();
+    for (const piece of this.index.pieces()) if (piece.link === link) pieces.set(nameOf(piece), piece);
+    return pieces;
   }
 
-  #fileOf(link: number): DiskFile | Promise<DiskFile> {
-    if (link === 0) return this.#file;
-    let file = this.#links.get(link);
-    if (file === undefined) {
-      this.#links.set(link, (file = this.#openLink!(link)));
-      file.catch(() => this.#links.delete(link));
+  async measureLinks(): Promise<LinkUse> {
+    const use = new Map<number, { size: number; bytes: number }>();
+    for (const link of new Set(Array.from(this.index.pieces(), (piece) => piece.link))) {
+      const bytes = [...this.#piecesOf(link).values()].reduce((sum, { length }) => sum + length, 0);
+      use.set(link, { size: (await this.#sourceOf(link)).file.size, bytes });
     }
-    return file;
+    return use;
+  }
+
+  /** Passes on the content of a link's packed file, a step at a time. Nothing is checked: damage is found in the copy as it would have been here. */
+  async eachPackedStep(link: number, take: (pieces: readonly Buffer[]) => Promise<void>): Promise<void> {
+    let step: FilePiece[] = [];
+    let bytes = 0;
+    for (const piece of this.#piecesOf(link).values()) {
+      step.push(piece);
+      bytes += piece.length;
+      if (bytes < stepBytes) continue;
+      await take(await this.#readPieces(step));
+      [step, bytes] = [[], 0];
+    }
+    if (step.length > 0) await take(await this.#readPieces(step));
+  }
+
+  #sourceOf(link: number): Promise<Source> {
+    let source = this.#links.get(link);
+    if (source === undefined) {
+      source = this.#openLink!(link).then(({ file, isPacked }) => ({
+        file,
+        places: isPacked ? this.#packedPlaces(link) : null,
+      }));
+      this.#links.set(link, source);
+      source.catch(() => this.#links.delete(link));
+    }
+    return source;
+  }
+
+  #packedPlaces(link: number): Map<string, number> {
+    const places = new Map<string, number>();
+    let place = 0;
+    for (const [name, { length }] of this.#piecesOf(link)) {
+      places.set(name, place);
+      place += length;
+    }
+    return places;
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#file, ...this.#links.values()].map(async (file) => (await file).close()));
+    await Promise.all([
+      this.#file.close(),
+      ...Array.from(this.#links.values(), async (source) => (await source).file.close()),
+    ]);
   }
 }
+
+const nameOf = ({ place, length }: FilePiece): string => `${place}+${length}`;
 
 /** Joins pieces that follow each other in a file into few reads. */
 function stretchesOf(pieces: readonly FilePiece[]): Stretch[] {

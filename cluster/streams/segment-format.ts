@@ -217,6 +217,12 @@ export class SegmentIndex {
     };
   }
 
+  /** The pieces of all rows, in their order. */
+  *pieces(): Generator<FilePiece> {
+    const count = (this.#view.byteLength - this.length * rowBytes[this.#format]) / pieceBytes;
+    for (let number = 0; number < count; number++) yield this.#piece(number);
+  }
+
   *rows(): Generator<BlockRow> {
     for (let number = 0; number < this.length; number++) yield this.row(number);
   }

@@ -2,18 +2,21 @@
 //
 //   made, synced → their segment is written → it is removed or replaced, and nobody reads it → spent → removed
 //
+// A link whose file is mostly waste is packed: `<group>-<range>.<number of the link>.packed` takes its place, with the segment's pieces alone (`segment-file.ts`).
+//
 // The log removes its own name of a file as ever, and knows nothing of segments. The file system frees the room with the last name.
 //
 // State owned: the links on the disk, the segment that each belongs to, and whether the file system makes links.
 //
-// Invariants: links are durable before their segment has its name, and until that name is durably gone. A range gets no links while it has earlier ones.
+// Invariants: links are durable before their segment has its name, and until that name is durably gone. A packed file is durable before its link goes.
+// A range gets no links while it has earlier ones.
 
 import type { SharedFile } from '../log/index.ts';
-import { removeIfPresent } from '../log/whole-files.ts';
+import { removeIfPresent, replaceFile, syncFile } from '../log/whole-files.ts';
 import { assert } from '../machine/streams/assert.ts';
 import { streamsFolder } from '../node-log.ts';
-import { type Disk, isDiskFailure, isWithoutRoom } from '../ports.ts';
-import type { LinkUse } from './segment-file.ts';
+import { type Disk, type DiskFile, isDiskFailure, isWithoutRoom } from '../ports.ts';
+import type { LinkPath, LinkUse } from './segment-file.ts';
 import type { SegmentId } from './segment-format.ts';
 
 /** The file system makes no links. No further one is tried. */
@@ -21,7 +24,7 @@ export class CannotLink extends Error {}
 
 export interface LinkedSegment {
   readonly id: SegmentId;
-  /** The keys of the files, by the number of the link. */
+  /** The keys of the files, by the number of the link. Packed links are not among them. */
   readonly keys: ReadonlyMap<number, string>;
   /** Null until it is measured. */
   readonly use: LinkUse | null;
@@ -36,6 +39,7 @@ interface Links extends LinkedSegment {
   /** By the number of the link: the size that its file may reach. Empty for links of earlier processes, whose files grow no more. */
   readonly sizes: Map<number, number>;
   readonly keys: Map<number, string>;
+  readonly packed: Set<number>;
   use: LinkUse | null;
   /** Null: no segment needs them. */
   owner: Owner | 'coming' | null;
@@ -54,17 +58,30 @@ export class SegmentLinks {
   }
 
   /** Takes the links among the names in the folder. Whether their segment still needs them shows when it is measured. */
-  start(names: readonly string[], segmentOf: (id: SegmentId) => Owner | undefined): void {
+  async start(names: readonly string[], segmentOf: (id: SegmentId) => Owner | undefined): Promise<void> {
     for (const name of names) {
-      const [, group, range, number, key] = /^(\d+)-(\d+)\.(\d+)\.([\d-]+)\.log$/.exec(name) ?? [];
-      if (key === undefined) continue;
+      const [, group, range, number, key] = /^(\d+)-(\d+)\.(\d+)\.(?:([\d-]+)\.log|packed)$/.exec(name) ?? [];
+      if (number === undefined) continue;
       const id = { group: Number(group), range: Number(range) };
-      (this.#all.get(nameOf(id)) ?? this.#add(id, segmentOf(id) ?? null)).keys.set(Number(number), key);
+      const links = this.#all.get(nameOf(id)) ?? this.#add(id, segmentOf(id) ?? null);
+      if (key === undefined) links.packed.add(Number(number));
+      else links.keys.set(Number(number), key);
     }
+    for (const links of this.#all.values())
+      for (const link of links.packed) {
+        if (!links.keys.has(link)) continue;
+        await this.#disk.syncFolder(this.#folder);
+        await this.#unlink(links, link);
+      }
+  }
+
+  async #unlink({ id, keys }: Links, link: number): Promise<void> {
+    await removeIfPresent(this.#disk, this.#pathOf(id, link, keys.get(link)));
+    keys.delete(link);
   }
 
   #add(id: SegmentId, owner: Links['owner']): Links {
-    const links = { id, keys: new Map(), sizes: new Map(), use: null, owner };
+    const links = { id, keys: new Map(), packed: new Set<number>(), sizes: new Map(), use: null, owner };
     this.#all.set(nameOf(id), links);
     return links;
   }
@@ -95,18 +112,29 @@ export class SegmentLinks {
     }
   }
 
-  /** By the number of the link. */
-  pathsOf(segment: Owner): ReadonlyMap<number, string> {
-    const keys = this.#all.get(nameOf(segment))?.keys ?? [];
-    return new Map(Array.from(keys, ([number, key]) => [number, this.#pathOf(segment, number, key)]));
+  pathOf(id: SegmentId, link: number): LinkPath | undefined {
+    const links = this.#all.get(nameOf(id));
+    if (links?.packed.has(link) === true) return { path: this.#pathOf(id, link), isPacked: true };
+    const key = links?.keys.get(link);
+    return key === undefined ? undefined : { path: this.#pathOf(id, link, key), isPacked: false };
+  }
+
+  /** Puts the file that `fill` writes in the place of a link, if the segment still has that. `renew` gives the segment that has the links from then on. */
+  async pack(segment: Owner, link: number, fill: (file: DiskFile) => Promise<void>, renew: () => Owner): Promise<void> {
+    const links = this.#all.get(nameOf(segment));
+    if (links?.owner !== segment || !links.keys.has(link)) return;
+    await replaceFile(this.#disk, this.#pathOf(segment, link), (file) => fill(file).then(() => syncFile(file)));
+    links.packed.add(link);
+    links.owner = renew();
+    await this.#unlink(links, link);
   }
 
   /** A crash may have left the links of an earlier segment beside one that needs none. */
   measured(segment: Owner, use: LinkUse): void {
     const links = this.#all.get(nameOf(segment));
     if (links?.owner !== segment) return;
-    if (use.files.size === 0) links.owner = null;
-    for (const [link, file] of use.files) file.size = Math.max(file.size, links.sizes.get(link) ?? 0);
+    if (use.size === 0) links.owner = null;
+    for (const [link, file] of use) file.size = Math.max(file.size, links.sizes.get(link) ?? 0);
     links.sizes.clear();
     links.use = use;
   }
@@ -126,13 +154,17 @@ export class SegmentLinks {
 
   async remove(id: SegmentId): Promise<void> {
     await this.#disk.syncFolder(this.#folder);
-    for (const [number, key] of this.#all.get(nameOf(id))?.keys ?? [])
-      await removeIfPresent(this.#disk, this.#pathOf(id, number, key));
+    const links = this.#all.get(nameOf(id))!;
+    // Packing may have failed after its file had got its name.
+    for (const link of new Set([...links.packed, ...links.keys.keys()]))
+      await removeIfPresent(this.#disk, this.#pathOf(id, link));
+    for (const link of [...links.keys.keys()]) await this.#unlink(links, link);
     this.#all.delete(nameOf(id));
   }
 
-  #pathOf(id: SegmentId, number: number, key: string): string {
-    return `${this.#folder}/${nameOf(id)}.${number}.${key}.log`;
+  /** Without a key: of the packed file. */
+  #pathOf(id: SegmentId, link: number, key?: string): string {
+    return `${this.#folder}/${nameOf(id)}.${link}.${key === undefined ? 'packed' : `${key}.log`}`;
   }
 }
 

@@ -118,7 +118,7 @@ export class Segments {
       // Half-written, or about to replace another.
       else if (name.endsWith('.tmp')) await disk.remove(`${segmentsFolder}/${name}`);
     }
-    this.#links.start(names ?? [], (id) => this.#groups.get(id.group)?.get(id.range));
+    await this.#links.start(names ?? [], (id) => this.#groups.get(id.group)?.get(id.range));
     await this.#timeFiles.start((id) => this.has(id));
   }
 
@@ -142,9 +142,13 @@ export class Segments {
 
   // ---- writing ----
 
+  get isEncrypting(): boolean {
+    return this.#context.encryption?.isOn === true;
+  }
+
   /** False if a new segment must have all records itself. */
   mayLink(id: SegmentId): boolean {
-    return this.#context.encryption?.isOn !== true && this.#links.mayMake(id);
+    return !this.isEncrypting && this.#links.mayMake(id);
   }
 
   /**
@@ -240,14 +244,27 @@ export class Segments {
     return this.#links.inUse();
   }
 
-  /** Bytes that are free on the disk; 0 if it cannot tell. */
-  async freeBytes(): Promise<number> {
-    return (await this.#context.disk.space().catch(() => null))?.free ?? 0;
-  }
-
   /** Finds out how much room the links of a segment take. */
   async measureLinks(id: SegmentId): Promise<void> {
     await this.#using(id, async (file, segment) => this.#links.measured(segment, await file.measureLinks()));
+  }
+
+  /** Copies a segment's pieces of a log file into a file of their own, and removes the link. Rejects with ENOSPC if there is no room: then nothing has changed. */
+  pack(id: SegmentId, link: number, rest: () => Promise<void>): Promise<void> {
+    return this.#writers.run(pathOf(id), async () => {
+      await this.#using(id, (opened, segment) => {
+        const fill = (file: DiskFile) =>
+          opened.eachPackedStep(link, (pieces) => writeAll(file, pieces, file.size).then(rest));
+        return this.#links.pack(segment, link, fill, () => this.#renew(segment));
+      });
+    });
+  }
+
+  /** New readers open the segment again, so that its present files are closed once the others have ended. */
+  #renew(segment: Segment): Segment {
+    if (segment.isGone) return segment;
+    this.#leave(segment);
+    return Object.assign(this.#add(segment), { times: segment.times, isOutdated: segment.isOutdated });
   }
 
   /** Segments whose links nobody needs any more. A damaged segment keeps its links. */
@@ -447,7 +464,7 @@ export class Segments {
   }
 
   #openFile(segment: Segment, mode: 'read' | 'direct'): Promise<SegmentFile> {
-    return openSegment(this.#context.disk, mode, segment, segment.path, this.#links.pathsOf(segment));
+    return openSegment(this.#context.disk, mode, segment, segment.path, (link) => this.#links.pathOf(segment, link));
   }
 
   #close(segment: Segment): void {

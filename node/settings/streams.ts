@@ -56,12 +56,6 @@ export const streamSettings = {
     1024 * GiB,
     'further such room, which retention leaves in the oldest files all the time',
   ),
-  'streams.links.spare.bytes': bytes(
-    256 * MiB,
-    0,
-    64 * GiB,
-    'room that each process keeps for copying records out while groups share such files, in case another program fills the disk; at most a tenth of the disk',
-  ),
   'streams.links.free.bytes.min': bytes(
     2 * GiB,
     0,
@@ -133,7 +127,6 @@ export const streamLimits = (settings: Values<typeof streamSettings>, log: Clust
       wasteShareMax: settings['streams.links.waste.percent'] / 100,
       slackBytes: settings['streams.links.slack.bytes'],
       lookMilliseconds: 1_000,
-      spareBytes: settings['streams.links.spare.bytes'],
       freeBytesMin: settings['streams.links.free.bytes.min'],
     },
     compaction: {

@@ -1,4 +1,4 @@
-// The golden segments of format 2, with the log files that they link to: a busy stream, of which some records came in parts, and a quiet one.
+// The golden segments of format 2, with the log files that they link to, one of them packed: a busy stream, of which some records came in parts, and a quiet one.
 
 import { join } from 'node:path';
 import { root } from '../support/root.ts';

@@ -5,7 +5,7 @@
 // The files are released data: create them again only to add something.
 
 import { defaultLimits } from '../../cluster/index.ts';
-import { segmentsFolder } from '../../cluster/streams/segments.ts';
+import { Segments, segmentsFolder } from '../../cluster/streams/segments.ts';
 import { cluster, declare, publish, segmentsOn, started, withStreams } from '../support/stream-cluster.ts';
 import { writeFolder } from './folders.ts';
 import { busyBytes, busyRecords, linksFolder, quietBytes, quietEvery } from './links-scene.ts';
@@ -27,6 +27,10 @@ for (let number = 0; number < busyRecords; ) {
 }
 await cluster.clock.run(1_000);
 const { disk } = cluster.node(1);
+cluster.kill(1);
+const segments = new Segments({ disk, clock: cluster.clock, readsMax: 1, damaged: () => {} });
+void segments.start().then(() => segments.pack({ group: busy.group, range: 2 }, 1, async () => {}));
+await cluster.clock.run(1_000);
 writeFolder(
   linksFolder,
   new Map(segmentsOn(1).map(({ path }) => [path.slice(segmentsFolder.length + 1), disk.contents(path)])),

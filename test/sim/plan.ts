@@ -228,7 +228,6 @@ function limitsOf(pick: <T>(...from: readonly T[]) => T, shards: number): Cluste
         wasteShareMax: 0.1,
         slackBytes: 4 * log.fileBytesMax,
         lookMilliseconds: 1_000,
-        spareBytes: 16 * kib,
         freeBytesMin: 0,
       },
       compaction: {

@@ -16,6 +16,7 @@ const timed = (clock = createMemoryClock()) => ({
   background: new Background(clock, defaultLimits.background),
   links: defaultLimits.streams.links,
   disk: createMemoryDisk(),
+  log: { fileKeys: () => [] },
 });
 /** Segments without encryption and links. */
 const plain = { outdatedFiles: 0, linked: () => [], spentLinks: () => [] };
@@ -72,7 +73,10 @@ function failingKeeper(error: Error, { isWritten = true, firstRange = 0 } = {}) 
     write: async ({ group }: SegmentId) => (group === 3 ? Promise.reject(error) : isWritten && written.add(group)),
     remove: async ({ range }: SegmentId) => obsolete.delete(range) && done.push(`removed ${range}`),
   };
-  const log = { read: (...asked: unknown[]) => (asked[4] as (error: null, found: unknown[]) => void)(null, [{}]) };
+  const log = {
+    fileKeys: () => [],
+    read: (...asked: unknown[]) => (asked[4] as (error: null, found: unknown[]) => void)(null, [{}]),
+  };
   const context = {
     ...{ ...timed(clock), buffers: new ReadBuffers(0, true), log, segments, replicas: () => replicas },
     report: (_level: string, text: string) => done.push(text),

@@ -9,7 +9,7 @@ import { Segments, segmentsFolder } from '../../../cluster/streams/segments.ts';
 import { readFolder } from '../../golden/folders.ts';
 import { busy, busyBytes, group, linksFolder, quiet, quietBytes } from '../../golden/links-scene.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
-import { createMemoryDisk } from '../../support/memory-disk.ts';
+import { createMemoryDisk, type MemoryDisk } from '../../support/memory-disk.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 import { bodyOf } from '../../support/stream-cluster.ts';
 
@@ -166,4 +166,31 @@ it('have their links after a power loss in the moment in which they get their na
     outcomes.add(names.sort().join(' '));
   }
   expect(outcomes).toEqual(new Set(['log', 'log range']));
+});
+
+it('give the same records while and after their links are packed, whenever the power fails', async () => {
+  const expected = await recordsOf((await opened()).segments, first, busy);
+  const namesOn = (disk: MemoryDisk) => disk.paths().flatMap(({ path }) => /3-1\.(\d\..*)/.exec(path)?.[1] ?? []);
+  for (let step = 1, isDone = false; !isDone; step++) {
+    const { segments, disk } = await opened();
+    let left = step;
+    await new Promise<void>((resolve) => {
+      disk.watch = (operation) => void (operation !== 'read' && --left === 0 && resolve(disk.halt()));
+      const packAll = async () => {
+        for (const link of [1, 2, 3])
+          await segments.pack(first, link, async () =>
+            expect(await recordsOf(segments, first, busy)).toEqual(expected),
+          );
+        isDone = true;
+      };
+      void packAll().then(resolve);
+    });
+    disk.watch = null;
+    disk.crash(createMemoryRandom(step));
+    const restarted = new Segments({ disk, clock, readsMax: 2, damaged: () => {} });
+    await restarted.start();
+    expect(await recordsOf(restarted, first, busy), `step ${step}`).toEqual(expected);
+    expect(namesOn(disk)).toHaveLength(3);
+    if (isDone) expect(namesOn(disk).sort()).toEqual(['1.packed', '2.packed', '3.packed']);
+  }
 });

@@ -38,7 +38,6 @@ function start(
     bytesMin: 50_000,
     slackBytes: 2 * fileBytesMax,
     freeBytesMin: 2_000_000,
-    spareBytes: 3 * rangeBytesMax,
     ...links,
   };
   return started(nodes, seed, { streams: { ...streams, groupsPerNode, log, links: linking } }, known);
@@ -201,21 +200,20 @@ test.each([
   },
 );
 
-test('a deletion frees shared files though another program has filled the disk', async () => {
-  await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
-  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
-  await alternate([gone, kept], 200, 2);
-  await cluster.clock.run(5_000);
+test.each([2, 6])('a deletion frees files of %i groups though another program has filled the disk', async (groups) => {
+  await start(1, { groupsPerNode: groups, links: { seekShareMax: 2 } });
+  const streams: { group: number; uid: number }[] = [];
+  for (let number = 0; number < groups; number++) streams.push(await declare(1, `s${number}`));
+  await alternate(streams, 120, 1);
   const { disk } = cluster.node(1);
   const before = disk.usedBytes();
-  disk.capacity = before + 100_000;
+  disk.capacity = before + 10_000;
   await cluster.clock.run(5_000);
-  const spareBytes = () => disk.contents('streams/spare-for-links').length;
-  expect(spareBytes()).toBe(3 * rangeBytesMax);
-  await remove(gone);
+  await remove(streams.pop()!);
   await cluster.clock.run(10_000);
-  expect(before - disk.usedBytes()).toBeGreaterThan(0.8 * 200 * recordBytes + 3 * rangeBytesMax);
-  expect(await readAll(1, kept)).toEqual(bodies(0, 200, recordBytes));
+  // The log still has the files of the last range.
+  expect(before - disk.usedBytes()).toBeGreaterThan(100 * recordBytes);
+  for (const stream of streams) expect(await readAll(1, stream)).toEqual(bodies(0, 120, recordBytes));
 });
 
 test('a busy stream is linked though its range began with single small records', async () => {

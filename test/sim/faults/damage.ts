@@ -35,7 +35,7 @@ function mayHit(disk: MemoryDisk, { oneIn }: FaultContext): (path: string) => bo
     // Of streams: their segments, and the log files that only these keep.
     const linked = /^streams\/ranges\/[\d-]+\.\d+\.(\d+)-\d+\.log$/.exec(path)?.[1];
     if (linked !== undefined) return !ofStreams.has(Number(linked));
-    return /^streams\/ranges\/[\d-]+\.range$/.test(path);
+    return /^streams\/ranges\/[\d-]+\.(range|\d+\.packed)$/.test(path);
   };
 }
 
