@@ -52,6 +52,10 @@ export class SpareRoom {
     };
   }
 
+  get isWhole(): boolean {
+    return this.#isWhole;
+  }
+
   /** From now on writes without room wait. */
   opened(): void {
     this.#waits = true;

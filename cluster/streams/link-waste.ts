@@ -29,6 +29,8 @@ const freeShareMax = 0.25;
 /** A look at this many segments takes about a hundredth of a second; with more, looks are rarer. */
 const segmentsPerLook = 4_096;
 const segmentsPerPiece = 256;
+/** For the blocks and names of packed files. */
+const marginBytes = 1024 * 1024;
 /** Log files of a small disk take the same part of it (`log/fitting-disk.ts`). */
 const spareFile = { path: `${streamsFolder}/spare-for-links`, part: 32 };
 
@@ -79,7 +81,7 @@ export class LinkWaste {
     const { segments, background } = this.#context;
     const file = this.#toPack.pop();
     if (file === undefined) return;
-    if ((await this.#freeBytes()) < file.size) await this.#spare.giveUp();
+    if ((await this.#freeBytes()) < file.needed + marginBytes) await this.#spare.giveUp();
     const work = background.begin();
     for (const { id, link } of file.links) await segments.pack(id, link, () => work.rest({ isUrgent: this.#isUrgent }));
   }
@@ -92,10 +94,17 @@ export class LinkWaste {
     try {
       for (const { id, use } of all) if (use === null) await segments.measureLinks(id).then(() => work.rest());
       await this.#judge(await this.#files(work));
+      if (all.some(({ keys }) => keys.size > 0)) await this.#refillSpare(work);
     } catch (error) {
       this.#isOver = true;
       throw error;
     }
+  }
+
+  /** The spare file takes its room back from what packing has freed. */
+  async #refillSpare(work: Work): Promise<void> {
+    if (this.#spare.isWhole || (await this.#freeBytes()) < 2 * this.#context.logFileBytes) return;
+    while (!this.hasWork && (await this.#spare.grow())) await work.rest({ isUrgent: this.#isUrgent });
   }
 
   async #files(work: Work): Promise<LinkedFile[]> {

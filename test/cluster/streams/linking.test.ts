@@ -201,7 +201,7 @@ test.each([
 );
 
 test.each([2, 6])('a deletion frees files of %i groups though another program has filled the disk', async (groups) => {
-  await start(1, { groupsPerNode: groups, links: { seekShareMax: 2 } });
+  await start(1, { groupsPerNode: groups, links: { seekShareMax: 2, freeBytesMin: 1e9 } });
   const streams: { group: number; uid: number }[] = [];
   for (let number = 0; number < groups; number++) streams.push(await declare(1, `s${number}`));
   await alternate(streams, 120, 1);
@@ -214,6 +214,7 @@ test.each([2, 6])('a deletion frees files of %i groups though another program ha
   // The log still has the files of the last range.
   expect(before - disk.usedBytes()).toBeGreaterThan(100 * recordBytes);
   for (const stream of streams) expect(await readAll(1, stream)).toEqual(bodies(0, 120, recordBytes));
+  expect(disk.contents('streams/spare-for-links').length, 'the spare file is back').toBeGreaterThan(0.8 * fileBytesMax);
 });
 
 test('a busy stream is linked though its range began with single small records', async () => {
