@@ -3,7 +3,6 @@
 import { Background } from './background/background.ts';
 import { steadyDisk } from './background/steady-disk.ts';
 import { Conversion, type EncryptionStatus } from './encryption/conversion.ts';
-import { encryptedDisk } from './encryption/encrypted-file.ts';
 import { openEncryption } from './encryption/node-key.ts';
 import { Host } from './host/host.ts';
 import { type DeadLetterCounts, owesSomething } from './leading/outbox-driver.ts';
@@ -376,7 +375,7 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
     streams: { ...common, mayHold: mayHoldStreams, ...limits.streams.log },
   });
   const segments = new Segments({
-    disk: encryptedDisk(steadyDisk(ports.disk), encryption),
+    disk: steadyDisk(ports.disk),
     encryption,
     clock: ports.clock,
     readsMax: limits.streams.readsMax,

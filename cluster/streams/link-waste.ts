@@ -20,7 +20,7 @@ export interface LinkWasteContext {
   readonly log: Pick<Log, 'fileKeys'>;
   readonly links: LinkLimits;
   readonly logFileBytes: number;
-  readonly segments: Pick<Segments, 'linked' | 'measureLinks' | 'pack' | 'isEncrypting'>;
+  readonly segments: Pick<Segments, 'linked' | 'measureLinks' | 'pack'>;
   readonly background: Background;
 }
 
@@ -132,7 +132,7 @@ export class LinkWaste {
   }
 
   async #judge(files: readonly LinkedFile[]): Promise<void> {
-    const { links, segments } = this.#context;
+    const { links } = this.#context;
     const needed = files.reduce((sum, file) => sum + file.needed, 0);
     const waste = files.reduce((sum, file) => sum + file.size, 0) - needed;
     const roomy = waste === 0 ? 0 : freeShareMax * (await this.#freeBytes());
@@ -140,8 +140,7 @@ export class LinkWaste {
     this.#isUrgent = waste > roomy;
     this.#isOver = excess > 0;
     this.#toPack = [];
-    // With encryption, all linked segments are written again.
-    if (!this.#isOver || segments.isEncrypting) return;
+    if (!this.#isOver) return;
     const sparse = files.filter((file) => file.size - file.needed > links.wasteShareMax * file.needed);
     for (const file of sparse.sort((a, b) => a.needed / a.size - b.needed / b.size)) {
       if (excess <= 0) break;

@@ -4,7 +4,7 @@
 
 import { isDamage } from '../log/index.ts';
 import { nextTurn, readBytes } from '../log/whole-files.ts';
-import type { Allocate, Clock, Disk, DiskFile } from '../ports.ts';
+import type { Allocate, Clock, DiskFile } from '../ports.ts';
 import {
   type BlockRow,
   checkHeader,
@@ -32,12 +32,12 @@ export type VisitBlock = (block: StoredBlock) => Promise<void> | void;
 export type LinkUse = ReadonlyMap<number, { size: number; readonly bytes: number }>;
 
 /** The file of a link. `isPacked`: it is no longer the log file, but the segment's pieces of it, in the order of the index, and each once. */
-export interface LinkPath {
-  readonly path: string;
+export interface LinkFile {
+  readonly file: DiskFile;
   readonly isPacked: boolean;
 }
 
-type OpenLink = (link: number) => Promise<{ readonly file: DiskFile; readonly isPacked: boolean }>;
+type OpenLink = (link: number) => Promise<LinkFile>;
 
 interface Source {
   readonly file: DiskFile;
@@ -46,20 +46,15 @@ interface Source {
 }
 
 export async function openSegment(
-  disk: Disk,
-  mode: 'read' | 'direct',
+  open: () => Promise<DiskFile>,
   id: SegmentId,
-  path: string,
-  pathOfLink: (link: number) => LinkPath | undefined,
+  openLink: OpenLink,
 ): Promise<SegmentFile> {
-  const open = (found: string | undefined, what: string) =>
-    found === undefined ? missing(what) : disk.open(found, mode).catch((error) => throwAsDamage(error, what));
-  const file = await open(path, 'it');
+  const file = await open().catch((error) => throwAsDamage(error, 'it'));
   try {
-    return await readSegment(file, file.size, id, async (link) => {
-      const found = pathOfLink(link);
-      return { file: await open(found?.path, aLogFile), isPacked: found?.isPacked === true };
-    });
+    return await readSegment(file, file.size, id, (link) =>
+      openLink(link).catch((error) => throwAsDamage(error, aLogFile)),
+    );
   } catch (error) {
     await file.close();
     throw error;

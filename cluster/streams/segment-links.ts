@@ -16,7 +16,7 @@ import { removeIfPresent, replaceFile, syncFile } from '../log/whole-files.ts';
 import { assert } from '../machine/streams/assert.ts';
 import { streamsFolder } from '../node-log.ts';
 import { type Disk, type DiskFile, isDiskFailure, isWithoutRoom } from '../ports.ts';
-import type { LinkPath, LinkUse } from './segment-file.ts';
+import type { LinkFile, LinkUse } from './segment-file.ts';
 import type { SegmentId } from './segment-format.ts';
 
 /** The file system makes no links. No further one is tried. */
@@ -52,6 +52,7 @@ export class SegmentLinks {
   readonly #all = new Map<string, Links>();
   #canLink = true;
 
+  /** `disk` must not encrypt. A packed file is plain like its segment, and may begin with a client's bytes, which could pass for the mark of an encrypted file. */
   constructor(disk: Disk, folder: string) {
     this.#disk = disk;
     this.#folder = folder;
@@ -112,11 +113,11 @@ export class SegmentLinks {
     }
   }
 
-  pathOf(id: SegmentId, link: number): LinkPath | undefined {
+  /** Rejects with ENOENT if there is no such link. */
+  async open(id: SegmentId, link: number, mode: 'read' | 'direct'): Promise<LinkFile> {
     const links = this.#all.get(nameOf(id));
-    if (links?.packed.has(link) === true) return { path: this.#pathOf(id, link), isPacked: true };
-    const key = links?.keys.get(link);
-    return key === undefined ? undefined : { path: this.#pathOf(id, link, key), isPacked: false };
+    const key = links?.packed.has(link) === true ? undefined : links?.keys.get(link);
+    return { file: await this.#disk.open(this.#pathOf(id, link, key), mode), isPacked: key === undefined };
   }
 
   /** Puts the file that `fill` writes in the place of a link, if the segment still has that. `renew` gives the segment that has the links from then on. */

@@ -8,7 +8,7 @@
 // if its segment is gone or replaced. A damaged one is set aside until there is a sound one in its place, because it may have the last copy of some records.
 // Removing or setting aside a file never hits a newer one of the same name.
 
-import { isEncrypted } from '../encryption/encrypted-file.ts';
+import { encryptedDisk, isEncrypted } from '../encryption/encrypted-file.ts';
 import type { Encryption } from '../encryption/encryption.ts';
 import type { SharedFile } from '../log/index.ts';
 import { removeIfPresent, replaceFile, syncFile, writeAll } from '../log/whole-files.ts';
@@ -66,9 +66,8 @@ export interface SegmentFiller {
 }
 
 export interface SegmentsContext {
-  /** Encrypts new segments, if that is on. */
   readonly disk: Disk;
-  /** Tells which segments are from before encryption was turned on, or off. Undefined: it never was. */
+  /** Encrypts new segments if it is on, and tells which are from before it was turned on, or off. Undefined: it never was. */
   readonly encryption?: Encryption | undefined;
   readonly clock: Clock;
   /** Reads for readers and other nodes at a time. */
@@ -96,9 +95,9 @@ export class Segments {
   readonly #links: SegmentLinks;
 
   constructor(context: SegmentsContext) {
-    this.#context = context;
+    this.#context = { ...context, disk: encryptedDisk(context.disk, context.encryption) };
     this.#turns = new Turns(context.readsMax);
-    this.#timeFiles = new TimeFiles(context.disk, context.encryption);
+    this.#timeFiles = new TimeFiles(this.#context.disk, context.encryption);
     this.#links = new SegmentLinks(context.disk, segmentsFolder);
   }
 
@@ -142,13 +141,9 @@ export class Segments {
 
   // ---- writing ----
 
-  get isEncrypting(): boolean {
-    return this.#context.encryption?.isOn === true;
-  }
-
   /** False if a new segment must have all records itself. */
   mayLink(id: SegmentId): boolean {
-    return !this.isEncrypting && this.#links.mayMake(id);
+    return this.#context.encryption?.isOn !== true && this.#links.mayMake(id);
   }
 
   /**
@@ -464,7 +459,11 @@ export class Segments {
   }
 
   #openFile(segment: Segment, mode: 'read' | 'direct'): Promise<SegmentFile> {
-    return openSegment(this.#context.disk, mode, segment, segment.path, (link) => this.#links.pathOf(segment, link));
+    return openSegment(
+      () => this.#context.disk.open(segment.path, mode),
+      segment,
+      (link) => this.#links.open(segment, link, mode),
+    );
   }
 
   #close(segment: Segment): void {

@@ -1,7 +1,6 @@
 // Segments of format 2, from the golden files: what they give to readers and to other nodes, and what damage does to them.
 
 import { expect, it } from 'vitest';
-import { encryptedDisk } from '../../../cluster/encryption/encrypted-file.ts';
 import { Encryption } from '../../../cluster/encryption/encryption.ts';
 import type { StreamRecord } from '../../../cluster/streams/api.ts';
 import type { SegmentId } from '../../../cluster/streams/segment-format.ts';
@@ -23,7 +22,7 @@ async function opened(files = golden, encryption?: Encryption) {
   for (const [name, bytes] of files) disk.put(`${segmentsFolder}/${name}`, bytes);
   const damaged: string[] = [];
   const segments = new Segments({
-    disk: encryptedDisk(disk, encryption),
+    disk,
     clock,
     readsMax: 2,
     damaged: (_id, { message }) => damaged.push(message),
@@ -129,7 +128,7 @@ it('count as not encrypted until their links are gone, and get no new ones', asy
   for (const id of ids) await segments.write(id, async () => {});
   expect(segments.outdatedFiles).toBe(3);
   const restarted = new Segments({
-    disk: encryptedDisk(disk, encryption),
+    disk,
     clock,
     encryption,
     readsMax: 2,
@@ -193,4 +192,14 @@ it('give the same records while and after their links are packed, whenever the p
     expect(namesOn(disk)).toHaveLength(3);
     if (isDone) expect(namesOn(disk).sort()).toEqual(['1.packed', '2.packed', '3.packed']);
   }
+});
+
+it('never take the file of a link for an encrypted one, whatever it begins with', async () => {
+  const encryption = new Encryption(Buffer.alloc(32, 7), true, createMemoryRandom(7));
+  const { segments, disk } = await opened(golden, encryption);
+  const other = { group, range: 9 };
+  await segments.write(other, async () => {});
+  const mark = disk.contents(`${segmentsFolder}/${group}-9.range`).subarray(0, 64);
+  for (const { path } of disk.paths()) if (path.includes(`${group}-1.1.`)) disk.patch(path, 0, mark);
+  expect(await recordsOf(segments, first, busy)).toEqual(await recordsOf((await opened()).segments, first, busy));
 });

@@ -275,3 +275,17 @@ test('a segment whose write has failed after it got its name does not outlive it
   await cluster.clock.run(2_000);
   expect(await readAll(1, stream)).toEqual(bodies(0, 20, recordBytes));
 });
+
+test('turning on encryption takes little room, and leaves no plain record', async () => {
+  await start(1, { groupsPerNode: 3, links: { seekShareMax: 2 } });
+  const streams = [await declare(1, 'a'), await declare(1, 'b'), await declare(1, 'c')];
+  await alternate(streams, 150, 1);
+  const { disk } = cluster.node(1);
+  disk.capacity = Math.round(1.3 * disk.usedBytes());
+  Object.assign(cluster.properties, { encryption: { key: Buffer.alloc(32, 7), oldKey: null } });
+  await restartAll();
+  await cluster.clock.run(30_000);
+  expect(disk.paths().filter(({ path }) => disk.contents(path).includes('17.17.17.'))).toEqual([]);
+  expect(eventsOf(1, /no room/)).toEqual([]);
+  for (const stream of streams) expect(await readAll(1, stream)).toEqual(bodies(0, 150, recordBytes));
+});

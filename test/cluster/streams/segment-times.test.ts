@@ -1,7 +1,6 @@
 // The files with the times of segments under encryption, and how much of the event loop indexing and searching take.
 
 import { expect, it } from 'vitest';
-import { encryptedDisk } from '../../../cluster/encryption/encrypted-file.ts';
 import { Encryption } from '../../../cluster/encryption/encryption.ts';
 import { defaultLimits } from '../../../cluster/index.ts';
 import type { StreamMachine } from '../../../cluster/machine/streams/stream-machine.ts';
@@ -33,7 +32,7 @@ it('a file of times is encrypted when segments are, and goes when its segment is
   const open = async (isOn: boolean | null) => {
     const encryption = isOn === null ? undefined : new Encryption(Buffer.alloc(32, 7), isOn, createMemoryRandom(7));
     const segments = new Segments({
-      disk: encryptedDisk(disk, encryption),
+      disk,
       encryption,
       clock,
       readsMax: 2,
