@@ -196,3 +196,9 @@ export function roomOf({ free, total }: Space, limits: ClusterLimits['disk'], be
   if (free < more(full, before === 'full')) return 'full';
   return free < more(low, before !== 'ok') ? 'low' : 'ok';
 }
+
+/** The free room beyond that at which streams take records again; 0: there is none. */
+export function roomForStreams({ free, total }: Space, limits: ClusterLimits['disk']): number {
+  const bound = streamsPart * boundsOf(total, limits).low;
+  return Math.max(0, free - bound - bound / hysteresis);
+}

@@ -448,6 +448,8 @@ export class Keeper {
   async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
     const { segments, background } = this.#context;
     const id = { group, range };
+    if (segments.hasLinks(id) && !(await this.#waste.allowsRewriting(bytesOf(parts.values()))))
+      throw Object.assign(new Error('the room is kept for shared log files'), { code: 'ENOSPC' });
     const work = background.begin();
     await segments.write(id, async (filler) => {
       const ends = new Map<number, number>();

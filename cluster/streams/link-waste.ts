@@ -9,7 +9,8 @@ import type { Background, Work } from '../background/background.ts';
 import { SpareRoom } from '../log/spare-room.ts';
 import type { Log } from '../log/types.ts';
 import { streamsFolder } from '../node-log.ts';
-import type { LinkLimits } from '../options.ts';
+import type { ClusterLimits, LinkLimits } from '../options.ts';
+import { roomForStreams } from '../peers/disk-space.ts';
 import type { Clock, Disk } from '../ports.ts';
 import type { SegmentId } from './segment-format.ts';
 import type { Segments } from './segments.ts';
@@ -20,11 +21,12 @@ export interface LinkWasteContext {
   readonly log: Pick<Log, 'fileKeys'>;
   readonly links: LinkLimits;
   readonly logFileBytes: number;
+  readonly diskLimits: ClusterLimits['disk'];
   readonly segments: Pick<Segments, 'linked' | 'measureLinks' | 'pack'>;
   readonly background: Background;
 }
 
-/** Waste may not be more than this share of the disk's free room. */
+/** Waste may not be more than this share of the room that streams have left before their publishers wait. */
 const freeShareMax = 0.25;
 /** A look at this many segments takes about a hundredth of a second; with more, looks are rarer. */
 const segmentsPerLook = 4_096;
@@ -66,14 +68,19 @@ export class LinkWaste {
 
   /** True if a further range may be linked. The first call writes the spare file. */
   async allowsLinks(rest: () => Promise<void>): Promise<boolean> {
-    if (this.#isOver || (await this.#freeBytes()) < this.#context.links.freeBytesMin) return false;
+    if (this.#isOver || (await this.#space()).free < this.#context.links.freeBytesMin) return false;
     while (await this.#spare.grow()) await rest();
     return true;
   }
 
-  /** 0 if the disk cannot tell. */
-  async #freeBytes(): Promise<number> {
-    return (await this.#context.disk.space().catch(() => null))?.free ?? 0;
+  /** False if a linked segment of this size must not be rewritten now: that frees nothing yet, and would take the room that packing needs. */
+  async allowsRewriting(bytes: number): Promise<boolean> {
+    return this.#spare.isWhole || (await this.#space()).free >= bytes + this.#context.logFileBytes;
+  }
+
+  /** A disk that cannot tell counts as full. */
+  #space(): ReturnType<Disk['space']> {
+    return this.#context.disk.space().catch(() => ({ free: 0, total: 0 }));
   }
 
   /** Gives up the sparsest file that the last look has found. */
@@ -81,7 +88,7 @@ export class LinkWaste {
     const { segments, background } = this.#context;
     const file = this.#toPack.pop();
     if (file === undefined) return;
-    if ((await this.#freeBytes()) < file.needed + marginBytes) await this.#spare.giveUp();
+    if ((await this.#space()).free < file.needed + marginBytes) await this.#spare.giveUp();
     const work = background.begin();
     for (const { id, link } of file.links) await segments.pack(id, link, () => work.rest({ isUrgent: this.#isUrgent }));
   }
@@ -103,7 +110,7 @@ export class LinkWaste {
 
   /** The spare file takes its room back from what packing has freed. */
   async #refillSpare(work: Work): Promise<void> {
-    if (this.#spare.isWhole || (await this.#freeBytes()) < 2 * this.#context.logFileBytes) return;
+    if (this.#spare.isWhole || (await this.#space()).free < 2 * this.#context.logFileBytes) return;
     while (!this.hasWork && (await this.#spare.grow())) await work.rest({ isUrgent: this.#isUrgent });
   }
 
@@ -132,10 +139,10 @@ export class LinkWaste {
   }
 
   async #judge(files: readonly LinkedFile[]): Promise<void> {
-    const { links } = this.#context;
+    const { links, diskLimits } = this.#context;
     const needed = files.reduce((sum, file) => sum + file.needed, 0);
     const waste = files.reduce((sum, file) => sum + file.size, 0) - needed;
-    const roomy = waste === 0 ? 0 : freeShareMax * (await this.#freeBytes());
+    const roomy = waste === 0 ? 0 : freeShareMax * roomForStreams(await this.#space(), diskLimits);
     let excess = waste - Math.min(roomy, links.wasteShareMax * needed + links.slackBytes);
     this.#isUrgent = waste > roomy;
     this.#isOver = excess > 0;

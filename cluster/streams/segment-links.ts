@@ -87,6 +87,11 @@ export class SegmentLinks {
     return links;
   }
 
+  /** Packed ones do not count. */
+  has(id: SegmentId): boolean {
+    return (this.#all.get(nameOf(id))?.keys.size ?? 0) > 0;
+  }
+
   mayMake(id: SegmentId): boolean {
     return this.#canLink && !this.#all.has(nameOf(id));
   }

@@ -234,6 +234,10 @@ export class Segments {
 
   // ---- links to log files ----
 
+  hasLinks(id: SegmentId): boolean {
+    return this.#links.has(id);
+  }
+
   /** The segments that have links. */
   linked(): Iterable<LinkedSegment> {
     return this.#links.inUse();

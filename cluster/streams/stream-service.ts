@@ -170,6 +170,7 @@ export class StreamService implements Streams {
       buffers: context.buffers,
       log: reader.log,
       links: limits.streams.links,
+      diskLimits: limits.disk,
       logFileBytes: limits.streams.log.fileBytesMax,
       damaged: reader.damaged,
       repairBytesPerSecond: limits.catchUpBytesPerSecond,

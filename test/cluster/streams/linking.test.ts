@@ -289,3 +289,16 @@ test('turning on encryption takes little room, and leaves no plain record', asyn
   expect(eventsOf(1, /no room/)).toEqual([]);
   for (const stream of streams) expect(await readAll(1, stream)).toEqual(bodies(0, 150, recordBytes));
 });
+
+test('waste does not keep publishers waiting at the alarm for streams', async () => {
+  await start(1, { groupsPerNode: 2, links: { seekShareMax: 2, slackBytes: 1e9 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  await alternate([gone, kept], 80, 2);
+  const { disk } = cluster.node(1);
+  // The alarm begins at a fifth of the disk. The deletion frees less than a quarter of that, and only by packing.
+  disk.capacity = 40_000_000;
+  disk.put('other', Buffer.alloc(disk.capacity - disk.usedBytes() - 7_900_000));
+  await cluster.clock.run(3_000);
+  await remove(gone);
+  await publish(1, kept, 80, 81, recordBytes);
+});
