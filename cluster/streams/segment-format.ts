@@ -10,10 +10,10 @@
 //
 //   a row (52) for each block | pieces (12)
 //
-//   row:      as above | 40 u32 number of its first piece | 44 u32 pieces, 0: the block is in this file | 48 u32 running checksum of the stream before the block
+//   row:      as above | 40 u32 number of its first piece | 44 u16 pieces, 0: the block is in this file | 46 u16 1: it has one record | 48 u32 running checksum of the stream before that record
 //   piece:    0 u32 number of the link | 4 u32 place in its file | 8 u32 bytes
 //
-// A row with pieces has no place, the bytes that its block would take in format 1, and the running checksum after it (`stored-block.ts`).
+// A row with pieces has no place, the bytes that its block would take in format 1, and the running checksum after its one record, or the CRC-32 of its piece (`machine/streams/extents.ts`).
 //
 // A block can be read alone, so each can be encrypted alone; checksums are of the plain bytes. It begins like a batch of Kafka, with 61 bytes in network order:
 //
@@ -78,7 +78,7 @@ export interface BlockRow {
   readonly bytes: number;
   readonly sum: number;
   /** Set if the records are in log files. The last piece has their publishes; those before it are the beginning of a body that came in parts. */
-  readonly linked?: { readonly pieces: readonly FilePiece[]; readonly sumBefore: number };
+  readonly linked?: { readonly pieces: readonly FilePiece[]; readonly sumBefore: number | null };
 }
 
 export function encodeHeader({ group, range }: SegmentId, format: SegmentFormat = 1): Buffer {
@@ -127,8 +127,9 @@ export function encodeEnd(
     view.setUint32(at + 36, row.sum, true);
     if (row.linked !== undefined) {
       view.setUint32(at + 40, firstPiece, true);
-      view.setUint32(at + 44, row.linked.pieces.length, true);
-      view.setUint32(at + 48, row.linked.sumBefore, true);
+      view.setUint16(at + 44, row.linked.pieces.length, true);
+      view.setUint16(at + 46, row.linked.sumBefore === null ? 0 : 1, true);
+      view.setUint32(at + 48, row.linked.sumBefore ?? 0, true);
       firstPiece += row.linked.pieces.length;
     }
     at += rowBytes[format];
@@ -200,11 +201,12 @@ export class SegmentIndex {
       bytes: view.getUint32(at + 32, true),
       sum: view.getUint32(at + 36, true),
     };
-    const count = this.#format === 1 ? 0 : view.getUint32(at + 44, true);
+    const count = this.#format === 1 ? 0 : view.getUint16(at + 44, true);
     if (count === 0) return row;
     const pieces: FilePiece[] = [];
     for (let n = 0; n < count; n++) pieces.push(this.#piece(view.getUint32(at + 40, true) + n));
-    return Object.assign(row, { linked: { pieces, sumBefore: view.getUint32(at + 48, true) } });
+    const sumBefore = view.getUint16(at + 46, true) === 0 ? null : view.getUint32(at + 48, true);
+    return Object.assign(row, { linked: { pieces, sumBefore } });
   }
 
   #piece(number: number): FilePiece {

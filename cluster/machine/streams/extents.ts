@@ -2,6 +2,8 @@
 //
 // Not part of the state: a part that comes from a snapshot has no extents, and is copied. So is a part whose extents would take too much memory.
 
+import { crc32 } from '../../checksums/sums.ts';
+
 /** Bytes of an entry's payload. */
 export interface Piece {
   readonly entry: number;
@@ -20,8 +22,11 @@ export interface Extent extends Piece {
   /** As `OpenPart.bytes` counts them. */
   bytes: number;
   readonly time: number;
-  /** The part's running checksum before the first record, and after the last one. */
-  readonly sumBefore: number;
+  /**
+   * One record is checked by the part's running checksum before and after it, which costs nothing to note. Several have no `sumBefore`, and the CRC-32 of the
+   * extent's bytes: checking small records one by one would double the time of a read.
+   */
+  sumBefore: number | null;
   sum: number;
 }
 
@@ -32,6 +37,8 @@ const bytesPerExtent = 8 * 1024;
 /** A part that begins slowly may have this many more, while all parts of the range have fewer than `extentsMax`. */
 const spareExtents = 1_024;
 const extentsMax = 32_768;
+/** Of one record. The largest body has 64 parts of the usual size. */
+const piecesMax = 1_024;
 
 export const noPieces: readonly Piece[] = [];
 
@@ -47,6 +54,8 @@ interface Part {
 /** Keeps the extents of the parts of one range, within their bounds. */
 export class Extents {
   #count = 0;
+  /** The extents with several records in the entry that is being applied. */
+  readonly #unsummed: Extent[] = [];
 
   /** Returns the extent that has the command of the part's next record now; null: the part has no extents. `before`: null if it is unknown. */
   add(
@@ -62,11 +71,13 @@ export class Extents {
     const last = extents.length === 0 ? null : extents[extents.length - 1]!;
     const follows = last !== null && last.entry === entry && last.at + last.length === at;
     if (follows && last.bytes < extentBytesMax && last.before === noPieces && before === noPieces) {
+      if (last.sumBefore !== null) this.#unsummed.push(last);
+      last.sumBefore = null;
       last.length += length;
       return last;
     }
     const allowed = (part.bytes + length) / bytesPerExtent + (this.#count < extentsMax ? spareExtents : 0);
-    if (before === null || extents.length + 1 > allowed) {
+    if (before === null || before.length >= piecesMax || extents.length + 1 > allowed) {
       this.#count -= extents.length;
       part.extents = null;
       return null;
@@ -76,5 +87,11 @@ export class Extents {
     extents.push(extent);
     this.#count++;
     return extent;
+  }
+
+  /** All records of the entry with this payload were added. */
+  endEntry(payload: Buffer): void {
+    for (let extent = this.#unsummed.pop(); extent !== undefined; extent = this.#unsummed.pop())
+      extent.sum = crc32(payload.subarray(extent.at, extent.at + extent.length));
   }
 }

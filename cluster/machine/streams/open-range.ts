@@ -120,6 +120,11 @@ export class OpenRange {
     this.awaited.push(stream);
   }
 
+  /** The entry with this payload was applied. */
+  endEntry(payload: Buffer): void {
+    this.#extents.endEntry(payload);
+  }
+
   /** A stream was deleted. */
   forget(stream: Stream): void {
     if (stream.open !== null) this.#streams = this.#streams.filter((other) => other !== stream);

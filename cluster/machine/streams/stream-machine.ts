@@ -159,6 +159,7 @@ export class StreamMachine implements Machine {
     if (range.isFull(this.#bounds, this.#now)) this.#closeRange();
     if (checkBatch(payload) === null) this.#applyBatch(index, payload);
     else this.#malformed++;
+    range.endEntry(payload);
     if (range.isFull(this.#bounds, this.#now)) this.#closeRange();
     this.#work = retention.work(streams.values(), ranges, this.#now, this.#bounds);
     this.#fold(index);

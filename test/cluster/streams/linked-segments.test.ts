@@ -88,9 +88,14 @@ it('never give other records because of a changed byte', async () => {
   const own = new Map([...golden].filter(([name]) => name.startsWith(`${group}-1.`)));
   const firstLink = [...own.keys()].find((name) => name.includes('.1.'))!;
   const record = own.get(firstLink)!.indexOf(bodyOf(3, 1_000));
+  // The end of the record in parts, which is alone in its block.
+  const lastLink = [...own.keys()].find((name) => name.includes('-1.3.'))!;
+  const alone = own.get(lastLink)!.indexOf(bodyOf(70, 300_000).subarray(-37_856));
+  expect(Math.min(record, alone)).toBeGreaterThan(40);
   const index = own.get(`${group}-1.range`)!.length;
   const places = [
     ...Array.from({ length: 60 }, (_, at) => [firstLink, record - 40 + at] as const),
+    ...Array.from({ length: 60 }, (_, at) => [lastLink, alone - 40 + at] as const),
     ...Array.from({ length: 60 }, (_, at) => [`${group}-1.range`, index - 1 - 7 * at] as const),
   ];
   let found = 0;
@@ -102,7 +107,7 @@ it('never give other records because of a changed byte', async () => {
       if (records !== null) expect(records).toEqual(expected);
       found += damaged.length;
     }
-  expect(found).toBeGreaterThan(180);
+  expect(found).toBeGreaterThan(280);
 });
 
 it('keep their links while they are set aside, or still read', async () => {
