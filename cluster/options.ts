@@ -213,6 +213,8 @@ export interface StreamLimits {
 export interface LinkLimits {
   /** A stream with fewer bytes in a range is copied; 0: all are. */
   readonly bytesMin: number;
+  /** A range is copied if its log files were written more slowly. */
+  readonly bytesPerSecondMin: number;
   /** A stream is copied if others' records between its own would add more than this share to the cost of reading it. */
   readonly seekShareMax: number;
   /** A range is copied if less than this share of its log files would be linked to. */
@@ -433,6 +435,7 @@ export const defaultLimits: ClusterLimits = {
     leftMilliseconds: 600_000,
     links: {
       bytesMin: mib,
+      bytesPerSecondMin: 16 * mib,
       seekShareMax: 0.25,
       fileShareMin: 0.1,
       wasteShareMax: 0.1,

@@ -27,7 +27,7 @@ export async function planLinking(
   log: Pick<Log, 'pinPayloads'>,
   group: number,
   closed: ClosedRecords,
-  { bytesMin, seekShareMax, fileShareMin }: LinkLimits,
+  { bytesMin, seekShareMax, fileShareMin, bytesPerSecondMin }: LinkLimits,
   hasRoom: () => Promise<boolean>,
 ): Promise<Linking | null> {
   const busy = [...closed.parts].filter(([, { extents, bytes }]) => extents !== null && bytes >= bytesMin);
@@ -46,7 +46,10 @@ export async function planLinking(
   }
   const fileBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
   const isWorthIt = linkedBytes >= linkedShareMin * closed.range.totalBytes && linkedBytes >= fileShareMin * fileBytes;
-  if (isWorthIt && (await hasRoom())) return { files, blocks, release: () => pinned.release(true) };
+  // A slow log overwrites its old files, which links prevent. In new ones it writes zeros ahead of small batches, so nothing would be saved.
+  const milliseconds = busy.reduce((most, [, { lastTime }]) => Math.max(most, lastTime - closed.firstTime), 0);
+  const isQuick = 1000 * fileBytes >= bytesPerSecondMin * milliseconds;
+  if (isWorthIt && isQuick && (await hasRoom())) return { files, blocks, release: () => pinned.release(true) };
   pinned.release(false);
   return null;
 }

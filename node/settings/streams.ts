@@ -44,6 +44,12 @@ export const streamSettings = {
     64 * MiB,
     "a stream with this many bytes in a segment may stay in the log's files, by hard links, instead of being written again; 0: none does",
   ),
+  'streams.links.rate.min': bytes(
+    16 * MiB,
+    0,
+    16 * GiB,
+    'bytes a second that the streams of a process must take for that',
+  ),
   'streams.links.waste.percent': integer(
     10,
     0,
@@ -122,6 +128,7 @@ export const streamLimits = (settings: Values<typeof streamSettings>, log: Clust
     leftMilliseconds: settings['streams.left.milliseconds'],
     links: {
       bytesMin: settings['streams.links.bytes.min'],
+      bytesPerSecondMin: settings['streams.links.rate.min'],
       seekShareMax: 0.25,
       fileShareMin: 0.1,
       wasteShareMax: settings['streams.links.waste.percent'] / 100,

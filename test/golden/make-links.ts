@@ -14,7 +14,7 @@ const { log, links } = defaultLimits.streams;
 const streams = {
   ...defaultLimits.streams,
   log: { ...log, fileBytesMax: 200_000 },
-  links: { ...links, bytesMin: 10_000 },
+  links: { ...links, bytesMin: 10_000, bytesPerSecondMin: 0 },
 };
 await started(1, 1, { streams }, { ...withStreams, streams: { ...withStreams.streams, rangeBytesMax: 300_000 } });
 const [busy, quiet] = [await declare(1, 'busy'), await declare(1, 'quiet')];

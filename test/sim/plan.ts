@@ -223,6 +223,7 @@ function limitsOf(pick: <T>(...from: readonly T[]) => T, shards: number): Cluste
       // Ranges are small here, so that nearly every one would be copied by the usual limits.
       links: {
         bytesMin: 400,
+        bytesPerSecondMin: 0,
         seekShareMax: 1_000,
         fileShareMin: 0,
         wasteShareMax: 0.1,

@@ -36,6 +36,7 @@ function start(
   const linking = {
     ...streams.links,
     bytesMin: 50_000,
+    bytesPerSecondMin: 0,
     slackBytes: 2 * fileBytesMax,
     freeBytesMin: 2_000_000,
     ...links,
@@ -113,6 +114,7 @@ test('the log overwrites no linked file, also none that an earlier process has l
 test.each([
   ['small batches that alternate', () => start(1), 1],
   ['all streams if links are turned off', () => start(1, { links: { bytesMin: 0 } }), 20],
+  ['all streams while the log is slow', () => start(1, { links: { bytesPerSecondMin: 1e10 } }), 20],
   ['all streams while the disk has little room', () => start(1, { links: { freeBytesMin: 2 ** 41 } }), 20],
   [
     'all streams until the upgrade is final',
