@@ -41,7 +41,7 @@ type OpenLink = (link: number) => Promise<LinkFile>;
 
 interface Source {
   readonly file: DiskFile;
-  /** Of a packed file: where its pieces are, by `nameOf`. */
+  /** The places of the pieces in a packed file, by `nameOf`. Null: the file is not packed. */
   readonly places: ReadonlyMap<string, number> | null;
 }
 

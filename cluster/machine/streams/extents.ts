@@ -37,7 +37,7 @@ const bytesPerExtent = 8 * 1024;
 /** A part that begins slowly may have this many more, while all parts of the range have fewer than `extentsMax`. */
 const spareExtents = 1_024;
 const extentsMax = 32_768;
-/** Of one record. The largest body has 64 parts of the usual size. */
+/** A record with more pieces is copied. The largest body has 64 parts of the usual size. */
 const piecesMax = 1_024;
 
 export const noPieces: readonly Piece[] = [];
