@@ -63,7 +63,7 @@ export class Recorder {
     const run = active.index.add(id, replica, index, term, lastTerm, offset, length, false);
     if (entry.kind === 'configuration') active.index.group(id, replica).configurations.set(index, entry.configuration);
     const before = group.cachedBytes;
-    group.appended(entry, run);
+    group.appended(this.#cache.compact(entry), run);
     this.#cache.bytes += group.cachedBytes - before;
     this.#cache.push(group);
   }

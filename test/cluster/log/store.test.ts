@@ -151,6 +151,21 @@ describe.each(diskKinds)('log on disk: $name', ({ create, extraBytes }) => {
     await again.close();
   });
 
+  it('keeps no memory alive that small entries shared with other traffic', async () => {
+    const { log } = await open();
+    const written = entries(1, 1, 200, 1, 1_000);
+    const carved = written.map((one) => {
+      if (one.kind !== 'data') return one;
+      const received = Buffer.concat([one.data.payload], 64 * 1024);
+      return { ...one, data: { ...one.data, payload: received.subarray(0, one.bytes) } };
+    });
+    await append(log, write(1, { entries: carved }));
+    expect(written.map(({ index }) => log.cached(1, index))).toEqual(written);
+    const alive = new Set(written.map(({ index }) => log.cachedPayload(1, index)!.buffer));
+    expect([...alive].reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(2 * log.status().cachedBytes);
+    await log.close();
+  });
+
   it('stops reading after this many bytes, but returns at least one entry', async () => {
     const { log } = await open();
     await append(log, write(1, { entries: entries(1, 1, 10, 1) }));
