@@ -23,6 +23,7 @@ export function pinPayloads(group: GroupLog, first: number, last: number, fileBy
     });
   for (const file of files.keys()) file.pins++;
   return {
+    fileBytes: [...files.values()].reduce((sum, { bytes }) => sum + bytes, 0),
     find(index) {
       const run = findRun(runs, index);
       return run && { file: files.get(run.file)!, place: run.offsets[run.slot(index)]! + recordHeaderBytes };

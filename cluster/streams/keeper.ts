@@ -22,7 +22,7 @@ import { isDiskFailure, isWithoutRoom } from '../ports.ts';
 import { Backlog, type Waiting } from './backlog.ts';
 import { readEntries, writeRange } from './copier.ts';
 import { LinkWaste, type LinkWasteContext } from './link-waste.ts';
-import { planLinking } from './linking.ts';
+import { type LinkingTask, planLinking } from './linking.ts';
 import { MissingRanges, type StreamGap } from './missing-ranges.ts';
 import { RangeCheck } from './range-check.ts';
 import type { ReadBuffers } from './read-buffers.ts';
@@ -279,9 +279,8 @@ export class Keeper {
     const written = (done: number) => rest(readingShare + (1 - readingShare) * done);
     const mayLink =
       isInForce('linkedSegments', machine.version) && segments.mayLink({ group: group.id, range: closed.number });
-    const linking = mayLink
-      ? await planLinking(log, group.id, closed, links, () => this.#waste.allowsLinks(() => rest(0)))
-      : null;
+    const task: LinkingTask = { rest: () => rest(0), hasRoom: () => this.#waste.allowsLinks(task.rest) };
+    const linking = mayLink ? await planLinking(log, group.id, closed, links, task) : null;
     try {
       const loan = buffers.lend();
       const payloads = await readEntries(log, group.id, closed, loan.allocate, read, linking).catch((error: Error) => {

@@ -12,6 +12,11 @@ import { type BlockRow, blockHeadBytes, type FilePiece } from './segment-format.
 
 /** With fewer linked bytes than this share of a range, the copied ones would waste too much room in the log's files. */
 const linkedShareMin = 0.5;
+/** A range has thousands of rows. So many take about a millisecond. */
+const rowsPerPiece = 256;
+
+/** The number of each file's link. */
+type Links = Map<SharedFile, number>;
 
 export interface Linking {
   /** The files of the links 1, 2 and so on. */
@@ -22,68 +27,77 @@ export interface Linking {
   release(): void;
 }
 
-/** Null: all records are copied. `hasRoom`: asked only if there is something to link; it never rejects. */
+/** What the planning needs of the task that writes the segment. Neither rejects. */
+export interface LinkingTask {
+  rest(): Promise<void>;
+  /** Asked only if there is something to link. */
+  hasRoom(): Promise<boolean>;
+}
+
+/** Null: all records are copied. */
 export async function planLinking(
   log: Pick<Log, 'pinPayloads'>,
   group: number,
   closed: ClosedRecords,
   { bytesMin, seekShareMax, fileShareMin, bytesPerSecondMin }: LinkLimits,
-  hasRoom: () => Promise<boolean>,
+  task: LinkingTask,
 ): Promise<Linking | null> {
   const busy = [...closed.parts].filter(([, { extents, bytes }]) => extents !== null && bytes >= bytesMin);
   if (bytesMin === 0 || busy.length === 0) return null;
   const pinned = await log.pinPayloads(group, closed.from, lastEntryOf(closed));
-  const blocks = new Map<number, readonly BlockRow[]>();
-  let files: readonly SharedFile[] = [];
-  let linkedBytes = 0;
-  for (const [uid, { extents, bytes }] of busy) {
-    const withOwn = [...files];
-    const rows = rowsOf(uid, extents!, pinned, withOwn);
-    if (rows === null || seeksOf(rows) > seekShareMax * bytes) continue;
-    blocks.set(uid, rows);
-    files = withOwn;
-    linkedBytes += bytes;
-  }
-  const fileBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
-  const isWorthIt = linkedBytes >= linkedShareMin * closed.range.totalBytes && linkedBytes >= fileShareMin * fileBytes;
   // A slow log overwrites its old files, which links prevent. In new ones it writes zeros ahead of small batches, so nothing would be saved.
   const milliseconds = busy.reduce((most, [, { lastTime }]) => Math.max(most, lastTime - closed.firstTime), 0);
-  const isQuick = 1000 * fileBytes >= bytesPerSecondMin * milliseconds;
-  if (isWorthIt && isQuick && (await hasRoom())) return { files, blocks, release: () => pinned.release(true) };
+  const isQuick = 1000 * pinned.fileBytes >= bytesPerSecondMin * milliseconds;
+  const blocks = new Map<number, readonly BlockRow[]>();
+  let links: Links = new Map();
+  let linkedBytes = 0;
+  for (const [uid, { extents, bytes }] of isQuick ? busy : []) {
+    const withOwn = new Map(links);
+    const rows = await rowsOf(uid, extents!, pinned, withOwn, seekShareMax * bytes, task);
+    if (rows === null) continue;
+    blocks.set(uid, rows);
+    links = withOwn;
+    linkedBytes += bytes;
+  }
+  const files = [...links.keys()];
+  const fileBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
+  const isWorthIt = linkedBytes >= linkedShareMin * closed.range.totalBytes && linkedBytes >= fileShareMin * fileBytes;
+  if (isWorthIt && (await task.hasRoom())) return { files, blocks, release: () => pinned.release(true) };
   pinned.release(false);
   return null;
 }
 
-/** Adds the files that the rows refer to. Null: an entry is in no file that can be linked. */
-function rowsOf(
+/**
+ * Adds the files that the rows refer to. Null: an entry is in no file that can be linked, or the gaps between the pieces cost a reader more than
+ * `seekBytesMax`.
+ */
+async function rowsOf(
   uid: number,
   extents: readonly Extent[],
   pinned: PinnedPayloads,
-  files: SharedFile[],
-): BlockRow[] | null {
+  links: Links,
+  seekBytesMax: number,
+  task: LinkingTask,
+): Promise<BlockRow[] | null> {
   const rows: BlockRow[] = [];
+  let last: FilePiece | null = null;
+  let seekBytes = 0;
   for (const extent of extents) {
+    if (rows.length % rowsPerPiece === 0) await task.rest();
     const pieces: FilePiece[] = [];
     for (const { entry, at, length } of [...extent.before, extent] as Piece[]) {
       const found = pinned.find(entry);
       if (found === null) return null;
-      if (!files.includes(found.file)) files.push(found.file);
-      pieces.push({ link: files.indexOf(found.file) + 1, place: found.place + at, length });
+      if (!links.has(found.file)) links.set(found.file, links.size + 1);
+      const piece = { link: links.get(found.file)!, place: found.place + at, length };
+      if (last !== null) seekBytes += gapBefore(piece, last.link, last.place + last.length);
+      pieces.push(piece);
+      last = piece;
     }
+    if (seekBytes > seekBytesMax) return null;
     const { first, count, bytes, time, sum, sumBefore } = extent;
     const linked = { pieces, sumBefore };
     rows.push({ uid, count, first, lastTime: time, place: 0, bytes: blockHeadBytes + bytes, sum, linked });
   }
   return rows;
-}
-
-/** What the gaps between the pieces cost a reader, in bytes. */
-function seeksOf(rows: readonly BlockRow[]): number {
-  const pieces = rows.flatMap(({ linked }) => linked!.pieces);
-  let bytes = 0;
-  for (let at = 1; at < pieces.length; at++) {
-    const { link, place, length } = pieces[at - 1]!;
-    bytes += gapBefore(pieces[at]!, link, place + length);
-  }
-  return bytes;
 }
