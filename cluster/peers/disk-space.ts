@@ -148,8 +148,7 @@ export class Room {
   }
 
   #checkStreams({ free, total }: Space): void {
-    const bound = streamsPart * boundsOf(total, this.#context.limits.disk).low;
-    const refuses = free < (this.#refusesStreams ? bound + bound / hysteresis : bound);
+    const refuses = free < threshold(boundsOf(total, this.#context.limits.disk).streams, this.#refusesStreams);
     if (refuses === this.#refusesStreams) return;
     this.#refusesStreams = refuses;
     this.#context.changed();
@@ -184,21 +183,22 @@ export class Room {
   }
 }
 
-const boundsOf = (total: number, { freeBytesMin, reserveBytes }: ClusterLimits['disk']) => ({
-  low: Math.min(freeBytesMin, total / lowShareMax),
-  full: Math.min(reserveBytes, total / fullShareMax),
-});
+function boundsOf(total: number, { freeBytesMin, reserveBytes }: ClusterLimits['disk']) {
+  const low = Math.min(freeBytesMin, total / lowShareMax);
+  return { streams: streamsPart * low, low, full: Math.min(reserveBytes, total / fullShareMax) };
+}
+
+/** The free room below which an alarm with this bound is on, given whether it is on now. */
+const threshold = (bound: number, isOn: boolean): number => (isOn ? bound + bound / hysteresis : bound);
 
 /** Returns the state of a disk with this free space. `before`: its present state, because leaving a worse state takes more room than entering it. */
 export function roomOf({ free, total }: Space, limits: ClusterLimits['disk'], before: DiskRoom): DiskRoom {
   const { low, full } = boundsOf(total, limits);
-  const more = (bound: number, isOn: boolean) => (isOn ? bound + bound / hysteresis : bound);
-  if (free < more(full, before === 'full')) return 'full';
-  return free < more(low, before !== 'ok') ? 'low' : 'ok';
+  if (free < threshold(full, before === 'full')) return 'full';
+  return free < threshold(low, before !== 'ok') ? 'low' : 'ok';
 }
 
 /** The free room beyond that at which streams take records again; 0: there is none. */
 export function roomForStreams({ free, total }: Space, limits: ClusterLimits['disk']): number {
-  const bound = streamsPart * boundsOf(total, limits).low;
-  return Math.max(0, free - bound - bound / hysteresis);
+  return Math.max(0, free - threshold(boundsOf(total, limits).streams, true));
 }
