@@ -1,6 +1,6 @@
 // An open segment: reads its blocks, from its own file and from the log files that it links to.
 //
-// State owned: the index, the open files, and the checksums that linked blocks have in format 1, once another node has asked for them.
+// State owned: the index, the open files, and the places and checksums that linked blocks have in format 1, once another node has asked for them.
 
 import { isDamage } from '../log/index.ts';
 import { nextTurn, readBytes } from '../log/whole-files.ts';
@@ -92,6 +92,7 @@ export class SegmentFile {
   readonly #links = new Map<number, Promise<Source>>();
   /** By the number of the block. */
   readonly #encodedSums = new Map<number, number>();
+  #encodedPlaces: readonly number[] | null = null;
   /** Blocks in format 1 of which another node has got only the beginning, and the number of the first. */
   #begun: { readonly first: number; readonly bytes: Buffer } | null = null;
 
@@ -153,19 +154,20 @@ export class SegmentFile {
   async bytes(at: number, length: number, turns: Turns): Promise<Buffer> {
     if (this.#openLink === null) return turns.run(() => readPart(this.#file, at, length));
     if (at < headerBytes) return encodeHeader(this.#id).subarray(at, at + length);
+    const places = (this.#encodedPlaces ??= placesOf(this.index));
+    const end = places.at(-1)!;
+    if (at < end) {
+      const first = places.findLastIndex((place) => place <= at);
+      return this.#encodedBytes(first, at - places[first]!, length, turns);
+    }
     const rows: BlockRow[] = [];
-    let place = headerBytes;
     for (const { linked: _, ...row } of this.index.rows()) {
-      if (at < place + row.bytes) return this.#encodedBytes(rows.length, at - place, length, turns);
-      rows.push({ ...row, place });
-      place += row.bytes;
-    }
-    // The file may have been closed since the other node got the first blocks.
-    for (let number = 0; number < rows.length; number++) {
+      const number = rows.length;
+      // The file may have been closed since the other node got the first blocks.
       if (!this.#encodedSums.has(number)) await this.#encode(number, stepBytes, turns);
-      rows[number] = { ...rows[number]!, sum: this.#encodedSums.get(number)! };
+      rows.push({ ...row, place: places[number]!, sum: this.#encodedSums.get(number)! });
     }
-    return encodeEnd(rows, place, this.#id).subarray(at - place, at - place + length);
+    return encodeEnd(rows, end, this.#id).subarray(at - end, at - end + length);
   }
 
   /** `at`: counted from the beginning of block `first`. */
@@ -246,6 +248,13 @@ export class SegmentFile {
 }
 
 const nameOf = ({ place, length }: FilePiece): string => `${place}+${length}`;
+
+/** Where each block begins in format 1, and where the last one ends. */
+function placesOf(index: SegmentIndex): number[] {
+  const places = [headerBytes];
+  for (const { bytes } of index.rows()) places.push(places.at(-1)! + bytes);
+  return places;
+}
 
 /** Joins pieces that follow each other in a file into few reads. */
 function stretchesOf(pieces: readonly FilePiece[]): Stretch[] {
