@@ -5,9 +5,11 @@ import type { Disk } from '../ports.ts';
 import type { LogOptions } from './types.ts';
 
 const mib = 1024 * 1024;
+/** A log file takes at most this fraction (1/n) of the disk. */
+export const logFilePart = 32;
 /** Each bound is at most this fraction (1/n) of the disk, and at least this many MiB. Together they take less than half of the disk. */
 const parts = {
-  fileBytesMax: [32, 1],
+  fileBytesMax: [logFilePart, 1],
   keptBytesMax: [32, 1],
   pressureBytes: [8, 4],
   compactionSlackBytes: [16, 1],

@@ -223,9 +223,9 @@ export class Keeper {
   #failed({ work, segment }: Task, error: Error): void {
     if (this.#isStopped) return;
     const { report, failed, fatal } = this.#context;
-    if (isWithoutRoom(error)) report('warn', 'no room to copy streams', { error: error.message });
-    if (error instanceof LogError || error instanceof Unavailable || isWithoutRoom(error))
-      return this.#setbacks.postponed(work);
+    const lacksRoom = isWithoutRoom(error) || error instanceof RoomKept;
+    if (lacksRoom) report('warn', 'no room to copy streams', { error: error.message });
+    if (error instanceof LogError || error instanceof Unavailable || lacksRoom) return this.#setbacks.postponed(work);
     this.#setbacks.failed(nameOf(work, segment));
     if (isDiskFailure(error)) fatal(error);
     else failed(work, error, { ...segment });
@@ -448,7 +448,7 @@ export class Keeper {
     const { segments, background } = this.#context;
     const id = { group, range };
     if (segments.hasLinks(id) && !(await this.#waste.allowsRewriting(bytesOf(parts.values()))))
-      throw Object.assign(new Error('the room is kept for shared log files'), { code: 'ENOSPC' });
+      throw new RoomKept('the room is kept for shared log files');
     const work = background.begin();
     await segments.write(id, async (filler) => {
       const ends = new Map<number, number>();
@@ -476,3 +476,5 @@ const bytesOf = (parts: Iterable<RangePart>): number => {
 
 /** Not now, or not from this node: another attempt follows. */
 class Unavailable extends Error {}
+/** The disk has the room, but other work needs it first. */
+class RoomKept extends Error {}

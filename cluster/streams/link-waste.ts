@@ -6,6 +6,7 @@
 // State owned: the spare file, the files to give up, and when the next look is due.
 
 import type { Background, Work } from '../background/background.ts';
+import { logFilePart } from '../log/fitting-disk.ts';
 import { SpareRoom } from '../log/spare-room.ts';
 import type { Log } from '../log/types.ts';
 import { streamsFolder } from '../node-log.ts';
@@ -33,8 +34,7 @@ const segmentsPerLook = 4_096;
 const segmentsPerPiece = 256;
 /** For the blocks and names of packed files. */
 const marginBytes = 1024 * 1024;
-/** Log files of a small disk take the same part of it (`log/fitting-disk.ts`). */
-const spareFile = { path: `${streamsFolder}/spare-for-links`, part: 32 };
+const spareFile = { path: `${streamsFolder}/spare-for-links`, part: logFilePart };
 
 /** A linked file that the log has removed. */
 interface LinkedFile {
