@@ -161,7 +161,12 @@ export class FrameReader {
   /** Small bodies are copied into one slab, so that a body that outlives the turn costs one buffer object and no memory block of its own. */
   #copyOut(chunk: Buffer, start: number, end: number): Buffer {
     const length = end - start;
-    if (length > carvedBytesMax) return Buffer.from(chunk.subarray(start, end));
+    if (length > carvedBytesMax) {
+      // `Buffer.from` would share a pool with other traffic: from Node.js 26 on, for up to 32 KiB.
+      const own = Buffer.allocUnsafeSlow(length);
+      chunk.copy(own, 0, start, end);
+      return own;
+    }
     if (this.#slabEnd + length > this.#slab.length) {
       this.#slab = Buffer.allocUnsafeSlow(slabBytes);
       this.#slabEnd = 0;

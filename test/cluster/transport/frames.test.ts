@@ -1,6 +1,6 @@
 // Frames read from a stream that is cut anywhere, and the memory that a reader must not keep.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { FrameReader, FrameWriter, frameHeaderBytes } from '../../../cluster/transport/frames.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 import { testSeeds } from '../../support/seed.ts';
@@ -88,6 +88,14 @@ describe('frames', () => {
     const bytes = encode(Array.from({ length: 5 }, () => ({ kind: 1, pieces: [Buffer.alloc(20)] })));
     expect(reader.read(bytes)).toBe(true);
     expect(seen).toBe(1);
+  });
+
+  it('of medium size keep no other memory alive, whatever the pool of this Node.js is', () => {
+    const { poolSize } = Buffer;
+    Buffer.poolSize = 64 * 1024;
+    onTestFinished(() => void (Buffer.poolSize = poolSize));
+    const { frames } = decode([encode([9_000, 17_000, 17_000].map((n) => ({ kind: 1, pieces: [Buffer.alloc(n)] })))]);
+    expect(frames.map(({ body }) => body.buffer.byteLength)).toEqual([9_000, 17_000, 17_000]);
   });
 
   it('are gathered in few buffers, large pieces without a copy', () => {
