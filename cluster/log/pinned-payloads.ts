@@ -22,12 +22,15 @@ export function pinPayloads(group: GroupLog, first: number, last: number, fileBy
       bytes: Math.max(file.bytes, file.sealed ? 0 : fileBytesMax),
     });
   for (const file of files.keys()) file.pins++;
+  const find = (index: number) => {
+    const run = findRun(runs, index);
+    return run && { file: files.get(run.file)!, place: run.offsets[run.slot(index)]! + recordHeaderBytes };
+  };
+  const [from, to] = [find(first), find(last)];
+  const outsideBytes = (from?.place ?? 0) + (to === null ? 0 : to.file.bytes - to.place);
   return {
-    fileBytes: [...files.values()].reduce((sum, { bytes }) => sum + bytes, 0),
-    find(index) {
-      const run = findRun(runs, index);
-      return run && { file: files.get(run.file)!, place: run.offsets[run.slot(index)]! + recordHeaderBytes };
-    },
+    spanBytes: [...files.values()].reduce((sum, { bytes }) => sum + bytes, 0) - outsideBytes,
+    find,
     release(areLinked) {
       for (const file of files.keys()) {
         file.pins--;

@@ -118,8 +118,8 @@ export interface SharedFile {
 
 /** Durable payloads in plain log files. Their bytes never change, also after the log has removed its name of the file. */
 export interface PinnedPayloads {
-  /** The sum of `SharedFile.bytes`. */
-  readonly fileBytes: number;
+  /** The bytes of these files from the first entry to the last, with those of other groups. */
+  readonly spanBytes: number;
   /** Null: the entry is in no such file. */
   find(index: number): { readonly file: SharedFile; readonly place: number } | null;
   /** The log may remove the files from now on. `areLinked`: they may have further names, so it must not overwrite them. */

@@ -47,7 +47,7 @@ export async function planLinking(
   const pinned = await log.pinPayloads(group, closed.from, lastEntryOf(closed));
   // A slow log overwrites its old files, which links prevent. In new ones it writes zeros ahead of small batches, so nothing would be saved.
   const milliseconds = busy.reduce((most, [, { lastTime }]) => Math.max(most, lastTime - closed.firstTime), 0);
-  const isQuick = 1000 * pinned.fileBytes >= bytesPerSecondMin * milliseconds;
+  const isQuick = 1000 * pinned.spanBytes >= bytesPerSecondMin * milliseconds;
   const blocks = new Map<number, readonly BlockRow[]>();
   let links: Links = new Map();
   let linkedBytes = 0;

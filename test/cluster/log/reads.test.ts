@@ -1,6 +1,7 @@
 // Slow reads while the log changes: files are deleted, entries are replaced.
 
 import { describe, expect, it } from 'vitest';
+import { recordHeaderBytes } from '../../../cluster/log/codec.ts';
 import { piecesOf } from '../../../cluster/machine/snapshot-pieces.ts';
 import { createMemoryDisk } from '../../support/memory-disk.ts';
 import { append, configuration, entries, living, origin, read, rejection, reopen, turns, write } from './support.ts';
@@ -88,6 +89,8 @@ it('pinned payloads are durable, are where the log says, and keep their files', 
     }
   };
   check();
+  const between = written.slice(2, -1).reduce((sum, { bytes }) => sum + recordHeaderBytes + bytes, 0);
+  expect(pinned.spanBytes / between).toSatisfy((ratio) => ratio >= 1 && ratio < 1.3);
   await log.saveSnapshot(1, { index: 60, term: 1, configuration }, piecesOf([Buffer.from('state')]));
   log.compactionPoint(1);
   await log.collect(living(() => false));

@@ -24,7 +24,7 @@ async function plan(seconds: number) {
     pieces[pieces.length - 1]!++;
     return { file, place: entry * content.length };
   };
-  const log = { pinPayloads: async () => ({ fileBytes: file.bytes, find, release() {} }) };
+  const log = { pinPayloads: async () => ({ spanBytes: file.bytes, find, release() {} }) };
   const task = { rest: async () => void pieces.push(0), hasRoom: async () => true };
   const linking = await planLinking(log, 1, range.close(1, new Map())!, defaultLimits.streams.links, task);
   return { rows: linking?.blocks.get(1)?.length, longestPiece: Math.max(...pieces) };
