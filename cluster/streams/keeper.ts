@@ -223,9 +223,10 @@ export class Keeper {
   #failed({ work, segment }: Task, error: Error): void {
     if (this.#isStopped) return;
     const { report, failed, fatal } = this.#context;
-    const lacksRoom = isWithoutRoom(error) || error instanceof RoomKept;
-    if (lacksRoom) report('warn', 'no room to copy streams', { error: error.message });
-    if (error instanceof LogError || error instanceof Unavailable || lacksRoom) return this.#setbacks.postponed(work);
+    if (error instanceof StillShared) return this.#setbacks.postponed(nameOf(work, segment));
+    if (isWithoutRoom(error)) report('warn', 'no room to copy streams', { error: error.message });
+    if (error instanceof LogError || error instanceof Unavailable || isWithoutRoom(error))
+      return this.#setbacks.postponed(work);
     this.#setbacks.failed(nameOf(work, segment));
     if (isDiskFailure(error)) fatal(error);
     else failed(work, error, { ...segment });
@@ -447,8 +448,7 @@ export class Keeper {
   async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
     const { segments, background } = this.#context;
     const id = { group, range };
-    if (segments.hasLinks(id) && !(await this.#waste.allowsRewriting(bytesOf(parts.values()))))
-      throw new RoomKept('the room is kept for shared log files');
+    if (!(await this.#waste.prepareRewriting(id, bytesOf(parts.values())))) throw new StillShared();
     const work = background.begin();
     await segments.write(id, async (filler) => {
       const ends = new Map<number, number>();
@@ -476,5 +476,5 @@ const bytesOf = (parts: Iterable<RangePart>): number => {
 
 /** Not now, or not from this node: another attempt follows. */
 class Unavailable extends Error {}
-/** The disk has the room, but other work needs it first. */
-class RoomKept extends Error {}
+/** Rewriting this segment would free nothing yet, and room is short. Other segments need not wait. */
+class StillShared extends Error {}

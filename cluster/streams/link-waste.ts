@@ -23,7 +23,7 @@ export interface LinkWasteContext {
   readonly links: LinkLimits;
   readonly logFileBytes: number;
   readonly diskLimits: ClusterLimits['disk'];
-  readonly segments: Pick<Segments, 'linked' | 'measureLinks' | 'pack'>;
+  readonly segments: Pick<Segments, 'hasLinks' | 'linked' | 'measureLinks' | 'pack'>;
   readonly background: Background;
 }
 
@@ -73,9 +73,17 @@ export class LinkWaste {
     return true;
   }
 
-  /** False if a linked segment of this size must not be rewritten now: that frees nothing yet, and would take the room that packing needs. */
-  async allowsRewriting(bytes: number): Promise<boolean> {
-    return this.#spare.isWhole || (await this.#space()).free >= bytes + this.#context.logFileBytes;
+  /**
+   * Call it before a segment is rewritten with this size. While others share its files, that frees nothing, and may take the room that packing needs. So with
+   * little room its files are packed first. False: it still has links, such as to files of the log, and must wait.
+   */
+  async prepareRewriting(id: SegmentId, bytes: number): Promise<boolean> {
+    const { segments, background, logFileBytes } = this.#context;
+    if (!segments.hasLinks(id)) return true;
+    if ((await this.#space()).free >= bytes + (this.#spare.isWhole ? 0 : logFileBytes)) return true;
+    for (const file of await this.#files(background.begin()))
+      if (file.links.some((link) => link.id.group === id.group && link.id.range === id.range)) await this.#pack(file);
+    return !segments.hasLinks(id);
   }
 
   /** A disk that cannot tell counts as full. */
@@ -85,9 +93,12 @@ export class LinkWaste {
 
   /** Gives up the sparsest file that the last look has found. */
   async packNext(): Promise<void> {
-    const { segments, background } = this.#context;
     const file = this.#toPack.pop();
-    if (file === undefined) return;
+    if (file !== undefined) await this.#pack(file);
+  }
+
+  async #pack(file: LinkedFile): Promise<void> {
+    const { segments, background } = this.#context;
     if ((await this.#space()).free < file.needed + marginBytes) await this.#spare.giveUp();
     const work = background.begin();
     for (const { id, link } of file.links) await segments.pack(id, link, () => work.rest({ isUrgent: this.#isUrgent }));

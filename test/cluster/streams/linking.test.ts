@@ -219,6 +219,32 @@ test.each([2, 6])('a deletion frees files of %i groups though another program ha
   expect(disk.contents('streams/spare-for-links').length, 'the spare file is back').toBeGreaterThan(0.8 * fileBytesMax);
 });
 
+test.each([1, 2])(
+  'on a full disk a deletion frees the segments that it leaves sparse, in %i groups',
+  async (groups) => {
+    await start(1, { groupsPerNode: groups, links: { seekShareMax: 4, freeBytesMin: 1e9 } });
+    const streams: { group: number; uid: number }[] = [];
+    for (let number = 0; number < 2 * groups; number++) streams.push(await declare(1, `s${number}`));
+    const gone = [...new Map(streams.map((stream) => [stream.group, stream])).values()];
+    for (let round = 0; round < 40; round++)
+      for (const stream of streams) {
+        const each = gone.includes(stream) ? 3 : 2;
+        await publish(1, stream, each * round, each * round + each, recordBytes);
+      }
+    await cluster.clock.run(3_000);
+    expect([gone.length, copiedBytes(1) < 40_000]).toEqual([groups, true]);
+    const { disk } = cluster.node(1);
+    const before = disk.usedBytes();
+    disk.capacity = before + 10_000;
+    await cluster.clock.run(5_000);
+    for (const stream of gone) await remove(stream);
+    await cluster.clock.run(10_000);
+    expect(before - disk.usedBytes()).toBeGreaterThan(groups * 80 * recordBytes);
+    for (const stream of streams)
+      if (!gone.includes(stream)) expect(await readAll(1, stream)).toEqual(bodies(0, 80, recordBytes));
+  },
+);
+
 test('a busy stream is linked though its range began with single small records', async () => {
   await start(1, { links: { seekShareMax: 1 } });
   const stream = await declare(1, 's');
