@@ -23,12 +23,14 @@ export interface LinkWasteContext {
   readonly links: LinkLimits;
   readonly logFileBytes: number;
   readonly diskLimits: ClusterLimits['disk'];
-  readonly segments: Pick<Segments, 'hasLinks' | 'linked' | 'measureLinks' | 'pack'>;
+  readonly segments: Pick<Segments, 'hasLinks' | 'linked' | 'linkedBytes' | 'measureLinks' | 'pack'>;
   readonly background: Background;
 }
 
 /** Waste may not be more than this share of the room that streams have left before their publishers wait. */
 const freeShareMax = 0.25;
+/** A segment that would grow more has records that several streams share. Writing them for each must not make publishers wait. */
+const growthMax = 1.5;
 /** A look at this many segments takes about a hundredth of a second; with more, looks are rarer. */
 const segmentsPerLook = 4_096;
 const segmentsPerPiece = 256;
@@ -74,16 +76,26 @@ export class LinkWaste {
   }
 
   /**
-   * Call it before a segment is rewritten with this size. While others share its files, that frees nothing, and may take the room that packing needs. So with
-   * little room its files are packed first. False: it still has links, such as to files of the log, and must wait.
+   * Call it before a segment is rewritten with this size. False: there is too little room, and it must wait.
+   * While others share its files, rewriting frees nothing, and may take the room that packing needs. So with little room these files are packed first.
    */
   async prepareRewriting(id: SegmentId, bytes: number): Promise<boolean> {
-    const { segments, background, logFileBytes } = this.#context;
-    if (!segments.hasLinks(id)) return true;
-    if ((await this.#space()).free >= bytes + (this.#spare.isWhole ? 0 : logFileBytes)) return true;
-    for (const file of await this.#files(background.begin()))
-      if (file.links.some((link) => link.id.group === id.group && link.id.range === id.range)) await this.#pack(file);
-    return !segments.hasLinks(id);
+    const { segments, background, logFileBytes, diskLimits } = this.#context;
+    const space = await this.#space();
+    const before = segments.linkedBytes(id);
+    if (before === null) return true;
+    if (bytes > growthMax * before) return roomForStreams(space, diskLimits) >= bytes;
+    if (!segments.hasLinks(id) || space.free >= bytes + (this.#spare.isWhole ? 0 : logFileBytes)) return true;
+    const isOwn = (link: LinkedFile['links'][number]) => link.id.group === id.group && link.id.range === id.range;
+    const files = (await this.#files(background.begin())).filter(({ links }) => links.some(isOwn));
+    const freed = files.reduce((sum, { links, size }) => sum + (links.every(isOwn) ? size : 0), 0);
+    if (freed >= bytes) await this.#makeRoom(bytes);
+    else for (const file of files) await this.#pack(file);
+    return freed >= bytes || !segments.hasLinks(id);
+  }
+
+  async #makeRoom(bytes: number): Promise<void> {
+    if ((await this.#space()).free < bytes + marginBytes) await this.#spare.giveUp();
   }
 
   /** A disk that cannot tell counts as full. */
@@ -99,7 +111,7 @@ export class LinkWaste {
 
   async #pack(file: LinkedFile): Promise<void> {
     const { segments, background } = this.#context;
-    if ((await this.#space()).free < file.needed + marginBytes) await this.#spare.giveUp();
+    await this.#makeRoom(file.needed);
     const work = background.begin();
     for (const { id, link } of file.links) await segments.pack(id, link, () => work.rest({ isUrgent: this.#isUrgent }));
   }

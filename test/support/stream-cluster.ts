@@ -70,18 +70,19 @@ export const bodyOf = (number: number, bytes = 200) => Buffer.alloc(bytes, `${nu
 /** Publishes numbers [from, to), each in a batch of its own turn, and waits for their confirms. */
 export async function publish(
   node: number,
-  { group, uid }: { group: number; uid: number },
+  { group, uid }: { group: number; uid: number | readonly number[] },
   from: number,
   to: number,
   bytes?: number,
 ) {
+  const uids = [uid].flat();
   let confirmed = 0;
   const target = {
     confirmed: (first: number, last: number, ok: boolean) => void (confirmed += ok ? last - first + 1 : 0),
   };
   for (let number = from; number < to; number++) {
     const { cluster: warren } = cluster.node(node);
-    warren.pipe(group).publish({}, [uid], newMessage(bodyOf(number, bytes)), { ...target, unroutable() {} }, number);
+    warren.pipe(group).publish({}, uids, newMessage(bodyOf(number, bytes)), { ...target, unroutable() {} }, number);
     if (number % 5 === 0) await cluster.clock.run(2);
   }
   await within(() => confirmed === to - from, `${to - from} confirms`);

@@ -245,6 +245,60 @@ test.each([1, 2])(
   },
 );
 
+test('a sparse segment with files of its own is rewritten also without room to pack them', async () => {
+  await start(1, { links: { seekShareMax: 4, bytesMin: 10_000 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  for (let round = 0; round < 20; round++) {
+    await publish(1, gone, 9 * round, 9 * round + 9, recordBytes);
+    await publish(1, kept, round, round + 1, recordBytes);
+  }
+  const { disk } = cluster.node(1);
+  disk.capacity = disk.usedBytes() + 10_000;
+  await cluster.clock.run(5_000);
+  expect(disk.contents('streams/spare-for-links').length).toBe(0);
+  const before = disk.usedBytes();
+  disk.capacity = before + fileBytesMax / 2;
+  await remove(gone);
+  await cluster.clock.run(10_000);
+  expect(before - disk.usedBytes()).toBeGreaterThan(120 * recordBytes);
+  expect(await readAll(1, kept)).toEqual(bodies(0, 20, recordBytes));
+});
+
+/** Nine streams of one group that all have the same 60 records. */
+async function fanOut() {
+  await start(1, { links: { bytesMin: 10_000, slackBytes: 1e9 } });
+  const streams: { group: number; uid: number }[] = [];
+  for (let number = 0; number < 9; number++) streams.push(await declare(1, `s${number}`));
+  const all = { group: streams[0]!.group, uid: streams.map(({ uid }) => uid) };
+  for (let number = 0; number < 60; number++) await publish(1, all, number, number + 1, recordBytes);
+  await cluster.clock.run(3_000);
+  expect(copiedBytes(1)).toBeLessThan(3 * recordBytes);
+  return streams;
+}
+
+test('deleting some of the streams that share their records takes no room', async () => {
+  const streams = await fanOut();
+  for (const stream of streams.splice(4)) await remove(stream);
+  await cluster.clock.run(10_000);
+  expect(copiedBytes(1)).toBeLessThan(3 * recordBytes);
+  for (const stream of streams) expect(await readAll(1, stream)).toEqual(bodies(0, 60, recordBytes));
+});
+
+test('encrypting shared records for each stream waits for room, and no publisher does', async () => {
+  const streams = await fanOut();
+  const { disk } = cluster.node(1);
+  disk.capacity = disk.usedBytes() + 5_000_000;
+  Object.assign(cluster.properties, { encryption: { key: Buffer.alloc(32, 7), oldKey: null } });
+  await restartAll();
+  await cluster.clock.run(20_000);
+  await publish(1, streams[0]!, 60, 61, recordBytes);
+  expect(eventsOf(1, /no room to copy/)).not.toEqual([]);
+  disk.capacity = Number.POSITIVE_INFINITY;
+  await cluster.clock.run(20_000);
+  expect(filesOn(1, '.log')).toEqual([]);
+  expect(await readAll(1, streams[8]!)).toEqual(bodies(0, 60, recordBytes));
+});
+
 test('a busy stream is linked though its range began with single small records', async () => {
   await start(1, { links: { seekShareMax: 1 } });
   const stream = await declare(1, 's');
