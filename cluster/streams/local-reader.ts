@@ -14,6 +14,7 @@ import type { RecordPlace, StreamMachine } from '../machine/streams/stream-machi
 import type { ReportEvent } from '../options.ts';
 import type { MessageViews } from '../remote-reads/messages.ts';
 import type { LostRecords, StreamAnswer, StreamRecord, StreamStart, StreamStatus } from './api.ts';
+import { HeldRecords } from './held-records.ts';
 import type { Loan } from './read-buffers.ts';
 import type { SegmentId } from './segment-format.ts';
 import type { Segments } from './segments.ts';
@@ -102,7 +103,8 @@ export class LocalReader {
       (records) => {
         // The range may have been removed since, or its segment was found damaged.
         if (records === null) take(machine.ranges.get(place.range) === undefined ? 'again' : 'unknown');
-        else take(records.length === 0 ? 'again' : records);
+        else if (records.length === 0) take('again');
+        else take(lent === null ? new HeldRecords().add(records).records : records);
       },
       (error: Error) => {
         this.#context.report('error', 'records of streams cannot be read here', { ...id, error: error.message });
@@ -130,17 +132,19 @@ export class LocalReader {
     bytesMax: number,
     take: (records: readonly StreamRecord[] | 'again' | 'unknown') => void,
   ): void {
-    const records: StreamRecord[] = [];
+    const held = new HeldRecords();
     let bytes = 0;
     let next = time > 0 ? part.findTime(time - range.firstTime) : part.findRow(offset - part.first);
     const go = (): void => {
-      if (next >= part.length || bytes >= bytesMax) return take(records);
+      if (next >= part.length || bytes >= bytesMax) return take(held.records);
       const rows = rowsFrom(part.length, next, (number) => rowAt(part, range, number));
       const [first, last] = [rows[0]!.entry, rows[rows.length - 1]!.entry];
       this.#context.log.read(group, first, last, bytesMax, (error, entries) => {
         if (error !== null) return take(this.#problem(group, error));
+        const records: StreamRecord[] = [];
         this.#takeRows(group, uid, rows, entries, offset, bytesMax - bytes, records, (added, count) => {
           if (added < 0) return take('again');
+          held.add(records);
           bytes += added;
           next += count;
           go();
