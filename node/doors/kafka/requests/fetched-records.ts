@@ -12,6 +12,8 @@ export interface PackedRecords {
   readonly count: number;
   /** Bytes of the first batch or message that did not fit; 0: all did. */
   readonly nextBytes: number;
+  /** Some pieces lie in the memory of the records. */
+  readonly sharesMemory: boolean;
 }
 
 /** First offset, length and epoch. */
@@ -26,6 +28,7 @@ const placeMax = 2 ** 31 - 1;
 export function packRecords(records: readonly TopicRecord[], bytesMax: number, needsOne: boolean): PackedRecords {
   const pieces: Buffer[] = [];
   let [bytes, count, nextBytes] = [0, 0, 0];
+  let sharesMemory = false;
   const fits = (more: number): boolean => {
     if (bytes + more <= bytesMax || (needsOne && count === 0)) return true;
     nextBytes = more;
@@ -41,6 +44,7 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
       const batch = piecesOfBatch(first);
       if (!fits(bytesOf(batch))) break;
       add(batch);
+      sharesMemory = true;
       count += first.count;
       at++;
       continue;
@@ -59,7 +63,7 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
     }
     if (singles.length > 0) add([writeBatch(singles, first.offset, places)]);
   }
-  return { pieces, bytes, count, nextBytes };
+  return { pieces, bytes, count, nextBytes, sharesMemory };
 }
 
 function piecesOfBatch({ offset, message }: TopicRecord): Buffer[] {

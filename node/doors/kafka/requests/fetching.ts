@@ -192,7 +192,8 @@ class Fetching {
     const sent = problem === ErrorCode.none ? (found as readonly TopicRecord[]) : [];
     const bytesMax = this.#bytesLeftFor(wanted);
     // A partition that is read again keeps the first batch that it has.
-    const { pieces, bytes, count, nextBytes } = packRecords(sent, bytesMax, this.#bytes === 0 || wanted.count > 0);
+    const needsOne = this.#bytes === 0 || wanted.count > 0;
+    const { pieces, bytes, count, nextBytes, sharesMemory } = packRecords(sent, bytesMax, needsOne);
     // A read that is half full may end before a batch that would not fit: waiting adds nothing then.
     const last = sent.at(-1);
     const isFull = last !== undefined && last.offset + last.count < state!.next && 2 * bytes >= bytesMax;
@@ -202,9 +203,8 @@ class Fetching {
     wanted.count = count;
     wanted.answer = { ...this.#empty(request.partition, problem, state ?? unknown), records: pieces };
     // A fetch may wait for long, and must not keep memory that its limit does not count.
-    const isInAnswer = pieces.some(({ buffer }) => buffer === sent[0]!.message.payload.buffer);
-    wanted.giveBack = isInAnswer ? giveBack : undefined;
-    if (!isInAnswer) giveBack?.();
+    wanted.giveBack = sharesMemory ? giveBack : undefined;
+    if (!sharesMemory) giveBack?.();
   }
 
   #bytesLeftFor({ request, bytes }: Wanted): number {

@@ -8,6 +8,7 @@ import { connect as connectSecurely } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { createNet } from '../../../../../cluster/index.ts';
 import { streamBounds } from '../../../../../cluster/machine/streams/bounds.ts';
+import { isRecordBatch } from '../../../../../cluster/machine/streams/record-batch.ts';
 import { machineVersions } from '../../../../../cluster/machine/versions.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
 import { fetchRecords, produce } from '../../../../../node/doors/kafka/schemas/records.ts';
@@ -16,11 +17,12 @@ import { writeBatch } from '../../../../../node/message/kafka-batch/batch.ts';
 import { readBatch } from '../../../../support/batches.ts';
 import { createAuthority, createCertificate } from '../../../../support/certificates.ts';
 import { KafkaSpeaker, KafkaWorld } from '../../../../support/kafka-world.ts';
+import { newMessage } from '../../../../support/new-message.ts';
 
 const valueBytes = 200_000;
 /** More answers than the system's buffers of a socket take. */
 const asked = 100;
-const [slow, quick, growing] = [0, 1, 2];
+const [slow, quick, growing, mixed] = [0, 1, 2, 3];
 const valueIn = (partition: number) => Buffer.alloc(valueBytes, `partition ${partition} `);
 
 let world: KafkaWorld;
@@ -44,7 +46,7 @@ async function fetchFirst(client: KafkaSpeaker, partition: number, given: object
   const answer = await client.ask(fetchRecords, 12, request);
   if (answer === null) return null;
   const [batch] = answer.responses[0]!.partitions[0]!.records;
-  return batch!.includes(valueIn(partition)) && readBatch(batch!) !== null;
+  return batch!.includes(valueIn(partition)) && (partition === mixed || readBatch(batch!) !== null);
 }
 
 async function listenSecurely(): Promise<number> {
@@ -61,7 +63,7 @@ beforeAll(async () => {
   const versions = { ...machineVersions, streams: { ...streamBounds, rangeBytesMax: valueBytes } };
   world = await KafkaWorld.start(1, 1, { sendTimeoutMilliseconds: 0 }, undefined, undefined, versions);
   securePort = await listenSecurely();
-  const topics = [{ name: 't', numPartitions: 3, replicationFactor: -1, assignments: [], configs: [] }];
+  const topics = [{ name: 't', numPartitions: 4, replicationFactor: -1, assignments: [], configs: [] }];
   const create = () => world.connect().ask(createTopics, 7, { topics, timeoutMs: 0, validateOnly: false });
   await vi.waitUntil(async () => (await create())!.topics[0]!.errorCode === ErrorCode.none, 20_000);
   const { cluster } = world.cluster.node(1);
@@ -75,7 +77,13 @@ beforeAll(async () => {
         counts.ended++;
         answer.giveBack!();
       };
-      done({ ...answer, giveBack });
+      // As from two log files that a segment links to.
+      const records = answer.records.map((record) =>
+        isRecordBatch(record.message)
+          ? record
+          : { ...record, message: { ...record.message, payload: Buffer.from(record.message.payload) } },
+      );
+      done({ ...answer, records, giveBack });
     };
     read(group, uid, from, bytesMax, isWanted, count, borrows);
   };
@@ -156,4 +164,18 @@ it('a fetch that waits keeps no read of which nothing is in its answer', async (
   await vi.waitUntil(() => loans.ended > 0, 10_000);
   expect([isAnswered, loans]).toEqual([false, { made: 2, ended: 1 }]);
   expect(await answer).toBe(true);
+});
+
+it('a batch behind a message of another protocol, and in other memory, stays until it is sent', async () => {
+  const { cluster } = world.cluster.node(1);
+  const { shard, uid } = cluster.metadata.queue('/', `t-${mixed}`)!;
+  await new Promise<void>((resolve) => {
+    const target = { confirmed: () => resolve(), unroutable() {} };
+    cluster.pipe(shard).publish({}, [uid], newMessage(Buffer.from('by AMQP')), target, 1);
+  });
+  await send(mixed, valueIn(mixed));
+  const client = world.connect();
+  const answers: (boolean | null)[] = [];
+  await vi.waitUntil(async () => answers.push(await fetchFirst(client, mixed)) > 0 && loans.made > 0, 20_000);
+  expect(new Set(answers)).toEqual(new Set([true]));
 });
