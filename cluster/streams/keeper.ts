@@ -223,9 +223,8 @@ export class Keeper {
   #failed({ work, segment }: Task, error: Error): void {
     if (this.#isStopped) return;
     const { report, failed, fatal } = this.#context;
-    if (isWithoutRoom(error) || error instanceof TooLittleRoom)
-      report('warn', 'no room to copy streams', { error: error.message });
-    if (error instanceof TooLittleRoom) return this.#setbacks.postponed(nameOf(work, segment));
+    if (error instanceof StillShared) return this.#setbacks.postponed(nameOf(work, segment));
+    if (isWithoutRoom(error)) report('warn', 'no room to copy streams', { error: error.message });
     if (error instanceof LogError || error instanceof Unavailable || isWithoutRoom(error))
       return this.#setbacks.postponed(work);
     this.#setbacks.failed(nameOf(work, segment));
@@ -402,7 +401,7 @@ export class Keeper {
         const name = `${group.id}/${range.number}`;
         const parts = machine.neededParts(range);
         const left = bytesOf(parts.values());
-        const before = segments.linkedBytes(segment) ?? this.#rewritten.get(name) ?? range.totalBytes;
+        const before = this.#rewritten.get(name) ?? range.totalBytes;
         if (left >= leftMin * before || !this.#mayDo('rewriting', segment)) continue;
         const run = async () => {
           await this.#rewrite(group.id, range.number, parts);
@@ -418,12 +417,10 @@ export class Keeper {
     const { segments, clock, repairBytesPerSecond } = this.#context;
     if (segments.outdatedFiles === 0 || clock.now() < this.#rewriteFrom || !this.#mayDo('rewriting', null)) return null;
     const run = async () => {
-      const id = await segments.findOutdated(
-        (one) => this.#partsOf(one) !== undefined && segments.linkedBytes(one) !== 0,
-      );
+      const id = await segments.findOutdated((one) => this.#partsOf(one) !== undefined);
       const parts = id === null ? undefined : this.#partsOf(id);
       if (id === null || parts === undefined) {
-        // The others are removed soon, are not measured yet, or their replicas have no state yet.
+        // The others are removed soon, or their replicas have no state yet.
         if (segments.outdatedFiles !== null) this.#rewriteFrom = clock.now() + restMilliseconds;
         return;
       }
@@ -451,8 +448,7 @@ export class Keeper {
   async #rewrite(group: number, range: number, parts: ReadonlyMap<number, RangePart>): Promise<void> {
     const { segments, background } = this.#context;
     const id = { group, range };
-    if (!(await this.#waste.prepareRewriting(id, bytesOf(parts.values()))))
-      throw new TooLittleRoom('writing a segment again would take more room than it frees');
+    if (!(await this.#waste.prepareRewriting(id, bytesOf(parts.values())))) throw new StillShared();
     const work = background.begin();
     await segments.write(id, async (filler) => {
       const ends = new Map<number, number>();
@@ -480,5 +476,5 @@ const bytesOf = (parts: Iterable<RangePart>): number => {
 
 /** Not now, or not from this node: another attempt follows. */
 class Unavailable extends Error {}
-/** For this segment; others need not wait. */
-class TooLittleRoom extends Error {}
+/** Rewriting this segment would free nothing yet, and room is short. Other segments need not wait. */
+class StillShared extends Error {}

@@ -23,14 +23,12 @@ export interface LinkWasteContext {
   readonly links: LinkLimits;
   readonly logFileBytes: number;
   readonly diskLimits: ClusterLimits['disk'];
-  readonly segments: Pick<Segments, 'hasLinks' | 'linked' | 'linkedBytes' | 'measureLinks' | 'pack'>;
+  readonly segments: Pick<Segments, 'hasLinks' | 'linked' | 'measureLinks' | 'pack'>;
   readonly background: Background;
 }
 
 /** Waste may not be more than this share of the room that streams have left before their publishers wait. */
 const freeShareMax = 0.25;
-/** A segment that would grow more has records that several streams share. Writing them for each must not make publishers wait. */
-const growthMax = 1.5;
 /** A look at this many segments takes about a hundredth of a second; with more, looks are rarer. */
 const segmentsPerLook = 4_096;
 const segmentsPerPiece = 256;
@@ -76,16 +74,13 @@ export class LinkWaste {
   }
 
   /**
-   * Call it before a segment is rewritten with this size. False: there is too little room, and it must wait.
+   * Call it before a segment is rewritten with this size. False: it must wait, because room is short and the log still has some of its files.
    * While others share its files, rewriting frees nothing, and may take the room that packing needs. So with little room these files are packed first.
    */
   async prepareRewriting(id: SegmentId, bytes: number): Promise<boolean> {
-    const { segments, background, logFileBytes, diskLimits } = this.#context;
-    const space = await this.#space();
-    const before = segments.linkedBytes(id);
-    if (before === null) return true;
-    if (bytes > growthMax * before) return roomForStreams(space, diskLimits) >= bytes;
-    if (!segments.hasLinks(id) || space.free >= bytes + (this.#spare.isWhole ? 0 : logFileBytes)) return true;
+    const { segments, background, logFileBytes } = this.#context;
+    if (!segments.hasLinks(id)) return true;
+    if ((await this.#space()).free >= bytes + (this.#spare.isWhole ? 0 : logFileBytes)) return true;
     const isOwn = (link: LinkedFile['links'][number]) => link.id.group === id.group && link.id.range === id.range;
     const files = (await this.#files(background.begin())).filter(({ links }) => links.some(isOwn));
     const freed = files.reduce((sum, { links, size }) => sum + (links.every(isOwn) ? size : 0), 0);
@@ -122,9 +117,17 @@ export class LinkWaste {
     const all = [...segments.linked()];
     this.#lookAt = clock.now() + links.lookMilliseconds * Math.max(1, all.length / segmentsPerLook);
     try {
-      for (const { id, use } of all) if (use === null) await segments.measureLinks(id).then(() => work.rest());
+      // The files of a segment that cannot be measured stay, and all others are still packed.
+      const errors: unknown[] = [];
+      for (const { id, use } of all)
+        if (use === null)
+          await segments.measureLinks(id).then(
+            () => work.rest(),
+            (error) => errors.push(error),
+          );
       await this.#judge(await this.#files(work));
       if (all.some(({ keys }) => keys.size > 0)) await this.#refillSpare(work);
+      if (errors.length > 0) throw errors[0];
     } catch (error) {
       this.#isOver = true;
       throw error;
@@ -150,7 +153,7 @@ export class LinkWaste {
         if (used === undefined) open.add(key);
         else if (!open.has(key)) {
           const file = files.get(key) ?? { size: used.size, needed: 0, links: [] };
-          // Several streams may have the same record.
+          // Older segments may have a record for several streams.
           file.needed = Math.min(file.size, file.needed + used.bytes);
           file.links.push({ id, link });
           files.set(key, file);

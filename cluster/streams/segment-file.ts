@@ -103,11 +103,6 @@ export class SegmentFile {
     this.#openLink = openLink;
   }
 
-  /** Without the files of its links. */
-  get ownBytes(): number {
-    return this.#file.size;
-  }
-
   /** The blocks may lie in memory from `allocate`. Nothing is read into it any more when this ends, also with an error. */
   async read(rows: readonly BlockRow[], turns: Turns, allocate?: Allocate): Promise<StoredBlock[]> {
     const piecesOfRows = rows.map(({ linked, place, bytes }) => linked?.pieces ?? [{ link: 0, place, length: bytes }]);

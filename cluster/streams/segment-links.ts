@@ -41,8 +41,6 @@ interface Links extends LinkedSegment {
   readonly keys: Map<number, string>;
   readonly packed: Set<number>;
   use: LinkUse | null;
-  /** Of the segment's own file and its pieces; 0 until it is measured. */
-  bytes: number;
   /** Null: no segment needs them. */
   owner: Owner | 'coming' | null;
 }
@@ -84,7 +82,7 @@ export class SegmentLinks {
   }
 
   #add(id: SegmentId, owner: Links['owner']): Links {
-    const links = { id, keys: new Map(), packed: new Set<number>(), sizes: new Map(), use: null, bytes: 0, owner };
+    const links = { id, keys: new Map(), packed: new Set<number>(), sizes: new Map(), use: null, owner };
     this.#all.set(nameOf(id), links);
     return links;
   }
@@ -92,12 +90,6 @@ export class SegmentLinks {
   /** Packed ones do not count. */
   has(id: SegmentId): boolean {
     return (this.#all.get(nameOf(id))?.keys.size ?? 0) > 0;
-  }
-
-  /** Null: the segment has neither links nor packed files. */
-  bytesOf(id: SegmentId): number | null {
-    const links = this.#all.get(nameOf(id));
-    return links === undefined || hasLeft(links) ? null : links.bytes;
   }
 
   mayMake(id: SegmentId): boolean {
@@ -144,14 +136,13 @@ export class SegmentLinks {
   }
 
   /** A crash may have left the links of an earlier segment beside one that needs none. */
-  measured(segment: Owner, use: LinkUse, ownBytes: number): void {
+  measured(segment: Owner, use: LinkUse): void {
     const links = this.#all.get(nameOf(segment));
     if (links?.owner !== segment) return;
     if (use.size === 0) links.owner = null;
     for (const [link, file] of use) file.size = Math.max(file.size, links.sizes.get(link) ?? 0);
     links.sizes.clear();
     links.use = use;
-    links.bytes = [...use.values()].reduce((sum, { size, bytes }) => sum + Math.min(size, bytes), ownBytes);
   }
 
   *inUse(): Generator<LinkedSegment> {

@@ -238,11 +238,6 @@ export class Segments {
     return this.#links.has(id);
   }
 
-  /** The room that a segment of format 2 needs, in which a record of several streams counts once; 0 until it is measured. Null: it has format 1. */
-  linkedBytes(id: SegmentId): number | null {
-    return this.#links.bytesOf(id);
-  }
-
   /** The segments that have links. */
   linked(): Iterable<LinkedSegment> {
     return this.#links.inUse();
@@ -250,9 +245,7 @@ export class Segments {
 
   /** Finds out how much room the links of a segment take. */
   async measureLinks(id: SegmentId): Promise<void> {
-    await this.#using(id, async (file, segment) =>
-      this.#links.measured(segment, await file.measureLinks(), file.ownBytes),
-    );
+    await this.#using(id, async (file, segment) => this.#links.measured(segment, await file.measureLinks()));
   }
 
   /** Copies a segment's pieces of a log file into a file of their own, and removes the link. Rejects with ENOSPC if there is no room: then nothing has changed. */

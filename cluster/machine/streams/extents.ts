@@ -1,6 +1,8 @@
 // Where the bytes of a stream's records are in the payloads of entries, so that a segment can refer to the log's files instead of copying them. PURE.
 //
 // Not part of the state: a part that comes from a snapshot has no extents, and is copied. So is a part whose extents would take too much memory.
+//
+// Invariant: no publish is in the extents of two parts. So a linked segment takes as much room as a copied one, and no later writing of it takes more.
 
 import { crc32 } from '../../checksums/sums.ts';
 
@@ -54,6 +56,9 @@ interface Part {
 /** Keeps the extents of the parts of one range, within their bounds. */
 export class Extents {
   #count = 0;
+  /** Where the publish is that an extent got last. Its further streams follow at once. */
+  #entry = 0;
+  #at = 0;
   /** The extents with several records in the entry that is being applied. */
   readonly #unsummed: Extent[] = [];
 
@@ -68,6 +73,9 @@ export class Extents {
   ): Extent | null {
     const { extents, sum } = part;
     if (extents === null) return null;
+    if (entry === this.#entry && at === this.#at) return this.#drop(part);
+    this.#entry = entry;
+    this.#at = at;
     const last = extents.length === 0 ? null : extents[extents.length - 1]!;
     const follows = last !== null && last.entry === entry && last.at + last.length === at;
     if (follows && last.bytes < extentBytesMax && last.before === noPieces && before === noPieces) {
@@ -77,16 +85,18 @@ export class Extents {
       return last;
     }
     const allowed = (part.bytes + length) / bytesPerExtent + (this.#count < extentsMax ? spareExtents : 0);
-    if (before === null || before.length >= piecesMax || extents.length + 1 > allowed) {
-      this.#count -= extents.length;
-      part.extents = null;
-      return null;
-    }
+    if (before === null || before.length >= piecesMax || extents.length + 1 > allowed) return this.#drop(part);
     const first = part.first + part.count;
     const extent = { entry, at, length, before, first, count: 0, bytes: 0, time, sumBefore: sum, sum };
     extents.push(extent);
     this.#count++;
     return extent;
+  }
+
+  #drop(part: Part): null {
+    this.#count -= part.extents!.length;
+    part.extents = null;
+    return null;
   }
 
   /** All records of the entry with this payload were added. */

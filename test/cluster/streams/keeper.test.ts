@@ -19,7 +19,7 @@ const timed = (clock = createMemoryClock()) => ({
   log: { fileKeys: () => [] },
 });
 /** Segments without encryption and links. */
-const plain = { outdatedFiles: 0, linkedBytes: () => null, linked: () => [], spentLinks: () => [] };
+const plain = { outdatedFiles: 0, hasLinks: () => false, linked: () => [], spentLinks: () => [] };
 
 it.each([true, false])(
   'a range that is removed while other nodes are asked for it is not missing (they have it: %s)',

@@ -264,39 +264,40 @@ test('a sparse segment with files of its own is rewritten also without room to p
   expect(await readAll(1, kept)).toEqual(bodies(0, 20, recordBytes));
 });
 
-/** Nine streams of one group that all have the same 60 records. */
-async function fanOut() {
-  await start(1, { links: { bytesMin: 10_000, slackBytes: 1e9 } });
-  const streams: { group: number; uid: number }[] = [];
-  for (let number = 0; number < 9; number++) streams.push(await declare(1, `s${number}`));
+test('a message for several streams is linked for one at most, so deleting some of them frees room', async () => {
+  await start(1, { links: { bytesMin: 10_000, seekShareMax: 4 } });
+  const streams = [await declare(1, 'a'), await declare(1, 'b'), await declare(1, 'c')];
   const all = { group: streams[0]!.group, uid: streams.map(({ uid }) => uid) };
-  for (let number = 0; number < 60; number++) await publish(1, all, number, number + 1, recordBytes);
+  for (let number = 0; number < 120; number += 10) {
+    await publish(1, all, number, number + 1, recordBytes);
+    await publish(1, streams[0]!, number + 1, number + 10, recordBytes);
+  }
   await cluster.clock.run(3_000);
-  expect(copiedBytes(1)).toBeLessThan(3 * recordBytes);
-  return streams;
-}
-
-test('deleting some of the streams that share their records takes no room', async () => {
-  const streams = await fanOut();
-  for (const stream of streams.splice(4)) await remove(stream);
+  // The last range is still open.
+  expect(copiedBytes(1) / recordBytes).toSatisfy((records) => records >= 2 * 10 && records < 2 * 13);
+  const before = cluster.node(1).disk.usedBytes();
+  await remove(streams[0]!);
   await cluster.clock.run(10_000);
-  expect(copiedBytes(1)).toBeLessThan(3 * recordBytes);
-  for (const stream of streams) expect(await readAll(1, stream)).toEqual(bodies(0, 60, recordBytes));
+  expect(before - cluster.node(1).disk.usedBytes()).toBeGreaterThan(80 * recordBytes);
+  const shared = bodies(0, 120, recordBytes).filter((_, number) => number % 10 === 0);
+  for (const stream of streams.slice(1)) expect(await readAll(1, stream)).toEqual(shared);
 });
 
-test('encrypting shared records for each stream waits for room, and no publisher does', async () => {
-  const streams = await fanOut();
+test('a segment that cannot be opened does not keep the files of others from being packed', async () => {
+  await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  await alternate([gone, kept], 200, 2);
   const { disk } = cluster.node(1);
-  disk.capacity = disk.usedBytes() + 5_000_000;
-  Object.assign(cluster.properties, { encryption: { key: Buffer.alloc(32, 7), oldKey: null } });
+  disk.fault = (operation, path) =>
+    operation === 'open' && path.endsWith(`/${kept.group}-1.range`) ? diskError('EACCES', path) : null;
+  const failed = new Set<string>();
+  cluster.onFailed = (work) => void failed.add(work);
   await restartAll();
+  const before = disk.usedBytes();
+  await remove(gone);
   await cluster.clock.run(20_000);
-  await publish(1, streams[0]!, 60, 61, recordBytes);
-  expect(eventsOf(1, /no room to copy/)).not.toEqual([]);
-  disk.capacity = Number.POSITIVE_INFINITY;
-  await cluster.clock.run(20_000);
-  expect(filesOn(1, '.log')).toEqual([]);
-  expect(await readAll(1, streams[8]!)).toEqual(bodies(0, 60, recordBytes));
+  expect(before - disk.usedBytes()).toBeGreaterThan(120 * recordBytes);
+  expect(failed).toContain('measuring');
 });
 
 test('a busy stream is linked though its range began with single small records', async () => {
