@@ -20,6 +20,8 @@ export interface PackedRecords {
 const placeBytes = 16;
 /** The highest offset of a record, counted from that of its batch. */
 const placeMax = 2 ** 31 - 1;
+/** Batches that keep more than this many times their bytes alive are copied: a fetch may have thousands of partitions, and wait for long. */
+const aliveFactorMax = 4;
 
 /**
  * Batches of Kafka's producers stay as they came, but for their place. Messages of other clients are joined into batches. `needsOne`: the first batch or message
@@ -28,7 +30,7 @@ const placeMax = 2 ** 31 - 1;
 export function packRecords(records: readonly TopicRecord[], bytesMax: number, needsOne: boolean): PackedRecords {
   const pieces: Buffer[] = [];
   let [bytes, count, nextBytes] = [0, 0, 0];
-  let sharesMemory = false;
+  const shared = new Set<ArrayBufferLike>();
   const fits = (more: number): boolean => {
     if (bytes + more <= bytesMax || (needsOne && count === 0)) return true;
     nextBytes = more;
@@ -44,7 +46,7 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
       const batch = piecesOfBatch(first);
       if (!fits(bytesOf(batch))) break;
       add(batch);
-      sharesMemory = true;
+      shared.add(first.message.payload.buffer);
       count += first.count;
       at++;
       continue;
@@ -63,7 +65,11 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
     }
     if (singles.length > 0) add([writeBatch(singles, first.offset, places)]);
   }
-  return { pieces, bytes, count, nextBytes, sharesMemory };
+  let alive = 0;
+  for (const { byteLength } of shared) alive += byteLength;
+  if (alive > aliveFactorMax * bytes)
+    return { pieces: [Buffer.concat(pieces)], bytes, count, nextBytes, sharesMemory: false };
+  return { pieces, bytes, count, nextBytes, sharesMemory: shared.size > 0 };
 }
 
 function piecesOfBatch({ offset, message }: TopicRecord): Buffer[] {

@@ -44,6 +44,27 @@ describe('messages of other clients', () => {
   });
 });
 
+it.each([
+  [1_000, false],
+  [90_000, true],
+])('a batch of %i bytes in an entry of 100 kB keeps that alive: %s', (bytes, sharesMemory) => {
+  const batch = writeBatch([{ time: 5, key: null, value: Buffer.alloc(bytes, 'v'), headers: [] }], 7);
+  const payload = Buffer.concat([batch], 100_000);
+  const message = {
+    payload,
+    flags: 0,
+    keyStart: 0,
+    propertiesStart: 0,
+    bodyStart: 61,
+    bodyEnd: batch.length,
+    before: [],
+  };
+  const packed = packRecords([{ offset: 7, count: 1, time: 5, isBatch: true, message }], 1_000_000, false);
+  expect(Buffer.concat(packed.pieces).subarray(16).equals(batch.subarray(16))).toBe(true);
+  expect(packed.pieces.some(({ buffer }) => buffer === payload.buffer)).toBe(sharesMemory);
+  expect(packed.sharesMemory).toBe(sharesMemory);
+});
+
 describe('an answer', () => {
   let world: KafkaWorld;
   const batch = writeBatch([{ time: 5, key: null, value: Buffer.alloc(930), headers: [] }], 0);
