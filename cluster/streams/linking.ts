@@ -47,11 +47,14 @@ export async function planLinking(
   const pinned = await log.pinPayloads(group, closed.from, lastEntryOf(closed));
   // A slow log overwrites its old files, which links prevent. In new ones it writes zeros ahead of small batches, so nothing would be saved.
   const milliseconds = busy.reduce((most, [, { lastTime }]) => Math.max(most, lastTime - closed.firstTime), 0);
-  const isQuick = 1000 * pinned.spanBytes >= bytesPerSecondMin * milliseconds;
+  if (1000 * pinned.spanBytes < bytesPerSecondMin * milliseconds) {
+    pinned.release(false);
+    return null;
+  }
   const blocks = new Map<number, readonly BlockRow[]>();
   let links: Links = new Map();
   let linkedBytes = 0;
-  for (const [uid, { extents, bytes }] of isQuick ? busy : []) {
+  for (const [uid, { extents, bytes }] of busy) {
     const withOwn = new Map(links);
     const rows = await rowsOf(uid, extents!, pinned, withOwn, seekShareMax * bytes, task);
     if (rows === null) continue;
