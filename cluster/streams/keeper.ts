@@ -95,10 +95,7 @@ export class Keeper {
   constructor(context: KeeperContext) {
     this.#context = context;
     this.#setbacks = new Setbacks(context.clock);
-    this.#waste = new LinkWaste(context, {
-      isPaused: (work, id) => this.#setbacks.isPaused(nameOf(work, id)),
-      run: (work, segment, run) => this.#attempt({ work, segment, run }),
-    });
+    this.#waste = new LinkWaste(context);
   }
 
   stop(): void {
@@ -220,19 +217,6 @@ export class Keeper {
         done();
       },
     );
-  }
-
-  /** Runs a part of a task, for one of its segments. */
-  async #attempt(part: Task): Promise<void> {
-    const name = nameOf(part.work, part.segment);
-    if (this.#isStopped || this.#setbacks.isPaused(name)) return;
-    try {
-      await part.run();
-      this.#setbacks.succeeded(name);
-    } catch (error) {
-      if (isWithoutRoom(error)) throw error;
-      this.#failed(part, error as Error);
-    }
   }
 
   /** A full disk pauses all work of a kind, so that removals can make room. An unexpected error pauses the work on its segment. */

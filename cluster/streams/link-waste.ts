@@ -27,13 +27,6 @@ export interface LinkWasteContext {
   readonly background: Background;
 }
 
-/** After an unexpected error only the work on its segment pauses. */
-export interface Attempts {
-  isPaused(work: 'measuring' | 'packing', id: SegmentId): boolean;
-  /** Does nothing during a pause. Rejects only if the disk has no room. */
-  run(work: 'measuring' | 'packing', id: SegmentId, run: () => Promise<void>): Promise<void>;
-}
-
 /** Waste may not be more than this share of the room that streams have left before their publishers wait. */
 const freeShareMax = 0.25;
 /** A look at this many segments takes about a hundredth of a second; with more, looks are rarer. */
@@ -52,7 +45,6 @@ interface LinkedFile {
 
 export class LinkWaste {
   readonly #context: LinkWasteContext;
-  readonly #attempts: Attempts;
   readonly #spare: SpareRoom;
   #lookAt = 0;
   #isOver = false;
@@ -61,9 +53,8 @@ export class LinkWaste {
   /** The sparsest one last. */
   #toPack: LinkedFile[] = [];
 
-  constructor(context: LinkWasteContext, attempts: Attempts) {
+  constructor(context: LinkWasteContext) {
     this.#context = context;
-    this.#attempts = attempts;
     this.#spare = new SpareRoom(context.disk, context.clock, context.logFileBytes, spareFile);
     this.#spare.opened();
   }
@@ -117,8 +108,7 @@ export class LinkWaste {
     const { segments, background } = this.#context;
     await this.#makeRoom(file.needed);
     const work = background.begin();
-    const rest = () => work.rest({ isUrgent: this.#isUrgent });
-    for (const { id, link } of file.links) await this.#attempts.run('packing', id, () => segments.pack(id, link, rest));
+    for (const { id, link } of file.links) await segments.pack(id, link, () => work.rest({ isUrgent: this.#isUrgent }));
   }
 
   async look(): Promise<void> {
@@ -127,11 +117,17 @@ export class LinkWaste {
     const all = [...segments.linked()];
     this.#lookAt = clock.now() + links.lookMilliseconds * Math.max(1, all.length / segmentsPerLook);
     try {
+      // The files of a segment that cannot be measured stay, and all others are still packed.
+      const errors: unknown[] = [];
       for (const { id, use } of all)
         if (use === null)
-          await this.#attempts.run('measuring', id, () => segments.measureLinks(id).then(() => work.rest()));
+          await segments.measureLinks(id).then(
+            () => work.rest(),
+            (error) => errors.push(error),
+          );
       await this.#judge(await this.#files(work));
       if (all.some(({ keys }) => keys.size > 0)) await this.#refillSpare(work);
+      if (errors.length > 0) throw errors[0];
     } catch (error) {
       this.#isOver = true;
       throw error;
@@ -151,11 +147,10 @@ export class LinkWaste {
     const files = new Map<string, LinkedFile>();
     let count = 0;
     for (const { id, keys, use } of [...segments.linked()]) {
-      const isPaused = this.#attempts.isPaused('packing', id);
       for (const [link, key] of keys) {
         const used = use?.get(link);
         // A segment that was written just now is measured by the next look.
-        if (used === undefined || isPaused) open.add(key);
+        if (used === undefined) open.add(key);
         else if (!open.has(key)) {
           const file = files.get(key) ?? { size: used.size, needed: 0, links: [] };
           // Older segments may have a record for several streams.

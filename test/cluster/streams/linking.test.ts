@@ -283,23 +283,21 @@ test('a message for several streams is linked for one at most, so deleting some 
   for (const stream of streams.slice(1)) expect(await readAll(1, stream)).toEqual(shared);
 });
 
-test.each(['measuring', 'packing'])('a segment whose %s fails keeps only its own files', async (work) => {
+test('a segment that cannot be opened does not keep the files of others from being packed', async () => {
   await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
   const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
   await alternate([gone, kept], 200, 2);
   const { disk } = cluster.node(1);
-  const isRefused = (path: string) =>
-    work === 'measuring' ? path.endsWith(`/${kept.group}-1.range`) : /-[1-3]\.\d+\.packed/.test(path);
-  disk.fault = (operation, path) => (operation === 'open' && isRefused(path) ? diskError('EACCES', path) : null);
+  disk.fault = (operation, path) =>
+    operation === 'open' && path.endsWith(`/${kept.group}-1.range`) ? diskError('EACCES', path) : null;
   const failed = new Set<string>();
-  cluster.onFailed = (one) => void failed.add(one);
+  cluster.onFailed = (work) => void failed.add(work);
   await restartAll();
-  await cluster.clock.run(40_000);
   const before = disk.usedBytes();
   await remove(gone);
-  await cluster.clock.run(10_000);
-  expect(before - disk.usedBytes()).toBeGreaterThan(100 * recordBytes);
-  expect(failed).toContain(work);
+  await cluster.clock.run(20_000);
+  expect(before - disk.usedBytes()).toBeGreaterThan(120 * recordBytes);
+  expect(failed).toContain('measuring');
 });
 
 test('a busy stream is linked though its range began with single small records', async () => {
