@@ -20,7 +20,7 @@ export interface PackedRecords {
 const placeBytes = 16;
 /** The highest offset of a record, counted from that of its batch. */
 const placeMax = 2 ** 31 - 1;
-/** Batches that keep more than this many times their bytes alive are copied: a fetch may have thousands of partitions, and wait for long. */
+/** Pieces that keep more than this many times their bytes alive are copied: a fetch may have thousands of partitions, and wait for long. */
 const aliveFactorMax = 4;
 
 /**
@@ -30,7 +30,7 @@ const aliveFactorMax = 4;
 export function packRecords(records: readonly TopicRecord[], bytesMax: number, needsOne: boolean): PackedRecords {
   const pieces: Buffer[] = [];
   let [bytes, count, nextBytes] = [0, 0, 0];
-  const shared = new Set<ArrayBufferLike>();
+  let sharesMemory = false;
   const fits = (more: number): boolean => {
     if (bytes + more <= bytesMax || (needsOne && count === 0)) return true;
     nextBytes = more;
@@ -46,7 +46,7 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
       const batch = piecesOfBatch(first);
       if (!fits(bytesOf(batch))) break;
       add(batch);
-      shared.add(first.message.payload.buffer);
+      sharesMemory = true;
       count += first.count;
       at++;
       continue;
@@ -66,10 +66,12 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
     if (singles.length > 0) add([writeBatch(singles, first.offset, places)]);
   }
   let alive = 0;
-  for (const { byteLength } of shared) alive += byteLength;
-  if (alive > aliveFactorMax * bytes)
-    return { pieces: [Buffer.concat(pieces)], bytes, count, nextBytes, sharesMemory: false };
-  return { pieces, bytes, count, nextBytes, sharesMemory: shared.size > 0 };
+  for (const { byteLength } of new Set(pieces.map(({ buffer }) => buffer))) alive += byteLength;
+  if (alive <= aliveFactorMax * bytes) return { pieces, bytes, count, nextBytes, sharesMemory };
+  // Not from Node's pool, of which each small buffer keeps 8 KiB alive.
+  const copy = Buffer.allocUnsafeSlow(bytes);
+  pieces.reduce((at, piece) => at + piece.copy(copy, at), 0);
+  return { pieces: [copy], bytes, count, nextBytes, sharesMemory: false };
 }
 
 function piecesOfBatch({ offset, message }: TopicRecord): Buffer[] {

@@ -7,7 +7,7 @@ import { fetchRecords, produce } from '../../../../../node/doors/kafka/schemas/r
 import { createTopics } from '../../../../../node/doors/kafka/schemas/topics.ts';
 import { type KafkaRecord, writeBatch } from '../../../../../node/message/kafka-batch/batch.ts';
 import { messageOf } from '../../../../../node/message/kafka-batch/mapping.ts';
-import { readBatch } from '../../../../support/batches.ts';
+import { readBatch, splitBatches } from '../../../../support/batches.ts';
 import { KafkaWorld } from '../../../../support/kafka-world.ts';
 
 describe('messages of other clients', () => {
@@ -23,7 +23,7 @@ describe('messages of other clients', () => {
       10_000,
       false,
     );
-    const found = pieces.flatMap((batch) => {
+    const found = splitBatches(pieces).flatMap((batch) => {
       const records = readBatch(batch)!;
       return records.map(({ place, value }) => [Number(batch.readBigInt64BE(0)) + place, `${value}`]);
     });
@@ -36,7 +36,7 @@ describe('messages of other clients', () => {
     for (let bytesMax = 0; bytesMax < 2_000; bytesMax++) {
       const { pieces, count } = packRecords(records, bytesMax, false);
       expect(Buffer.concat(pieces).length).toBeLessThanOrEqual(bytesMax);
-      expect(pieces.flatMap((batch) => readBatch(batch)!)).toHaveLength(count);
+      expect(splitBatches(pieces).flatMap((batch) => readBatch(batch)!)).toHaveLength(count);
       expect(packRecords(records, bytesMax, true).count).toBe(Math.max(1, count));
       counts.add(count);
     }
@@ -63,6 +63,8 @@ it.each([
   expect(Buffer.concat(packed.pieces).subarray(16).equals(batch.subarray(16))).toBe(true);
   expect(packed.pieces.some(({ buffer }) => buffer === payload.buffer)).toBe(sharesMemory);
   expect(packed.sharesMemory).toBe(sharesMemory);
+  const memory = [...new Set(packed.pieces.map(({ buffer }) => buffer))];
+  expect(memory.reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(2 * bytes);
 });
 
 describe('an answer', () => {
