@@ -35,6 +35,8 @@ export interface CompactorContext {
   readonly batches: Pick<LeaderBatches, 'append'>;
   /** True if all voters that answer have all records up to this entry, and a majority has. */
   areCopied(group: Replica, index: number): boolean;
+  /** Call it before a segment of this size is written. */
+  makeRoom(bytes: number): Promise<void>;
   readonly report: ReportEvent;
   readonly failed: ReportFailure;
   fatal(error: Error): void;
@@ -258,8 +260,9 @@ export class Compactor {
     read: (record: StreamRecord) => readonly KeyedRecord[] | null,
     stays: (record: KeyedRecord) => boolean,
   ): Promise<void> {
-    const { segments, format } = this.#context;
+    const { segments, format, makeRoom } = this.#context;
     const { machine, group } = pass.replica;
+    await makeRoom(parts.reduce((sum, { part }) => sum + part.bytes, 0));
     const number = await this.#reserve(pass);
     const id = { group: group.id, range: number };
     let removed = 0;
@@ -288,6 +291,7 @@ export class Compactor {
   async #reserve(pass: Pass): Promise<number> {
     const { machine, group } = pass.replica;
     const before = machine.ranges.last;
+    this.#streamOf(pass);
     this.#say(group, { kind: 'reserve' });
     await this.#until(pass, () => machine.reserved.term === pass.term && machine.reserved.number > before);
     return machine.reserved.number;

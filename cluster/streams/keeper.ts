@@ -17,7 +17,7 @@ import { assert } from '../machine/streams/assert.ts';
 import { endOf, type RangePart } from '../machine/streams/ranges.ts';
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import { isInForce } from '../machine/versions.ts';
-import type { ReportEvent, ReportFailure } from '../options.ts';
+import type { ReportEvent } from '../options.ts';
 import { isDiskFailure, isWithoutRoom } from '../ports.ts';
 import { Backlog, type Waiting } from './backlog.ts';
 import { readEntries, writeRange } from './copier.ts';
@@ -53,7 +53,6 @@ export interface KeeperContext extends LinkWasteContext {
   /** Bytes of another node's segment; null: it does not have it, or does not answer. */
   fetchBytes(node: number, group: number, range: number, at: number, length: number): Promise<Buffer | null>;
   damaged(group: number, error: Error): void;
-  readonly failed: ReportFailure;
   fatal(error: Error): void;
 }
 
@@ -79,6 +78,8 @@ export class Keeper {
   readonly #backlog = new Backlog();
   #copying: Work | null = null;
   #isBusy = false;
+  /** Packing that compaction waits for. */
+  #awaited: Task | null = null;
   #isStopped = false;
   readonly #setbacks: Setbacks;
   /** No segment is rewritten because of encryption before this time. */
@@ -100,6 +101,20 @@ export class Keeper {
 
   stop(): void {
     this.#isStopped = true;
+    this.#waste.stop();
+  }
+
+  /** Call it before compaction writes a segment of this size, one at a time. Frees what linked files waste, if the disk needs that. */
+  async makeRoom(bytes: number): Promise<void> {
+    if (!(await this.#waste.isShortOf(bytes))) return;
+    await new Promise<void>((resolve, reject) => {
+      const run = () => {
+        this.#awaited = null;
+        return this.#waste.packFor(bytes).then(resolve, reject);
+      };
+      this.#awaited = { work: 'packing', segment: null, run };
+      this.drive();
+    });
   }
 
   /** True if all records of the group's closed ranges are here, in segments or in the log. Lost ones do not count: no node can have more. */
@@ -246,7 +261,7 @@ export class Keeper {
         if (others === null) break;
         return { work: 'repair', segment: id, run: () => this.#repair(id, machine, others) };
       }
-    return this.#obsolete(replicas) ?? this.#wasteful() ?? this.#sparse(replicas) ?? this.#outdated();
+    return this.#obsolete(replicas) ?? this.#awaited ?? this.#wasteful() ?? this.#sparse(replicas) ?? this.#outdated();
   }
 
   // ---- copied from the log ----
@@ -338,8 +353,10 @@ export class Keeper {
   /** Null, or why this node's segment cannot be taken. */
   async #repairFrom(node: number, { group, range }: SegmentId, machine: StreamMachine): Promise<string | null> {
     const { segments, fetchBytes, background, repairBytesPerSecond } = this.#context;
+    const parts = machine.neededParts(machine.ranges.get(range)!);
+    const check = new RangeCheck(parts);
+    await this.#waste.packFor(bytesOf(parts.values()));
     const work = background.begin();
-    const check = new RangeCheck(machine.neededParts(machine.ranges.get(range)!));
     const next = async (at: number) => {
       const bytes = await fetchBytes(node, group, range, at, pieceBytes);
       if (bytes === null) throw new Unavailable(`node ${node} does not have it`);

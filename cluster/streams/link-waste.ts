@@ -3,18 +3,20 @@
 // A log file has the entries of all groups, and goes only with its last link. So deletion and retention free no room where records alternate with those of other groups.
 // Packing takes less room than one log file before it frees one. A spare file keeps that room, in case another program fills the disk.
 //
-// State owned: the spare file, the files to give up, and when the next look is due.
+// State owned: the spare file, the files to give up, when the next look is due, and pauses after failures.
 
 import type { Background, Work } from '../background/background.ts';
 import { logFilePart } from '../log/fitting-disk.ts';
 import { SpareRoom } from '../log/spare-room.ts';
 import type { Log } from '../log/types.ts';
 import { streamsFolder } from '../node-log.ts';
-import type { ClusterLimits, LinkLimits } from '../options.ts';
+import type { ClusterLimits, LinkLimits, ReportFailure } from '../options.ts';
 import { roomForStreams } from '../peers/disk-space.ts';
-import type { Clock, Disk } from '../ports.ts';
+import { type Clock, type Disk, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import type { SegmentId } from './segment-format.ts';
+import type { Link } from './segment-links.ts';
 import type { Segments } from './segments.ts';
+import { Setbacks } from './setbacks.ts';
 
 export interface LinkWasteContext {
   readonly clock: Clock;
@@ -25,6 +27,7 @@ export interface LinkWasteContext {
   readonly diskLimits: ClusterLimits['disk'];
   readonly segments: Pick<Segments, 'hasLinks' | 'linked' | 'measureLinks' | 'pack'>;
   readonly background: Background;
+  readonly failed: ReportFailure;
 }
 
 /** Waste may not be more than this share of the room that streams have left before their publishers wait. */
@@ -38,15 +41,20 @@ const spareFile = { path: `${streamsFolder}/spare-for-links`, part: logFilePart 
 
 /** A linked file that the log has removed. */
 interface LinkedFile {
-  size: number;
+  readonly key: string;
+  readonly size: number;
   needed: number;
-  readonly links: { readonly id: SegmentId; readonly link: number }[];
+  readonly links: Link[];
 }
 
 export class LinkWaste {
   readonly #context: LinkWasteContext;
   readonly #spare: SpareRoom;
+  /** By the key of a file for packing, by the segment for measuring. */
+  readonly #setbacks: Setbacks;
+  #looking: Promise<void> | null = null;
   #lookAt = 0;
+  #isStopped = false;
   #isOver = false;
   /** The disk needs the room. */
   #isUrgent = false;
@@ -57,6 +65,11 @@ export class LinkWaste {
     this.#context = context;
     this.#spare = new SpareRoom(context.disk, context.clock, context.logFileBytes, spareFile);
     this.#spare.opened();
+    this.#setbacks = new Setbacks(context.clock);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
   }
 
   get isDue(): boolean {
@@ -73,15 +86,38 @@ export class LinkWaste {
     return true;
   }
 
+  /** True if there are links, and a segment of this size could bring on the alarm for streams. It counts twice, because the ranges that the last one replaced may still be there. */
+  async isShortOf(bytes: number): Promise<boolean> {
+    const { segments, diskLimits, logFileBytes } = this.#context;
+    const [linked] = segments.linked();
+    return linked !== undefined && roomForStreams(await this.#space(), diskLimits) < 2 * bytes + logFileBytes;
+  }
+
+  /**
+   * Call it before compaction, repair or rewriting writes a segment of this size: packs while room is short.
+   * They take room at once, and turn the linked records that they replace into waste faster than looks find it.
+   */
+  async packFor(bytes: number): Promise<void> {
+    if (!(await this.isShortOf(bytes))) return;
+    await this.look();
+    try {
+      while (!this.#isStopped && this.hasWork && (await this.isShortOf(bytes))) await this.packNext();
+    } catch (error) {
+      // The segment may fit all the same, and free more.
+      if (!isWithoutRoom(error)) throw error;
+    }
+  }
+
   /**
    * Call it before a segment is rewritten with this size. False: it must wait, because room is short and the log still has some of its files.
    * While others share its files, rewriting frees nothing, and may take the room that packing needs. So with little room these files are packed first.
    */
   async prepareRewriting(id: SegmentId, bytes: number): Promise<boolean> {
     const { segments, background, logFileBytes } = this.#context;
+    await this.packFor(bytes);
     if (!segments.hasLinks(id)) return true;
     if ((await this.#space()).free >= bytes + (this.#spare.isWhole ? 0 : logFileBytes)) return true;
-    const isOwn = (link: LinkedFile['links'][number]) => link.id.group === id.group && link.id.range === id.range;
+    const isOwn = (link: Link) => link.id.group === id.group && link.id.range === id.range;
     const files = (await this.#files(background.begin())).filter(({ links }) => links.some(isOwn));
     const freed = files.reduce((sum, { links, size }) => sum + (links.every(isOwn) ? size : 0), 0);
     if (freed >= bytes) await this.#makeRoom(bytes);
@@ -104,34 +140,54 @@ export class LinkWaste {
     if (file !== undefined) await this.#pack(file);
   }
 
-  async #pack(file: LinkedFile): Promise<void> {
+  #pack({ key, needed, links }: LinkedFile): Promise<void> {
     const { segments, background } = this.#context;
-    await this.#makeRoom(file.needed);
-    const work = background.begin();
-    for (const { id, link } of file.links) await segments.pack(id, link, () => work.rest({ isUrgent: this.#isUrgent }));
+    return this.#attempt('packing', key, { file: key }, async () => {
+      await this.#makeRoom(needed);
+      const work = background.begin();
+      await segments.pack(links, () => work.rest({ isUrgent: this.#isUrgent }));
+    });
   }
 
-  async look(): Promise<void> {
+  /** An unexpected error pauses only the work of this name. */
+  async #attempt(
+    work: 'measuring' | 'packing',
+    name: string,
+    details: object,
+    run: () => Promise<void>,
+  ): Promise<void> {
+    if (this.#setbacks.isPaused(name)) return;
+    try {
+      await run();
+      this.#setbacks.succeeded(name);
+    } catch (error) {
+      if (this.#isStopped || isWithoutRoom(error) || isDiskFailure(error)) throw error;
+      this.#setbacks.failed(name);
+      this.#context.failed(work, error, { ...details });
+    }
+  }
+
+  /** Finds the files to give up. */
+  look(): Promise<void> {
+    this.#looking ??= this.#look().finally(() => {
+      this.#looking = null;
+    });
+    return this.#looking;
+  }
+
+  async #look(): Promise<void> {
     const { clock, links, segments, background } = this.#context;
     const work = background.begin();
     const all = [...segments.linked()];
     this.#lookAt = clock.now() + links.lookMilliseconds * Math.max(1, all.length / segmentsPerLook);
-    try {
-      // The files of a segment that cannot be measured stay, and all others are still packed.
-      const errors: unknown[] = [];
-      for (const { id, use } of all)
-        if (use === null)
-          await segments.measureLinks(id).then(
-            () => work.rest(),
-            (error) => errors.push(error),
-          );
-      await this.#judge(await this.#files(work));
-      if (all.some(({ keys }) => keys.size > 0)) await this.#refillSpare(work);
-      if (errors.length > 0) throw errors[0];
-    } catch (error) {
-      this.#isOver = true;
-      throw error;
-    }
+    const nameOf = ({ group, range }: SegmentId) => `${group}/${range}`;
+    for (const { id, use } of all)
+      if (use === null)
+        await this.#attempt('measuring', nameOf(id), id, () => segments.measureLinks(id).then(() => work.rest()));
+    // The files of a segment that cannot be measured may be all waste.
+    const isUnknown = all.some(({ id, use }) => use === null && this.#setbacks.hasFailed(nameOf(id)));
+    await this.#judge(await this.#files(work), isUnknown);
+    if (all.some(({ keys }) => keys.size > 0)) await this.#refillSpare(work);
   }
 
   /** The spare file takes its room back from what packing has freed. */
@@ -152,7 +208,7 @@ export class LinkWaste {
         // A segment that was written just now is measured by the next look.
         if (used === undefined) open.add(key);
         else if (!open.has(key)) {
-          const file = files.get(key) ?? { size: used.size, needed: 0, links: [] };
+          const file = files.get(key) ?? { key, size: used.size, needed: 0, links: [] };
           // Older segments may have a record for several streams.
           file.needed = Math.min(file.size, file.needed + used.bytes);
           file.links.push({ id, link });
@@ -161,22 +217,23 @@ export class LinkWaste {
       }
       if (++count % segmentsPerPiece === 0) await work.rest();
     }
-    return [...files].flatMap(([key, file]) => (open.has(key) ? [] : [file]));
+    return [...files.values()].filter(({ key }) => !open.has(key));
   }
 
-  async #judge(files: readonly LinkedFile[]): Promise<void> {
+  async #judge(files: readonly LinkedFile[], isUnknown: boolean): Promise<void> {
     const { links, diskLimits } = this.#context;
     const needed = files.reduce((sum, file) => sum + file.needed, 0);
     const waste = files.reduce((sum, file) => sum + file.size, 0) - needed;
     const roomy = waste === 0 ? 0 : freeShareMax * roomForStreams(await this.#space(), diskLimits);
     let excess = waste - Math.min(roomy, links.wasteShareMax * needed + links.slackBytes);
     this.#isUrgent = waste > roomy;
-    this.#isOver = excess > 0;
+    this.#isOver = excess > 0 || isUnknown;
     this.#toPack = [];
-    if (!this.#isOver) return;
+    if (excess <= 0) return;
     const sparse = files.filter((file) => file.size - file.needed > links.wasteShareMax * file.needed);
     for (const file of sparse.sort((a, b) => a.needed / a.size - b.needed / b.size)) {
       if (excess <= 0) break;
+      if (this.#setbacks.isPaused(file.key)) continue;
       this.#toPack.push(file);
       excess -= file.size - file.needed;
     }

@@ -12,7 +12,7 @@
 // A range gets no links while it has earlier ones.
 
 import type { SharedFile } from '../log/index.ts';
-import { removeIfPresent, replaceFile, syncFile } from '../log/whole-files.ts';
+import { removeIfPresent, replaceFile } from '../log/whole-files.ts';
 import { assert } from '../machine/streams/assert.ts';
 import { streamsFolder } from '../node-log.ts';
 import { type Disk, type DiskFile, isDiskFailure, isWithoutRoom } from '../ports.ts';
@@ -21,6 +21,12 @@ import type { SegmentId } from './segment-format.ts';
 
 /** The file system makes no links. No further one is tried. */
 export class CannotLink extends Error {}
+
+export interface Link {
+  readonly id: SegmentId;
+  /** The link's number in the segment. */
+  readonly link: number;
+}
 
 export interface LinkedSegment {
   readonly id: SegmentId;
@@ -125,11 +131,11 @@ export class SegmentLinks {
     return { file: await this.#disk.open(this.#pathOf(id, link, key), mode), isPacked: key === undefined };
   }
 
-  /** Puts the file that `fill` writes in the place of a link, if the segment still has that. `renew` gives the segment that has the links from then on. */
+  /** Puts the file that `fill` writes and syncs in the place of a link, if the segment still has that. `renew` gives the segment that has the links from then on. */
   async pack(segment: Owner, link: number, fill: (file: DiskFile) => Promise<void>, renew: () => Owner): Promise<void> {
     const links = this.#all.get(nameOf(segment));
     if (links?.owner !== segment || !links.keys.has(link)) return;
-    await replaceFile(this.#disk, this.#pathOf(segment, link), (file) => fill(file).then(() => syncFile(file)));
+    await replaceFile(this.#disk, this.#pathOf(segment, link), fill);
     links.packed.add(link);
     links.owner = renew();
     await this.#unlink(links, link);

@@ -25,7 +25,7 @@ import {
   SegmentError,
   type SegmentId,
 } from './segment-format.ts';
-import { type LinkedSegment, SegmentLinks } from './segment-links.ts';
+import { type Link, type LinkedSegment, SegmentLinks } from './segment-links.ts';
 import { SegmentTimes, TimeFiles } from './segment-times.ts';
 import type { StoredBlock } from './stored-block.ts';
 import { Turns, TurnsByPath } from './turns.ts';
@@ -248,15 +248,27 @@ export class Segments {
     await this.#using(id, async (file, segment) => this.#links.measured(segment, await file.measureLinks()));
   }
 
-  /** Copies a segment's pieces of a log file into a file of their own, and removes the link. Rejects with ENOSPC if there is no room: then nothing has changed. */
-  pack(id: SegmentId, link: number, rest: () => Promise<void>): Promise<void> {
-    return this.#writers.run(pathOf(id), async () => {
+  /**
+   * Copies each segment's pieces of a log file into a file of their own, and removes the links. None is removed until all are copied: the copies of a file that stays
+   * would only take room. Rejects with ENOSPC if there is no room.
+   */
+  async pack([first, ...others]: readonly Link[], rest: () => Promise<void>): Promise<void> {
+    if (first === undefined) return;
+    const { id, link } = first;
+    let packingOthers: Promise<void> | undefined;
+    const packOthers = () => (packingOthers ??= this.pack(others, rest));
+    await this.#writers.run(pathOf(id), async () => {
       await this.#using(id, (opened, segment) => {
-        const fill = (file: DiskFile) =>
-          opened.eachPackedStep(link, (pieces) => writeAll(file, pieces, file.size).then(rest));
+        const fill = async (file: DiskFile) => {
+          await opened.eachPackedStep(link, (pieces) => writeAll(file, pieces, file.size).then(rest));
+          await syncFile(file);
+          await packOthers();
+        };
         return this.#links.pack(segment, link, fill, () => this.#renew(segment));
       });
     });
+    // The first segment may be gone, or packed already.
+    await packOthers();
   }
 
   /** New readers open the segment again, so that its present files are closed once the others have ended. */

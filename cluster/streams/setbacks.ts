@@ -20,6 +20,11 @@ export class Setbacks {
     return pause !== undefined && this.#clock.now() < pause.until;
   }
 
+  /** True until the work succeeds, also after its pause. */
+  hasFailed(name: string): boolean {
+    return this.#pauses.has(name);
+  }
+
   /** The work may succeed soon, as when the disk has room again. */
   postponed(name: string): void {
     this.#pause(name, pauseMillisecondsMin);

@@ -156,6 +156,7 @@ export class StreamService implements Streams {
             format,
             batches,
             areCopied,
+            makeRoom: (bytes) => this.#keeper.makeRoom(bytes),
             report,
             failed,
             fatal,

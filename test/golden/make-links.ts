@@ -29,7 +29,7 @@ await cluster.clock.run(1_000);
 const { disk } = cluster.node(1);
 cluster.kill(1);
 const segments = new Segments({ disk, clock: cluster.clock, readsMax: 1, damaged: () => {} });
-void segments.start().then(() => segments.pack({ group: busy.group, range: 2 }, 1, async () => {}));
+void segments.start().then(() => segments.pack([{ id: { group: busy.group, range: 2 }, link: 1 }], async () => {}));
 await cluster.clock.run(1_000);
 writeFolder(
   linksFolder,

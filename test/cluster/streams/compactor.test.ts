@@ -83,16 +83,18 @@ class World {
         },
       },
       areCopied: () => true,
+      async makeRoom() {},
       report() {},
       failed: (...failure) => this.onFailed(...failure),
       fatal: (error) => expect(error).toBeNull(),
     });
     const terms = { 'x-queue-type': 'stream', 'x-compact-after': 0, 'x-tombstone-age': tombstoneMilliseconds };
-    this.#builder.addChanges(
-      1,
-      JSON.stringify({ changes: [create(1, uid, false, terms), create(1, other, false, terms)] }),
-    );
-    this.#apply(this.#builder.seal({ kind: OriginKind.group, id: group, incarnation: 1 }, 1, 0, 0));
+    this.change(1, [create(1, uid, false, terms), create(1, other, false, terms)]);
+  }
+
+  change(version: number, changes: readonly object[]): void {
+    this.#builder.addChanges(version, JSON.stringify({ changes }));
+    this.#apply(this.#builder.seal({ kind: OriginKind.group, id: group, incarnation: 1 }, version, 0, 0));
   }
 
   #apply(payload: Buffer): number {

@@ -182,7 +182,7 @@ it('give the same records while and after their links are packed, whenever the p
       disk.watch = (operation) => void (operation !== 'read' && --left === 0 && resolve(disk.halt()));
       const packAll = async () => {
         for (const link of [1, 2, 3])
-          await segments.pack(first, link, async () =>
+          await segments.pack([{ id: first, link }], async () =>
             expect(await recordsOf(segments, first, busy)).toEqual(expected),
           );
         isDone = true;

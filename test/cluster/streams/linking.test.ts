@@ -1,7 +1,7 @@
 // Busy streams stay in the log's files, by hard links: on whole nodes in one process, across restarts, damage, deletions, and disks that make no links.
 
 import { afterEach, expect, test } from 'vitest';
-import { defaultLimits } from '../../../cluster/index.ts';
+import { defaultLimits, type RecordFormat } from '../../../cluster/index.ts';
 import { since } from '../../../cluster/machine/versions.ts';
 import type { LinkLimits } from '../../../cluster/options.ts';
 import { segmentsFolder } from '../../../cluster/streams/segments.ts';
@@ -9,11 +9,11 @@ import { diskError } from '../../support/memory-disk.ts';
 import {
   bodies,
   cluster,
+  create,
   declare,
   publish,
   readAll,
   segmentsOn,
-  started,
   within,
   withStreams,
 } from '../../support/stream-cluster.ts';
@@ -26,6 +26,16 @@ const rangeBytesMax = 400_000;
 const fileBytesMax = 200_000;
 const recordBytes = 20_000;
 const versions = { ...withStreams, streams: { ...withStreams.streams, rangeBytesMax } };
+
+/** Each record has a key of its own, so compaction writes all of them again. */
+const recordFormat: RecordFormat = {
+  read: ({ offset, message: { bodyStart, bodyEnd } }) => [
+    { offset, key: `${offset}`, isTombstone: false, content: null, bytes: bodyEnd - bodyStart },
+  ],
+  join: () => expect.unreachable('there are no batches'),
+  eachTime: ({ offset, time }, visit) => visit(offset, time),
+};
+const compactedAfter = (milliseconds: number) => ({ 'x-compact-after': milliseconds, 'x-tombstone-age': 0 });
 
 function start(
   nodes: number,
@@ -41,7 +51,10 @@ function start(
     freeBytesMin: 2_000_000,
     ...links,
   };
-  return started(nodes, seed, { streams: { ...streams, groupsPerNode, log, links: linking } }, known);
+  const compaction = { ...streams.compaction, rangeBytesMax };
+  create(nodes, seed, { streams: { ...streams, groupsPerNode, log, links: linking, compaction } }, known);
+  cluster.properties = { recordFormat };
+  return cluster.start();
 }
 
 const filesOn = (node: number, ending: string) => segmentsOn(node).filter(({ path }) => path.endsWith(ending));
@@ -283,21 +296,78 @@ test('a message for several streams is linked for one at most, so deleting some 
   for (const stream of streams.slice(1)) expect(await readAll(1, stream)).toEqual(shared);
 });
 
-test('a segment that cannot be opened does not keep the files of others from being packed', async () => {
+test.each(['measuring', 'packing'])('a segment whose %s fails keeps only its own files', async (work) => {
   await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
   const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
   await alternate([gone, kept], 200, 2);
   const { disk } = cluster.node(1);
-  disk.fault = (operation, path) =>
-    operation === 'open' && path.endsWith(`/${kept.group}-1.range`) ? diskError('EACCES', path) : null;
+  const isRefused = (path: string) =>
+    work === 'measuring' ? path.endsWith(`/${kept.group}-1.range`) : /-[1-3]\.\d+\.packed/.test(path);
+  disk.fault = (operation, path) => (operation === 'open' && isRefused(path) ? diskError('EACCES', path) : null);
   const failed = new Set<string>();
-  cluster.onFailed = (work) => void failed.add(work);
+  cluster.onFailed = (one) => void failed.add(one);
   await restartAll();
+  await cluster.clock.run(40_000);
   const before = disk.usedBytes();
   await remove(gone);
-  await cluster.clock.run(20_000);
-  expect(before - disk.usedBytes()).toBeGreaterThan(120 * recordBytes);
-  expect(failed).toContain('measuring');
+  await cluster.clock.run(10_000);
+  expect(before - disk.usedBytes()).toBeGreaterThan(100 * recordBytes);
+  expect(failed).toContain(work);
+  disk.fault = null;
+  await cluster.clock.run(70_000);
+  expect(before - disk.usedBytes()).toBeGreaterThan(160 * recordBytes);
+});
+
+test.each([1, 2])('files that stream %i cannot give up take no room from packing the others', async (refused) => {
+  await start(1, { groupsPerNode: 3, links: { seekShareMax: 2 } });
+  const streams = [await declare(1, 'gone'), await declare(1, 'a'), await declare(1, 'b')];
+  await alternate(streams, 160, 2);
+  const { disk } = cluster.node(1);
+  const isRefused = new RegExp(`/${streams[refused]!.group}-[1-4]\\.\\d+\\.packed`);
+  disk.fault = (operation, path) => (operation === 'open' && isRefused.test(path) ? diskError('EACCES', path) : null);
+  cluster.onFailed = () => {};
+  const before = disk.usedBytes();
+  disk.capacity = before + 10_000;
+  await remove(streams[0]!);
+  await cluster.clock.run(10_000);
+  expect(before - disk.usedBytes()).toBeGreaterThan(50 * recordBytes);
+  for (const stream of streams.slice(1)) expect(await readAll(1, stream)).toEqual(bodies(0, 160, recordBytes));
+});
+
+test.each([/\.packed/, /\.range$/])('no further range is linked while waste cannot be freed: %s', async (refused) => {
+  await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  await alternate([gone, kept], 100, 2);
+  const { disk } = cluster.node(1);
+  disk.fault = (operation, path) => (operation === 'open' && refused.test(path) ? diskError('EACCES', path) : null);
+  cluster.onFailed = () => {};
+  await restartAll();
+  await remove(gone);
+  await cluster.clock.run(40_000);
+  const links = disk.counts.link;
+  await publish(1, kept, 100, 160, recordBytes);
+  await cluster.clock.run(1_000);
+  expect([disk.counts.link, copiedBytes(1) > 2 * rangeBytesMax]).toEqual([links, true]);
+});
+
+test('compaction of a stream that shares its files does not outrun packing, on any replica', async () => {
+  // With many segments looks are rare.
+  await start(3, { links: { seekShareMax: 2, lookMilliseconds: 15_000 } });
+  const [compacted, kept] = [await declare(1, 'compacted', compactedAfter(12_000)), await declare(1, 'kept')];
+  await alternate([compacted, kept], 200, 2);
+  await cluster.clock.run(3_000);
+  const disks = cluster.nodes.map(({ disk }) => disk);
+  const before = disks.map((disk) => disk.usedBytes());
+  const peaks = [...before];
+  for (const [at, disk] of disks.entries()) {
+    // The alarm begins at a fifth of the disk.
+    disk.capacity = Math.round((before[at]! + 2_000_000) / 0.8);
+    disk.watch = () => void (peaks[at] = Math.max(peaks[at]!, disk.usedBytes()));
+  }
+  await cluster.clock.run(30_000);
+  for (const [at, peak] of peaks.entries()) expect(peak - before[at]!).toBeLessThan(2_000_000);
+  expect(copiedBytes(1)).toBeGreaterThan(170 * recordBytes);
+  for (const stream of [compacted, kept]) expect(await readAll(2, stream)).toEqual(bodies(0, 200, recordBytes));
 });
 
 test('a busy stream is linked though its range began with single small records', async () => {
