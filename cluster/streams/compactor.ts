@@ -279,7 +279,11 @@ export class Compactor {
     if (isKept && removed === 0) return segments.remove(id);
     const replaced = parts.map(({ range }) => range);
     this.#say(group, { kind: 'offer', number, stream: pass.uid, replaced, part });
-    await this.#until(pass, () => machine.reserved.number !== number);
+    await this.#until(pass, () => machine.reserved.number !== number).catch(async (error: Error) => {
+      // The machine ignores the offer for a deleted stream, so the number stays reserved, and the keeper keeps the segment.
+      if (machine.stream(pass.uid) === undefined) await segments.remove(id);
+      throw error;
+    });
     await this.#until(pass, () => machine.offer?.number !== number, this.#context.limits.copyMilliseconds * 2);
     const stream = this.#streamOf(pass);
     // Retention may have removed one of the ranges meanwhile: then the machine has replaced none of them.

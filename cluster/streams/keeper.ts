@@ -383,9 +383,10 @@ export class Keeper {
   #obsolete(replicas: readonly StreamReplica[]): Task | null {
     const { segments, isForeign } = this.#context;
     const isOver = ({ group, range }: SegmentId): boolean => {
-      const machine = replicas.find((replica) => replica.group.id === group)?.machine;
-      if (machine === undefined) return isForeign(group);
-      const isComing = range > machine.ranges.last || range === machine.reserved.number || machine.isWaiting(range);
+      const replica = replicas.find((one) => one.group.id === group);
+      if (replica === undefined) return isForeign(group);
+      const { machine } = replica;
+      const isComing = range > machine.ranges.last || mayBeOffered(replica, range) || machine.isWaiting(range);
       return !isComing && machine.ranges.get(range) === undefined;
     };
     for (const group of segments.groups())
@@ -484,6 +485,10 @@ export class Keeper {
 }
 
 const nameOf = (work: TaskKind, segment: SegmentId | null): string => `${work} ${segment?.group}/${segment?.range}`;
+
+/** Only an entry of the same term can offer a reserved range. */
+const mayBeOffered = ({ group, machine: { reserved } }: StreamReplica, range: number): boolean =>
+  range === reserved.number && (group.raft.termAt(group.appliedIndex) ?? 0) <= reserved.term;
 
 const bytesOf = (parts: Iterable<RangePart>): number => {
   let sum = 0;

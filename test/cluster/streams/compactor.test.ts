@@ -204,6 +204,20 @@ it('compacts a stream whose oldest record is billions of offsets behind', async 
   expect(await world.readAll()).toEqual(['0 a=1', `${2 ** 32} b=1`, `${2 ** 32 + 2} c=2`]);
 });
 
+it('removes the clean range of a stream that is deleted before the offer', async () => {
+  const world = new World();
+  await world.publish('a=1', 'a=2');
+  const hadSegment: boolean[] = [];
+  const hasSegment = () => world.segments.has({ group, range: world.machine.reserved.number });
+  world.meanwhile = ({ kind }) => {
+    if (kind !== 'offer') return;
+    hadSegment.push(hasSegment());
+    world.change(2, [{ kind: 'delete', version: 2, uid }]);
+  };
+  await world.run(1_000);
+  expect([...hadSegment, hasSegment()]).toEqual([true, false]);
+});
+
 it('compacts other streams when one has lost records', async () => {
   const world = new World();
   await world.publish('a=1', 'long=1', 'long=2', 'long=3', 'long=4');

@@ -370,6 +370,26 @@ test('compaction of a stream that shares its files does not outrun packing, on a
   for (const stream of [compacted, kept]) expect(await readAll(2, stream)).toEqual(bodies(0, 200, recordBytes));
 });
 
+test('a leader that dies before it offers a clean range keeps no segment of it', async () => {
+  await start(3, { links: { bytesMin: 0 } });
+  const stream = await declare(1, 's', compactedAfter(0));
+  await alternate([stream], 25, 5);
+  const leader = cluster.leaderOf(stream.group)!;
+  const { disk } = cluster.node(leader.node);
+  let isWritten = false;
+  disk.watch = (operation, path, phase) => {
+    if (operation !== 'rename' || phase !== 'after' || !path.includes('.range') || isWritten) return;
+    isWritten = true;
+    cluster.kill(leader.node);
+  };
+  await within(() => isWritten, 'the clean range');
+  await within(() => cluster.leaderOf(stream.group) !== undefined, 'another leader');
+  await cluster.restart(leader.node);
+  await within(() => cluster.node(leader.node).cluster.isReady, 'the node is back');
+  await remove(stream);
+  await within(() => cluster.nodes.every(({ node }) => segmentsOn(node).length === 0), 'no file is left');
+});
+
 test('a busy stream is linked though its range began with single small records', async () => {
   await start(1, { links: { seekShareMax: 1 } });
   const stream = await declare(1, 's');
