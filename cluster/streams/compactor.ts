@@ -35,8 +35,8 @@ export interface CompactorContext {
   readonly batches: Pick<LeaderBatches, 'append'>;
   /** True if all voters that answer have all records up to this entry, and a majority has. */
   areCopied(group: Replica, index: number): boolean;
-  /** Call it before a segment of this size is written. */
-  makeRoom(bytes: number): Promise<void>;
+  /** True while a segment of this size must wait for room that is being freed. */
+  isPackingFirst(bytes: number): Promise<boolean>;
   readonly report: ReportEvent;
   readonly failed: ReportFailure;
   fatal(error: Error): void;
@@ -47,6 +47,7 @@ const readBytes = 256 * 1024;
 /** A pass yields only while it has read this many offsets for each new one. So the next pass has half as much to do, however fast the stream grows. */
 const leadMin = 4;
 const pollMilliseconds = 20;
+const roomPollMilliseconds = 250;
 /** Offsets from the first record of a range to its last one, which the machine counts in 32 bits. */
 const rangeOffsetsMax = 2 ** 32 - 1;
 /** How long an entry may take. */
@@ -260,9 +261,10 @@ export class Compactor {
     read: (record: StreamRecord) => readonly KeyedRecord[] | null,
     stays: (record: KeyedRecord) => boolean,
   ): Promise<void> {
-    const { segments, format, makeRoom } = this.#context;
+    const { segments, format } = this.#context;
     const { machine, group } = pass.replica;
-    await makeRoom(parts.reduce((sum, { part }) => sum + part.bytes, 0));
+    const bytes = parts.reduce((sum, { part }) => sum + part.bytes, 0);
+    while (await this.#context.isPackingFirst(bytes)) await this.#pause(pass, roomPollMilliseconds);
     const number = await this.#reserve(pass);
     const id = { group: group.id, range: number };
     let removed = 0;
@@ -279,9 +281,9 @@ export class Compactor {
     if (isKept && removed === 0) return segments.remove(id);
     const replaced = parts.map(({ range }) => range);
     this.#say(group, { kind: 'offer', number, stream: pass.uid, replaced, part });
-    await this.#until(pass, () => machine.reserved.number !== number).catch(async (error: Error) => {
-      // The machine ignores the offer for a deleted stream, so the number stays reserved, and the keeper keeps the segment.
-      if (machine.stream(pass.uid) === undefined) await segments.remove(id);
+    await this.#until(pass, () => machine.reserved.number !== number).catch((error: Error) => {
+      // The machine ignores the offer for a deleted stream. The segment stays for as long as its number is the reserved one.
+      if (machine.stream(pass.uid) === undefined) this.#say(group, { kind: 'reserve' });
       throw error;
     });
     await this.#until(pass, () => machine.offer?.number !== number, this.#context.limits.copyMilliseconds * 2);
@@ -294,8 +296,8 @@ export class Compactor {
   /** Returns the number of a range that only this leader writes. */
   async #reserve(pass: Pass): Promise<number> {
     const { machine, group } = pass.replica;
-    const before = machine.ranges.last;
     this.#streamOf(pass);
+    const before = machine.ranges.last;
     this.#say(group, { kind: 'reserve' });
     await this.#until(pass, () => machine.reserved.term === pass.term && machine.reserved.number > before);
     return machine.reserved.number;
@@ -304,11 +306,15 @@ export class Compactor {
   async #until(pass: Pass, isIt: () => boolean, milliseconds = entryMilliseconds): Promise<void> {
     const deadline = this.#context.clock.now() + milliseconds;
     while (!isIt()) {
-      this.#streamOf(pass);
       if (this.#context.clock.now() > deadline) throw new Interrupted();
-      await new Promise<void>((resolve) => void this.#context.clock.after(pollMilliseconds, resolve));
+      await this.#pause(pass, pollMilliseconds);
     }
     this.#streamOf(pass);
+  }
+
+  #pause(pass: Pass, milliseconds: number): Promise<void> {
+    this.#streamOf(pass);
+    return new Promise((resolve) => void this.#context.clock.after(milliseconds, resolve));
   }
 
   /** True if the stream still has a part in one of these ranges. A rewritten segment lacks the records of a part that was removed. */

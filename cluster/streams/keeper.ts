@@ -78,8 +78,6 @@ export class Keeper {
   readonly #backlog = new Backlog();
   #copying: Work | null = null;
   #isBusy = false;
-  /** Packing that compaction waits for. */
-  #awaited: Task | null = null;
   #isStopped = false;
   readonly #setbacks: Setbacks;
   /** No segment is rewritten because of encryption before this time. */
@@ -104,17 +102,9 @@ export class Keeper {
     this.#waste.stop();
   }
 
-  /** Call it before compaction writes a segment of this size, one at a time. Frees what linked files waste, if the disk needs that. */
-  async makeRoom(bytes: number): Promise<void> {
-    if (!(await this.#waste.isShortOf(bytes))) return;
-    await new Promise<void>((resolve, reject) => {
-      const run = () => {
-        this.#awaited = null;
-        return this.#waste.packFor(bytes).then(resolve, reject);
-      };
-      this.#awaited = { work: 'packing', segment: null, run };
-      this.drive();
-    });
+  /** True if compaction must wait before it writes a segment of this size: the disk needs the room that linked files waste. */
+  isPackingFirst(bytes: number): Promise<boolean> {
+    return this.#waste.isPackingFirst(bytes);
   }
 
   /** True if all records of the group's closed ranges are here, in segments or in the log. Lost ones do not count: no node can have more. */
@@ -261,7 +251,7 @@ export class Keeper {
         if (others === null) break;
         return { work: 'repair', segment: id, run: () => this.#repair(id, machine, others) };
       }
-    return this.#obsolete(replicas) ?? this.#awaited ?? this.#wasteful() ?? this.#sparse(replicas) ?? this.#outdated();
+    return this.#obsolete(replicas) ?? this.#wasteful() ?? this.#sparse(replicas) ?? this.#outdated();
   }
 
   // ---- copied from the log ----
@@ -322,6 +312,8 @@ export class Keeper {
   /** Copies a range from one of the nodes that may have it, or learns that none has it. */
   async #repair(id: SegmentId, machine: StreamMachine, holders: readonly number[]): Promise<void> {
     const { report, holds, clock } = this.#context;
+    const isOffered = machine.offer?.number === id.range;
+    if (isOffered && (await this.isPackingFirst(machine.ranges.get(id.range)!.totalBytes))) throw new StillShared();
     const answers = await Promise.all(holders.map((node) => holds(node, id, false)));
     const mayHave = holders.filter((_, at) => answers[at] === null);
     let problem = 'they do not answer';
@@ -353,10 +345,8 @@ export class Keeper {
   /** Null, or why this node's segment cannot be taken. */
   async #repairFrom(node: number, { group, range }: SegmentId, machine: StreamMachine): Promise<string | null> {
     const { segments, fetchBytes, background, repairBytesPerSecond } = this.#context;
-    const parts = machine.neededParts(machine.ranges.get(range)!);
-    const check = new RangeCheck(parts);
-    await this.#waste.packFor(bytesOf(parts.values()));
     const work = background.begin();
+    const check = new RangeCheck(machine.neededParts(machine.ranges.get(range)!));
     const next = async (at: number) => {
       const bytes = await fetchBytes(node, group, range, at, pieceBytes);
       if (bytes === null) throw new Unavailable(`node ${node} does not have it`);
@@ -498,5 +488,5 @@ const bytesOf = (parts: Iterable<RangePart>): number => {
 
 /** Not now, or not from this node: another attempt follows. */
 class Unavailable extends Error {}
-/** Rewriting this segment would free nothing yet, and room is short. Other segments need not wait. */
+/** Writing this segment would free nothing yet, and room is short. Other segments need not wait. */
 class StillShared extends Error {}

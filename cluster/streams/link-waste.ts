@@ -55,6 +55,8 @@ export class LinkWaste {
   #looking: Promise<void> | null = null;
   #lookAt = 0;
   #isStopped = false;
+  /** The last attempt to pack has found no room. */
+  #isStuck = false;
   #isOver = false;
   /** The disk needs the room. */
   #isUrgent = false;
@@ -86,35 +88,28 @@ export class LinkWaste {
     return true;
   }
 
-  /** True if there are links, and a segment of this size could bring on the alarm for streams. It counts twice, because the ranges that the last one replaced may still be there. */
-  async isShortOf(bytes: number): Promise<boolean> {
+  /**
+   * True if compaction or rewriting must wait before it writes a segment of this size, because that could bring on the alarm for streams while packing can free room.
+   * Both take room at once, and turn the linked records that they replace into waste faster than looks find it.
+   */
+  async isPackingFirst(bytes: number): Promise<boolean> {
     const { segments, diskLimits, logFileBytes } = this.#context;
     const [linked] = segments.linked();
-    return linked !== undefined && roomForStreams(await this.#space(), diskLimits) < 2 * bytes + logFileBytes;
+    // The ranges that the last segment has replaced may still be there.
+    const wanted = 2 * bytes + logFileBytes;
+    if (linked === undefined || roomForStreams(await this.#space(), diskLimits) >= wanted) return false;
+    if (!this.hasWork) await this.look();
+    // Without room for packing the segment may fit all the same, and free some.
+    return this.hasWork && !this.#isStuck;
   }
 
   /**
-   * Call it before compaction, repair or rewriting writes a segment of this size: packs while room is short.
-   * They take room at once, and turn the linked records that they replace into waste faster than looks find it.
-   */
-  async packFor(bytes: number): Promise<void> {
-    if (!(await this.isShortOf(bytes))) return;
-    await this.look();
-    try {
-      while (!this.#isStopped && this.hasWork && (await this.isShortOf(bytes))) await this.packNext();
-    } catch (error) {
-      // The segment may fit all the same, and free more.
-      if (!isWithoutRoom(error)) throw error;
-    }
-  }
-
-  /**
-   * Call it before a segment is rewritten with this size. False: it must wait, because room is short and the log still has some of its files.
+   * Call it before a segment is rewritten with this size. False: it must wait, because room is short, and packing comes first or the log still has some of its files.
    * While others share its files, rewriting frees nothing, and may take the room that packing needs. So with little room these files are packed first.
    */
   async prepareRewriting(id: SegmentId, bytes: number): Promise<boolean> {
     const { segments, background, logFileBytes } = this.#context;
-    await this.packFor(bytes);
+    if (await this.isPackingFirst(bytes)) return false;
     if (!segments.hasLinks(id)) return true;
     if ((await this.#space()).free >= bytes + (this.#spare.isWhole ? 0 : logFileBytes)) return true;
     const isOwn = (link: Link) => link.id.group === id.group && link.id.range === id.range;
@@ -137,7 +132,14 @@ export class LinkWaste {
   /** Gives up the sparsest file that the last look has found. */
   async packNext(): Promise<void> {
     const file = this.#toPack.pop();
-    if (file !== undefined) await this.#pack(file);
+    if (file === undefined) return;
+    try {
+      await this.#pack(file);
+      this.#isStuck = false;
+    } catch (error) {
+      this.#isStuck = true;
+      throw error;
+    }
   }
 
   #pack({ key, needed, links }: LinkedFile): Promise<void> {

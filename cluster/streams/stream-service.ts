@@ -156,7 +156,7 @@ export class StreamService implements Streams {
             format,
             batches,
             areCopied,
-            makeRoom: (bytes) => this.#keeper.makeRoom(bytes),
+            isPackingFirst: (bytes) => this.#keeper.isPackingFirst(bytes),
             report,
             failed,
             fatal,

@@ -83,7 +83,7 @@ class World {
         },
       },
       areCopied: () => true,
-      async makeRoom() {},
+      isPackingFirst: async () => false,
       report() {},
       failed: (...failure) => this.onFailed(...failure),
       fatal: (error) => expect(error).toBeNull(),
@@ -204,11 +204,12 @@ it('compacts a stream whose oldest record is billions of offsets behind', async 
   expect(await world.readAll()).toEqual(['0 a=1', `${2 ** 32} b=1`, `${2 ** 32 + 2} c=2`]);
 });
 
-it('removes the clean range of a stream that is deleted before the offer', async () => {
+it('gives up the number of a clean range whose stream is deleted before the offer', async () => {
   const world = new World();
   await world.publish('a=1', 'a=2');
   const hadSegment: boolean[] = [];
   const hasSegment = () => world.segments.has({ group, range: world.machine.reserved.number });
+  world.segments.remove = () => expect.unreachable('the keeper removes it, once nobody reads it');
   world.meanwhile = ({ kind }) => {
     if (kind !== 'offer') return;
     hadSegment.push(hasSegment());

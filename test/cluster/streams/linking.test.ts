@@ -370,6 +370,46 @@ test('compaction of a stream that shares its files does not outrun packing, on a
   for (const stream of [compacted, kept]) expect(await readAll(2, stream)).toEqual(bodies(0, 200, recordBytes));
 });
 
+test('repair and removal do not wait for the packing that compaction waits for', async () => {
+  await start(3, { links: { seekShareMax: 2, slackBytes: 1e9 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  const compacted = await declare(1, 'compacted', compactedAfter(8_000));
+  await publish(1, compacted, 0, 25, recordBytes);
+  await alternate([gone, kept], 100, 2);
+  await remove(gone);
+  const leader = cluster.leaderOf(compacted.group)!.node;
+  const { disk } = cluster.node(leader);
+  const ofGroup = ({ group }: { group: number }) =>
+    filesOn(leader, '.range').filter(({ path }) => path.includes(`/${group}-`));
+  const slowDown = () => Object.assign(disk, { lag: (operation: string) => (operation === 'syncFolder' ? 1_000 : 0) });
+  slowDown().capacity = 40_000_000;
+  disk.put('other', Buffer.alloc(0.85 * disk.capacity - disk.usedBytes()));
+  await cluster.clock.run(8_000);
+  await remove(compacted);
+  await within(() => ofGroup(compacted).length === 0, 'the removal', 1_000);
+  disk.lag = null;
+  cluster.kill(leader);
+  disk.put(ofGroup(kept)[0]!.path, null);
+  await cluster.restart(leader);
+  slowDown();
+  await within(() => eventsOf(leader, /^records .* from another node$/).length > 0, 'the repair', 4_000);
+  expect(filesOn(leader, '.log').length, 'packing has not ended').toBeGreaterThan(6);
+});
+
+test('compaction does not wait for packing that finds no room', async () => {
+  await start(1, { groupsPerNode: 3, links: { seekShareMax: 2 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  await publish(1, await declare(1, 'compacted', compactedAfter(8_000)), 0, 25, recordBytes);
+  await alternate([gone, kept], 60, 2);
+  const { disk } = cluster.node(1);
+  disk.fault = (operation, path) => (operation === 'write' && /packed/.test(path) ? diskError('ENOSPC', path) : null);
+  disk.capacity = Math.round(disk.usedBytes() / 0.8);
+  await remove(gone);
+  expect(copiedBytes(1)).toBeLessThan(recordBytes);
+  await within(() => copiedBytes(1) > 15 * recordBytes, 'the clean range');
+  expect(eventsOf(1, /no room to copy/)).not.toEqual([]);
+});
+
 test('a leader that dies before it offers a clean range keeps no segment of it', async () => {
   await start(3, { links: { bytesMin: 0 } });
   const stream = await declare(1, 's', compactedAfter(0));
