@@ -63,15 +63,17 @@ export async function replaceFile(
   await removeIfPresent(disk, temporary);
   const file = await disk.open(temporary, 'create');
   try {
-    await fill(file, temporary);
+    try {
+      await fill(file, temporary);
+    } finally {
+      await file.close();
+    }
+    await disk.rename(temporary, path);
   } catch (error) {
-    await file.close();
     // A file that cannot be deleted now is removed at the next start.
     await removeIfPresent(disk, temporary).catch(() => {});
     throw error;
   }
-  await file.close();
-  await disk.rename(temporary, path);
   await syncFolderOf(disk, path);
 }
 

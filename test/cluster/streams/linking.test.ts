@@ -334,6 +334,19 @@ test.each([1, 2])('files that stream %i cannot give up take no room from packing
   for (const stream of streams.slice(1)) expect(await readAll(1, stream)).toEqual(bodies(0, 160, recordBytes));
 });
 
+test('a packed file that cannot get its name is removed', async () => {
+  await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
+  const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
+  await alternate([gone, kept], 60, 2);
+  const { disk } = cluster.node(1);
+  disk.fault = (operation, path) => (operation === 'rename' && /packed/.test(path) ? diskError('EACCES', path) : null);
+  const failed = new Set<string>();
+  cluster.onFailed = (work) => void failed.add(work);
+  await remove(gone);
+  await remove(kept);
+  expect([[...failed], segmentsOn(1)]).toEqual([['packing'], []]);
+});
+
 test.each([/\.packed/, /\.range$/])('no further range is linked while waste cannot be freed: %s', async (refused) => {
   await start(1, { groupsPerNode: 2, links: { seekShareMax: 2 } });
   const [gone, kept] = [await declare(1, 'gone'), await declare(1, 'kept')];
