@@ -295,8 +295,8 @@ export interface Cluster extends Streams {
   consumerGroups(group: number, stream: number): ConsumerGroups | undefined;
   /** True if this node reaches the other one, and it is not about to stop. */
   isUp(node: number): boolean;
-  /** True if a disk has no room for more records of this group's streams: publishes to them fail. */
-  refusesRecords(group: number): boolean;
+  /** Like `alarm`, for one group alone: a disk has no room for more records of its streams. Null for any group of queues. */
+  streamsAlarm(group: number): string | null;
   /** Queues that this node reports to the others: those of shards that it leads, and its volatile ones. */
   ownQueues(): OwnQueues[];
   /** Reads the time of an entry, in milliseconds since 1970; null if this node does not have it. `done` may be called before this returns. */
@@ -554,8 +554,9 @@ class NodeCluster implements Cluster {
   isUp(node: number): boolean {
     return node === this.node || !this.#host.isInDoubt(node);
   }
-  refusesRecords(group: number): boolean {
-    return this.#host.room.withoutStreams(this.#host.metadata.replicas(group)).length > 0;
+  streamsAlarm(group: number): string | null {
+    const nodes = this.#host.room.stoppingStreams(group);
+    return nodes.length === 0 ? null : `low on disk space for streams: node ${nodes.join(', ')}`;
   }
 
   ownQueues(): OwnQueues[] {

@@ -74,6 +74,7 @@ export class NodeLog implements Log {
   readonly #inSecond = new Set<number>();
   #second: Log | null = null;
   #opening: Promise<unknown> | null = null;
+  /** For the second log. */
   #isEnough = true;
 
   constructor(
@@ -225,9 +226,11 @@ export class NodeLog implements Log {
   scrub(): void {
     this.#both((log) => log.scrub());
   }
-  roomChanged(isEnough: boolean): void {
-    this.#isEnough = isEnough;
-    this.#both((log) => log.roomChanged(isEnough));
+  /** The alarm for streams comes first, and their log must not keep it on by files that nobody needs. */
+  roomChanged(isEnough: boolean, isEnoughForStreams = true): void {
+    this.#isEnough = isEnough && isEnoughForStreams;
+    this.#main.roomChanged(isEnough);
+    this.#second?.roomChanged(this.#isEnough);
   }
   get appendedBytes(): number {
     return this.#main.appendedBytes + (this.#second?.appendedBytes ?? 0);

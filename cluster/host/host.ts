@@ -414,7 +414,7 @@ export class Host {
   #collect(): void {
     if (this.#collecting) return;
     this.#collecting = true;
-    this.#log.roomChanged(this.room.own === 'ok');
+    this.#log.roomChanged(this.room.own === 'ok', !this.room.refusesStreams);
     // An idle group keeps whole entries for slow followers; without this they would keep old files for ever.
     for (const group of this.groups.values()) group.compact();
     const live = livenessOf(this.groups);

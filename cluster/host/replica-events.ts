@@ -3,7 +3,6 @@
 // State owned: the last version of the metadata's members that the parts were told of.
 
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
-import { StreamMachine } from '../machine/streams/stream-machine.ts';
 import { isInForce } from '../machine/versions.ts';
 import { LogTime } from '../peers/time.ts';
 import type { Replica, ReplicaHost } from '../replica/replica.ts';
@@ -76,11 +75,7 @@ export function createReplicaEvents(
     random: (bound) => random.integer(bound),
     machineVersion: () => parts.replicas.metadata.machineVersion,
     dirty: host.dirty,
-    hasRoom: ({ id, machine }) => {
-      const replicas = isVolatileGroup(id) ? [node] : parts.replicas.metadata.replicas(id);
-      const isRefused = machine instanceof StreamMachine && parts.room.withoutStreams(replicas).length > 0;
-      return !isRefused && !parts.room.isFull(replicas);
-    },
+    hasRoom: ({ id }) => !parts.room.isFull(isVolatileGroup(id) ? [node] : parts.replicas.metadata.replicas(id)),
     prepare: (group, header) => parts.duties.prepare(group, header),
     answer: (to, group, { incarnation }, answer, sequence, leader) =>
       parts.mail.answer(to, { group, answer, incarnation, sequence, leader }),

@@ -12,6 +12,7 @@ import { NodeMap } from '../peers/node-map.ts';
 import { Peers } from '../peers/peers.ts';
 import { ClusterTime } from '../peers/time.ts';
 import { Replicas } from '../replica/replicas.ts';
+import { isStream } from '../streams/stream-service.ts';
 import type { HostContext, Parts, PartsHost } from './parts.ts';
 import { createReplicaEvents } from './replica-events.ts';
 import { Traffic } from './traffic.ts';
@@ -114,6 +115,8 @@ function createRoom({ context, parts, report }: Wiring): Room {
     limits: options.limits,
     peers: parts.peers,
     report,
+    streamReplicas: (group) =>
+      isStream(parts.replicas.metadata, group) ? parts.replicas.metadata.replicas(group) : [],
     written: () => processes * log.appendedBytes,
     accepted: () => processes * parts.origin.unapplied.bytes,
     changed: () => parts.mail.statusChanged(),

@@ -1,7 +1,8 @@
 // The room left on disks: this node checks its own every now and then, and the others report theirs.
 //
-//   ok ──► streams take no more records ──► low: publishers of the whole cluster are paused ──► full: groups with a replica there take no more messages
+//   ok ──► publishers to streams with a replica there are paused ──► low: publishers of the whole cluster are paused ──► full: groups with a replica there take no more messages
 //
+// The first two stop messages before they enter a pipe: a batch that the leader refuses holds up all that its node asks of the group.
 // Everything else continues: acknowledgements, deletions, declarations, logins. A write that finds no room waits for it (`log/spare-room.ts`).
 // Between two checks this node counts the bytes that it accepts, in every turn, because publishers can fill a small disk in that time.
 //
@@ -31,6 +32,8 @@ export interface RoomContext {
   readonly limits: Pick<ClusterLimits, 'disk' | 'nodeDeadMilliseconds'>;
   readonly peers: Peers;
   readonly report: ReportEvent;
+  /** The nodes with a replica of a group of streams; none for any other group. */
+  streamReplicas(group: number): readonly number[];
   /** Bytes that the logs on this disk have written since the start. */
   written(): number;
   /** Bytes that the logs on this disk have accepted and not written yet. */
@@ -58,6 +61,8 @@ export class Room {
   /** Nodes whose disks are low, ascending. */
   #low: readonly number[] = [];
   #refusesStreams = false;
+  /** Nodes whose disks have no room for more records of streams. */
+  #withoutStreams: readonly number[] = [];
 
   constructor(context: RoomContext) {
     this.#context = context;
@@ -85,10 +90,13 @@ export class Room {
   }
   /** The nodes among these whose disks have no room for more records of streams. */
   withoutStreams(nodes: readonly number[]): readonly number[] {
-    const { node: self, peers } = this.#context;
-    return nodes.filter((node) =>
-      node === self ? this.#refusesStreams : peers.get(node)?.status?.refusesStreams === true,
-    );
+    return nodes.filter((node) => this.#withoutStreams.includes(node));
+  }
+  /** The nodes because of which publishers to this group wait, while those to queues need not. */
+  stoppingStreams(group: number): readonly number[] {
+    return this.#withoutStreams.length === 0
+      ? this.#withoutStreams
+      : this.withoutStreams(this.#context.streamReplicas(group));
   }
 
   /** True if one of these nodes has no room for messages. */
@@ -103,6 +111,8 @@ export class Room {
     if (!this.#looking && now >= this.#lookAt) {
       this.#lookAt = now + limits.disk.checkMilliseconds;
       this.#check();
+      // A replica may have moved away from such a disk.
+      if (this.#withoutStreams.length > 0) this.#context.alarmChanged();
     }
     this.#updateLow();
   }
@@ -150,8 +160,12 @@ export class Room {
   #checkStreams({ free, total }: Space): void {
     const refuses = free < threshold(boundsOf(total, this.#context.limits.disk).streams, this.#refusesStreams);
     if (refuses === this.#refusesStreams) return;
+    const { report, changed } = this.#context;
     this.#refusesStreams = refuses;
-    this.#context.changed();
+    if (refuses) report('warn', 'disk is low for streams: their publishers wait', { free, total });
+    else report('info', 'there is room for streams on the disk again', { free, total });
+    changed();
+    this.#updateLow();
   }
 
   #setOwn(room: DiskRoom, { free, total }: Space): void {
@@ -167,19 +181,24 @@ export class Room {
 
   #updateLow(): void {
     const { node, peers, alarmChanged } = this.#context;
-    const wasOn = this.#low.length > 0;
+    const [wasOn, stopped] = [this.#low.length > 0, this.#withoutStreams.length];
     const all = [node, ...Array.from(peers.all(), (peer) => peer.node)];
     const low = all.filter((other) => this.#roomOf(other) !== 'ok').sort((a, b) => a - b);
     // An empty list is not replaced by another one: this runs at every tick.
     if (low.length > 0 || wasOn) this.#low = low;
-    if (low.length > 0 !== wasOn) alarmChanged();
+    this.#withoutStreams = all.filter((other) =>
+      other === node ? this.#refusesStreams : this.#statusOf(other)?.refusesStreams === true,
+    );
+    if (low.length > 0 !== wasOn || this.#withoutStreams.length !== stopped) alarmChanged();
   }
 
   #roomOf(node: number): DiskRoom {
-    const { node: self, peers, limits } = this.#context;
-    if (node === self) return this.#own;
-    if (peers.silentMilliseconds(node) >= limits.nodeDeadMilliseconds) return 'ok';
-    return peers.get(node)?.status?.disk ?? 'ok';
+    return node === this.#context.node ? this.#own : (this.#statusOf(node)?.disk ?? 'ok');
+  }
+
+  #statusOf(node: number) {
+    const { peers, limits } = this.#context;
+    return peers.silentMilliseconds(node) >= limits.nodeDeadMilliseconds ? undefined : peers.get(node)?.status;
   }
 }
 

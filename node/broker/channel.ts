@@ -256,6 +256,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { publication, traits } = request;
     const tally = this.route(publication, request.properties, traits);
     if (tally instanceof BrokerError) return tally;
+    const refusal = this.session.refusalByStreams(tally.route.shards);
+    if (refusal !== null) return refusal;
     if (tally.publishes++ === 0) tallies.listRoute(tally);
     const shards = targetsOf(cluster.metadata, this.session.vhost, publication, traits, tally.route);
     if (shards.length === 0) {

@@ -142,6 +142,8 @@ export interface SessionContext {
   spend(messages: number, bytes: number): BrokerError | null;
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
+  /** For a session of requests, which cannot pause: the error if the streams of one of these groups have no room. */
+  refusalByStreams(groups: readonly { readonly shard: number }[]): BrokerError | null;
   channelClosed(channel: ChannelContext): void;
 }
 

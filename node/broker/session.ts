@@ -33,6 +33,7 @@ import { type OnRefusal, Rights } from './rights.ts';
 import { readRecords } from './streams/reading.ts';
 import type { BrokerTopics } from './topics/api.ts';
 import { SessionTopics } from './topics/topics.ts';
+import { alarmed } from './unavailable.ts';
 
 /** Timers cannot be longer than some 24 days. */
 const expiryMillisecondsMax = 86_400_000;
@@ -53,7 +54,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #channels = new Set<ClientChannel>();
   /** Calls of `receive` and `readRecords` without an answer yet. */
   readonly #receives = new Set<{ readonly queue: string; giveUp(): void; refuse(error: BrokerError): void }>();
-  /** Pipes that this connection published to and that were too full. */
+  /** Pipes that this connection published to and that were too full, or whose streams had no room. */
   readonly #congested = new Set<Pipe>();
   /** Made for the first request of a client of Kafka. */
   #topics: SessionTopics | null = null;
@@ -177,9 +178,27 @@ export class ClientSession implements BrokerSession, SessionContext {
    * pauses only for the shards that it publishes to: a slow shard, or one without a majority, does not affect other publishers.
    */
   published(pipe: Pipe): void {
-    const isCongested = pipe.isCongestedFor(this);
-    if (isCongested) this.#congested.add(pipe);
-    if (!this.#paused && (isCongested || this.broker.cluster.alarm !== null)) this.#pause();
+    const mustWait = this.#mustWaitFor(pipe);
+    if (mustWait) this.#congested.add(pipe);
+    if (!this.#paused && (mustWait || this.broker.cluster.alarm !== null)) this.#pause();
+  }
+
+  #mustWaitFor(pipe: Pipe): boolean {
+    return pipe.isCongestedFor(this) || this.broker.cluster.streamsAlarm(pipe.group) !== null;
+  }
+
+  refusalByStreams(groups: readonly { readonly shard: number }[]): BrokerError | null {
+    if (!this.#isOfRequests) return null;
+    for (const { shard } of groups) {
+      const alarm = this.broker.cluster.streamsAlarm(shard);
+      if (alarm !== null) return alarmed(alarm);
+    }
+    return null;
+  }
+
+  /** Requests share this session, so a pause would hold up other clients. */
+  get #isOfRequests(): boolean {
+    return this.info.protocol === 'HTTP';
   }
 
   /** The limits of users or virtual hosts have changed. */
@@ -198,8 +217,7 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   #spend(messages: number, bytes: number): BrokerError | null {
     const now = this.broker.clock.now();
-    // Requests share this session, so a pause would hold up other clients.
-    const isRequest = this.info.protocol === 'HTTP';
+    const isRequest = this.#isOfRequests;
     const reached = isRequest ? this.#shares.find((share) => share.waitAt(now) > 0) : undefined;
     if (reached !== undefined) {
       const seconds = Math.ceil(reached.waitAt(now) / 1_000);
@@ -231,14 +249,17 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   /** Tells a publisher that a disk alarm has paused it, if its protocol can. */
   tellAlarm(): void {
-    const { alarm } = this.broker.cluster;
-    if (this.#paused && alarm !== null) this.events.blocked(alarm);
+    if (!this.#paused) return;
+    const { cluster } = this.broker;
+    let { alarm } = cluster;
+    for (const { group } of this.#congested) alarm ??= cluster.streamsAlarm(group);
+    if (alarm !== null) this.events.blocked(alarm);
   }
 
   /** Resumes the publishers, unless another reason still pauses them. */
   resume(): void {
     if (!this.#paused || this.#rest !== null || !this.gate.isEmpty || this.broker.cluster.alarm !== null) return;
-    for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
+    for (const pipe of this.#congested) if (this.#mustWaitFor(pipe)) return;
     this.#congested.clear();
     this.#paused = false;
     this.events.unblocked();

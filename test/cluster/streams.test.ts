@@ -10,7 +10,6 @@ import { newMessage } from '../support/new-message.ts';
 import {
   ask,
   bodies,
-  bodyOf,
   cluster,
   declare,
   publish,
@@ -341,7 +340,7 @@ test('a node alone leads its streams again as soon as it has started', async () 
   expect(cluster.clock.now() - began).toBeLessThan(defaultLimits.electionTicks * defaultLimits.tickMilliseconds);
 }, 60_000);
 
-test('a disk that fills up refuses records of streams, while queues still take messages', async () => {
+test('a disk that fills up stops the publishers of streams, and not those of queues', async () => {
   await started(3, 9, { disk: { freeBytesMin: 200_000, reserveBytes: 20_000, checkMilliseconds: 100 } });
   const stream = await declare(1, 's');
   await publish(1, stream, 0, 20);
@@ -352,16 +351,10 @@ test('a disk that fills up refuses records of streams, while queues still take m
   await within(() => cluster.node(1).cluster.status().streams.refusedBy.includes(node), 'the node tells');
   await cluster.clock.run(1_000);
   expect(cluster.node(1).cluster.status()).toMatchObject({ alarm: null, streams: { largest: { uid: stream.uid } } });
-  let confirmed = 0;
-  const target = { confirmed: () => void confirmed++, unroutable() {} };
-  cluster
-    .node(1)
-    .cluster.pipe(stream.group)
-    .publish({}, [stream.uid], newMessage(bodyOf(20)), target, 0);
-  await cluster.clock.run(3_000);
-  expect(confirmed).toBe(0);
+  const alarmOf = (group: number) => cluster.node(1).cluster.streamsAlarm(group);
+  expect([alarmOf(stream.group), alarmOf(1)]).toEqual([`low on disk space for streams: node ${node}`, null]);
   disk.capacity = Number.POSITIVE_INFINITY;
-  await within(() => confirmed === 1, 'the record is taken');
+  await within(() => alarmOf(stream.group) === null, 'the end of the alarm');
 }, 60_000);
 
 describe('copying ranges', () => {

@@ -33,6 +33,8 @@ export function move(
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
     const { shards } = tally.route;
     if (shards.length === 0) return answer('no queue');
+    const refusal = channel.session.refusalByStreams(shards);
+    if (refusal !== null) return reply({ ok: false, error: refusal });
     const source = channel.shardOf(consumer);
     if (source === undefined) return answer('gone');
     publishes.push({ held, shards });

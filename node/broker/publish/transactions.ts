@@ -35,6 +35,8 @@ export function commit(
   for (const held of publishes) {
     const tally = channel.route(held.publication, held.properties, held.traits);
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
+    const refusal = channel.session.refusalByStreams(tally.route.shards);
+    if (refusal !== null) return reply({ ok: false, error: refusal });
     tallies.push(tally);
     const shards = targetsOf(cluster.metadata, channel.session.vhost, held.publication, held.traits, tally.route);
     if (shards.length === 0) unroutable.push(held);

@@ -50,7 +50,7 @@ export class Appending {
     // The batch has waited for its check, and the earlier ones have ended with their incarnation.
     if (cluster.incarnation !== this.#session.id.incarnation) return reply({ kind: 'no-majority' });
     // Clients try again later. Pausing them would also stop the heartbeats of their consumers.
-    if (cluster.alarm !== null || cluster.refusesRecords(partition.group)) return reply({ kind: 'no-room' });
+    if ((cluster.alarm ?? cluster.streamsAlarm(partition.group)) !== null) return reply({ kind: 'no-room' });
     const pipe = cluster.pipe(partition.group);
     if (pipe.isStalled) return reply({ kind: 'no-majority' });
     this.#session.spend(records, batch.length);

@@ -525,6 +525,8 @@ test('waste does not keep publishers waiting at the alarm for streams', async ()
   disk.capacity = 40_000_000;
   disk.put('other', Buffer.alloc(disk.capacity - disk.usedBytes() - 7_900_000));
   await cluster.clock.run(3_000);
+  const isAlarmed = () => cluster.node(1).cluster.streamsAlarm(kept.group) !== null;
+  expect(isAlarmed()).toBe(true);
   await remove(gone);
-  await publish(1, kept, 80, 81, recordBytes);
+  await within(() => !isAlarmed(), 'the end of the alarm');
 });

@@ -1,0 +1,119 @@
+// A disk without room for streams: only their publishers wait, and those only at their door, so that nothing else waits behind their records.
+
+import { afterEach, expect, test } from 'vitest';
+import { defaultLimits } from '../../../../cluster/index.ts';
+import type { Broker } from '../../../../node/broker/broker.ts';
+import { RequestClient } from '../../../../node/broker/client.ts';
+import { BrokerClient, createBroker } from '../../../support/broker-client.ts';
+import { cluster, declare, publish, readAll, started, within } from '../../../support/stream-cluster.ts';
+
+afterEach(() => {
+  for (const row of cluster.nodes) expect(row.fatal, `node ${row.node}`).toBeNull();
+});
+
+const mib = 1024 * 1024;
+const reason = 'low on disk space for streams: node 2';
+let broker: Broker;
+
+async function start(streams = defaultLimits.streams) {
+  await started(3, 9, { streams, disk: { freeBytesMin: 4 * mib, reserveBytes: mib, checkMilliseconds: 100 } });
+  broker = createBroker(cluster.node(1), cluster);
+  return declare(1, 's');
+}
+
+/** Streams stop at 8 MiB, and queues at 4. */
+function leaveOnNode2(bytes: number): void {
+  const { disk } = cluster.node(2);
+  disk.put('filler', Buffer.alloc(40 * mib));
+  disk.capacity = disk.usedBytes() + bytes;
+}
+
+async function raiseAlarm(): Promise<void> {
+  leaveOnNode2(6 * mib);
+  await within(() => cluster.node(1).cluster.status().streams.refusedBy.includes(2), 'the alarm');
+}
+
+test('records that are on their way hold up no reader of their node, and publishers resume by themselves', async () => {
+  const stream = await start();
+  const [publisher, other] = [new BrokerClient(broker, cluster), new BrokerClient(broker, cluster)];
+  await other.declare('q');
+  leaveOnNode2(6 * mib);
+  let published = 0;
+  for (; !publisher.paused && published < 1_000; published++) {
+    publisher.publish('s', 'record');
+    await cluster.clock.run(1);
+  }
+  let isUpToDate: boolean | undefined;
+  other.connection.topics.whenUpToDate(stream.group, (answer) => {
+    isUpToDate = answer;
+  });
+  other.publish('q', 'message');
+  await cluster.clock.run(1_000);
+  expect([isUpToDate, other.confirmed, other.paused]).toEqual([true, [1], false]);
+  expect([publisher.paused, publisher.blocked, publisher.confirmed.length]).toEqual([true, reason, published]);
+  expect(await readAll(1, stream)).toHaveLength(published);
+  leaveOnNode2(20 * mib);
+  await within(() => !publisher.paused && publisher.blocked === null, 'the publisher resumes');
+  const events = cluster.node(2).logs.flatMap(({ event }) => (/disk/.test(event) ? [event] : []));
+  expect(events).toEqual([
+    'disk is low for streams: their publishers wait',
+    'there is room for streams on the disk again',
+  ]);
+});
+
+test('the alarm of a dead node does not pause publishers', async () => {
+  await start();
+  await raiseAlarm();
+  const publisher = new BrokerClient(broker, cluster);
+  publisher.publish('s', 'record');
+  expect(publisher.paused).toBe(true);
+  cluster.kill(2);
+  await within(() => !publisher.paused, 'the publisher resumes');
+});
+
+test('a request is refused with the reason, and stores nothing', async () => {
+  const stream = await start();
+  await raiseAlarm();
+  const principal = { user: 'guest', uid: null, tags: [] };
+  const info = { principal, vhost: '/', protocol: 'HTTP', remoteAddress: '', clientProperties: {} };
+  const client = new RequestClient(broker, info);
+  const body = Buffer.from('record');
+  const publication = { exchange: '', routingKey: 's', key: Buffer.from('\0\x01s'), mandatory: false, route: null };
+  const request = { publication, properties: Buffer.alloc(2), body: [body], bodyBytes: body.length, traits: null };
+  const outcomes = Promise.allSettled([
+    client.publish({ exchange: '', routingKey: 's', mandatory: true, properties: {}, body }),
+    client.ask<void>((channel, reply) => channel.commit([request], [], reply)),
+  ]);
+  await cluster.clock.run(20_000);
+  const refused = { status: 'rejected', reason: { detail: `publishers have to wait: ${reason}` } };
+  expect(await outcomes).toMatchObject([refused, refused]);
+  leaveOnNode2(20 * mib);
+  await cluster.clock.run(2_000);
+  expect(await readAll(1, stream)).toEqual([]);
+});
+
+test('dead letters for a stream wait in their queue', async () => {
+  const stream = await start();
+  await raiseAlarm();
+  const client = new BrokerClient(broker, cluster);
+  const terms = { 'x-message-ttl': 1, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 's' };
+  await client.declare('q', { arguments: terms });
+  client.publish('q', 'letter');
+  await cluster.clock.run(3_000);
+  const pipes = cluster.nodes.map((row) => row.cluster.pipe(stream.group).unappliedBytes);
+  expect([await readAll(1, stream), pipes]).toEqual([[], [0, 0, 0]]);
+  leaveOnNode2(20 * mib);
+  await cluster.clock.run(3_000);
+  expect(await readAll(1, stream)).toEqual(['letter']);
+});
+
+test('the log of streams gives up the files that it keeps for slow replicas', async () => {
+  const { streams } = defaultLimits;
+  const stream = await start({ ...streams, log: { ...streams.log, fileBytesMax: 200_000 } });
+  await publish(1, stream, 0, 100, 40_000);
+  await cluster.clock.run(3_000);
+  leaveOnNode2(7 * mib);
+  const isRefused = () => cluster.node(1).cluster.status().streams.refusedBy.includes(2);
+  await within(isRefused, 'the alarm');
+  await within(() => !isRefused(), 'the end of the alarm');
+});
