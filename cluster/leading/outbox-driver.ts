@@ -39,8 +39,6 @@ export interface OutboxContext {
   /** True if messages may be routed by the metadata here. An outdated copy might miss a queue that was declared on another node. */
   isFresh(): boolean;
   pipe(group: number): Pipe;
-  /** False while a disk has no room for the group's streams. */
-  hasRoom(group: number): boolean;
   /** Reads a message. `done` is not called once `isWanted` returns false. */
   read(
     group: number,
@@ -303,7 +301,7 @@ export class OutboxDriver {
     const { metadata } = this.#context;
     if (metadata.appliedIndex < shard.lettersRoutedBy || metadata.machineVersion < shard.version) return;
     const pipe = this.#context.pipe(target);
-    if (pipe.isStalled || pipe.isCongestedFor() || !this.#context.hasRoom(target)) return;
+    if (pipe.isStalled || pipe.isCongestedFor()) return;
     // The target remembers refusals for this many rows only.
     const ahead = shard.outbox.lastDone(target) + rowsAheadMax - flow.sentTo;
     // Each stream stores its own copy.

@@ -280,10 +280,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   }
 
   congestionChanged(): void {
-    for (const session of this.#sessions) {
-      session.tellAlarm();
-      session.resume();
-    }
+    for (const session of this.#sessions) session.congestionChanged();
   }
 
   metadataFresh(): void {

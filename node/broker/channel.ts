@@ -256,8 +256,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { publication, traits } = request;
     const tally = this.route(publication, request.properties, traits);
     if (tally instanceof BrokerError) return tally;
-    const refusal = this.session.refusalByStreams(tally.route.shards);
-    if (refusal !== null) return refusal;
+    const stop = this.session.stopByStreams(tally.route.shards);
+    if (stop !== null) return stop === 'held' ? this.#hold(request, confirmTag) : stop;
     if (tally.publishes++ === 0) tallies.listRoute(tally);
     const shards = targetsOf(cluster.metadata, this.session.vhost, publication, traits, tally.route);
     if (shards.length === 0) {
@@ -385,7 +385,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#whenFresh(reply, () => {
       // Streams lease nothing, so their settlements need no commit.
       const leased = this.#readers?.settleOwn(settlements) ?? settlements;
-      commit(this, this.#events, publishes, leased, reply);
+      const attempt = () => commit(this, this.#events, publishes, leased, reply, () => this.#whenFresh(reply, attempt));
+      attempt();
     });
   }
 

@@ -142,8 +142,8 @@ export interface SessionContext {
   spend(messages: number, bytes: number): BrokerError | null;
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
-  /** For a session of requests, which cannot pause: the error if the streams of one of these groups have no room. */
-  refusalByStreams(groups: readonly { readonly shard: number }[]): BrokerError | null;
+  /** Null unless the streams of one of these groups have no room. Then a request gets an error; for a connection the gate is shut, and the caller must hold its publishes there. */
+  stopByStreams(groups: readonly { readonly shard: number }[]): 'held' | BrokerError | null;
   channelClosed(channel: ChannelContext): void;
 }
 

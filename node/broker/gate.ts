@@ -1,12 +1,13 @@
-// Holds a connection's operations while this node may not rely on its metadata.
+// Holds a connection's operations while this node may not rely on its metadata, or a stream that it publishes to has no room.
 //
-//   open → shut, by a chunk of bytes that came while there was no lease → opened again: what waited is done, in order
+//   open → shut, by a chunk of bytes that came while there was no lease, or by such a publish → opened again: what waited is done, in order
 //
 // The gate checks the lease when bytes arrive, before they are parsed, and not when their messages are routed. The client sent these bytes before
 // that moment. So no declaration that was answered later can precede them, however long this process is then suspended.
 //
 // State owned: the held operations. They are bounded because the socket is not read meanwhile: the rest of one chunk, and what channels had waiting
-// behind replies. Publishes without confirms outlive their connection here, as they would have if they had been routed at once.
+// behind replies. Publishes without confirms outlive their connection here, as they would have if they had been routed at once;
+// but not those that wait for room.
 
 /** One operation, with copies of everything it needs. */
 export interface Held {
@@ -28,12 +29,15 @@ export class Gate {
     this.#held.push(operation);
   }
 
-  /** Operations requested from now on run at once: none of the same client can still be held here. */
+  /** Runs what has waited. If one operation shuts the gate again, the later ones stay behind it. */
   open(): void {
     this.isShut = false;
     const held = this.#held;
     this.#held = [];
-    for (const operation of held) operation.run();
+    for (const operation of held) {
+      if (this.isShut) this.#held.push(operation);
+      else operation.run();
+    }
   }
 
   refuse(): void {

@@ -1,6 +1,6 @@
 // One client connection of the broker: its channels, its exclusive queues, and when its publishers pause.
 //
-// State owned: the channels, the pipes that were too full, operations that wait for the metadata (`gate.ts`). Invariant: a closed session sends
+// State owned: the channels, the pipes that were too full, operations that wait for the metadata or for room (`gate.ts`). Invariant: a closed session sends
 // nothing except its end.
 
 import type { ConnectionId, Pipe, Timer } from '../../cluster/index.ts';
@@ -54,8 +54,10 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #channels = new Set<ClientChannel>();
   /** Calls of `receive` and `readRecords` without an answer yet. */
   readonly #receives = new Set<{ readonly queue: string; giveUp(): void; refuse(error: BrokerError): void }>();
-  /** Pipes that this connection published to and that were too full, or whose streams had no room. */
+  /** Pipes that this connection published to and that were too full. */
   readonly #congested = new Set<Pipe>();
+  /** The group of streams whose alarm keeps the gate shut. */
+  #alarmedGroup: number | null = null;
   /** Made for the first request of a client of Kafka. */
   #topics: SessionTopics | null = null;
   #paused = false;
@@ -178,22 +180,25 @@ export class ClientSession implements BrokerSession, SessionContext {
    * pauses only for the shards that it publishes to: a slow shard, or one without a majority, does not affect other publishers.
    */
   published(pipe: Pipe): void {
-    const mustWait = this.#mustWaitFor(pipe);
-    if (mustWait) this.#congested.add(pipe);
-    if (!this.#paused && (mustWait || this.broker.cluster.alarm !== null)) this.#pause();
+    const isCongested = pipe.isCongestedFor(this);
+    if (isCongested) this.#congested.add(pipe);
+    if (!this.#paused && (isCongested || this.broker.cluster.alarm !== null)) this.#pause();
   }
 
-  #mustWaitFor(pipe: Pipe): boolean {
-    return pipe.isCongestedFor(this) || this.broker.cluster.streamsAlarm(pipe.group) !== null;
-  }
-
-  refusalByStreams(groups: readonly { readonly shard: number }[]): BrokerError | null {
-    if (!this.#isOfRequests) return null;
+  stopByStreams(groups: readonly { readonly shard: number }[]): BrokerError | 'held' | null {
     for (const { shard } of groups) {
       const alarm = this.broker.cluster.streamsAlarm(shard);
-      if (alarm !== null) return alarmed(alarm);
+      if (alarm === null) continue;
+      if (this.#isOfRequests) return alarmed(alarm);
+      this.#alarmedGroup = shard;
+      this.gate.isShut = true;
+      return 'held';
     }
     return null;
+  }
+
+  get #streamsAlarm(): string | null {
+    return this.#alarmedGroup === null ? null : this.broker.cluster.streamsAlarm(this.#alarmedGroup);
   }
 
   /** Requests share this session, so a pause would hold up other clients. */
@@ -244,22 +249,26 @@ export class ClientSession implements BrokerSession, SessionContext {
   #pause(): void {
     this.#paused = true;
     this.events.pause();
-    this.tellAlarm();
+    this.#tellAlarm();
   }
 
   /** Tells a publisher that a disk alarm has paused it, if its protocol can. */
-  tellAlarm(): void {
-    if (!this.#paused) return;
-    const { cluster } = this.broker;
-    let { alarm } = cluster;
-    for (const { group } of this.#congested) alarm ??= cluster.streamsAlarm(group);
+  #tellAlarm(): void {
+    const alarm = this.#paused ? (this.broker.cluster.alarm ?? this.#streamsAlarm) : null;
     if (alarm !== null) this.events.blocked(alarm);
+  }
+
+  /** A pipe has drained, or an alarm has begun or ended. */
+  congestionChanged(): void {
+    if (this.#alarmedGroup !== null && this.broker.cluster.isFresh) this.freshAgain();
+    this.#tellAlarm();
+    this.resume();
   }
 
   /** Resumes the publishers, unless another reason still pauses them. */
   resume(): void {
     if (!this.#paused || this.#rest !== null || !this.gate.isEmpty || this.broker.cluster.alarm !== null) return;
-    for (const pipe of this.#congested) if (this.#mustWaitFor(pipe)) return;
+    for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
     this.#congested.clear();
     this.#paused = false;
     this.events.unblocked();
@@ -278,7 +287,9 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** Holds an operation that needs the metadata, while the gate is shut. */
   hold(operation: Held): void {
     this.gate.hold({ ...operation, run: () => this.attempt(operation.run) });
-    if (!this.#paused && !this.#closed) this.#pause();
+    if (this.#closed) return;
+    if (this.#paused) this.#tellAlarm();
+    else this.#pause();
   }
 
   attempt(work: () => void): void {
@@ -287,6 +298,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   freshAgain(): void {
+    if (this.#streamsAlarm !== null) return;
+    this.#alarmedGroup = null;
     this.gate.open();
     this.resume();
   }
@@ -326,6 +339,8 @@ export class ClientSession implements BrokerSession, SessionContext {
       pending++;
       channel.close(oneIsDone);
     }
+    // An alarm may last for days, in which any number of connections would leave their publishes here. None of them was confirmed.
+    if (this.#alarmedGroup !== null) this.gate.clear();
     this.broker.sessionClosed(this, !this.gate.isEmpty);
     // The command is sent once, and stays in its pipe until it is applied. If this incarnation ends before that, its queues end with it.
     const { cluster } = this.broker;

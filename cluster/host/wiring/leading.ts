@@ -40,7 +40,6 @@ export function createOutbox({ context, host, parts }: Wiring): OutboxDriver {
     // While a disk is short of room, dead letters stay in their source shard.
     isFresh: () => parts.lease.isFresh && parts.room.low.length === 0,
     pipe: (group) => parts.origin.pipe(group),
-    hasRoom: (group) => parts.room.stoppingStreams(group).length === 0,
     read: (group, entry, ordinals, isWanted, done) => parts.feeds.read(group, entry, ordinals, isWanted, done),
     format: {
       readHeaders: options.readHeaders ?? noHeaders,

@@ -6,7 +6,7 @@ import type { ChannelEvents, Move, MoveOutcome, Reply } from '../api.ts';
 import type { BrokerContext, CommitContext } from '../context.ts';
 import { commitWhole, homeOf, type RoutedPublish } from '../publish/whole-commits.ts';
 import type { RouteTally } from '../tallies.ts';
-import { notStored, shardUnavailable } from '../unavailable.ts';
+import { alarmed, notStored, shardUnavailable } from '../unavailable.ts';
 
 const outcomes: ReadonlyMap<ResultCode, MoveOutcome> = new Map<ResultCode, MoveOutcome>([
   [ResultCode.ok, 'moved'],
@@ -33,8 +33,8 @@ export function move(
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
     const { shards } = tally.route;
     if (shards.length === 0) return answer('no queue');
-    const refusal = channel.session.refusalByStreams(shards);
-    if (refusal !== null) return reply({ ok: false, error: refusal });
+    const alarm = cluster.streamsAlarm(shards[0]!.shard);
+    if (alarm !== null) return reply({ ok: false, error: alarmed(alarm) });
     const source = channel.shardOf(consumer);
     if (source === undefined) return answer('gone');
     publishes.push({ held, shards });

@@ -26,6 +26,7 @@ export function commit(
   publishes: readonly PublishRequest[],
   settlements: readonly HeldSettlement[],
   reply: Reply<void>,
+  hold: () => void,
 ): void {
   const { cluster } = channel.broker;
   const shares = new Map<number, Share>();
@@ -35,8 +36,8 @@ export function commit(
   for (const held of publishes) {
     const tally = channel.route(held.publication, held.properties, held.traits);
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
-    const refusal = channel.session.refusalByStreams(tally.route.shards);
-    if (refusal !== null) return reply({ ok: false, error: refusal });
+    const stop = channel.session.stopByStreams(tally.route.shards);
+    if (stop !== null) return stop === 'held' ? hold() : reply({ ok: false, error: stop });
     tallies.push(tally);
     const shards = targetsOf(cluster.metadata, channel.session.vhost, held.publication, held.traits, tally.route);
     if (shards.length === 0) unroutable.push(held);

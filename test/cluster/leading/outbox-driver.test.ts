@@ -92,7 +92,6 @@ class World {
       shards: new Map([[3, script.machine]]),
       batches: { append } as unknown as LeaderBatches,
       isFresh: () => true,
-      hasRoom: () => true,
       pipe: () =>
         ({
           isStalled: false,

@@ -4,7 +4,7 @@ import { afterEach, expect, test } from 'vitest';
 import { defaultLimits } from '../../../../cluster/index.ts';
 import type { Broker } from '../../../../node/broker/broker.ts';
 import { RequestClient } from '../../../../node/broker/client.ts';
-import { BrokerClient, createBroker } from '../../../support/broker-client.ts';
+import { BrokerClient, createBroker, textOf } from '../../../support/broker-client.ts';
 import { cluster, declare, publish, readAll, started, within } from '../../../support/stream-cluster.ts';
 
 afterEach(() => {
@@ -26,6 +26,12 @@ function leaveOnNode2(bytes: number): void {
   const { disk } = cluster.node(2);
   disk.put('filler', Buffer.alloc(40 * mib));
   disk.capacity = disk.usedBytes() + bytes;
+}
+
+function requestOf(queue: string, text: string) {
+  const key = Buffer.from([0, queue.length, ...Buffer.from(queue)]);
+  const publication = { exchange: '', routingKey: queue, key, mandatory: false, route: null };
+  return { publication, properties: Buffer.alloc(2), body: [Buffer.from(text)], bodyBytes: text.length, traits: null };
 }
 
 async function raiseAlarm(): Promise<void> {
@@ -50,10 +56,11 @@ test('records that are on their way hold up no reader of their node, and publish
   other.publish('q', 'message');
   await cluster.clock.run(1_000);
   expect([isUpToDate, other.confirmed, other.paused]).toEqual([true, [1], false]);
-  expect([publisher.paused, publisher.blocked, publisher.confirmed.length]).toEqual([true, reason, published]);
-  expect(await readAll(1, stream)).toHaveLength(published);
+  expect([publisher.paused, publisher.blocked, publisher.confirmed.length]).toEqual([true, reason, published - 1]);
   leaveOnNode2(20 * mib);
   await within(() => !publisher.paused && publisher.blocked === null, 'the publisher resumes');
+  await within(() => publisher.confirmed.length === published, 'the last confirm');
+  expect(await readAll(1, stream)).toHaveLength(published);
   const events = cluster.node(2).logs.flatMap(({ event }) => (/disk/.test(event) ? [event] : []));
   expect(events).toEqual([
     'disk is low for streams: their publishers wait',
@@ -78,11 +85,9 @@ test('a request is refused with the reason, and stores nothing', async () => {
   const info = { principal, vhost: '/', protocol: 'HTTP', remoteAddress: '', clientProperties: {} };
   const client = new RequestClient(broker, info);
   const body = Buffer.from('record');
-  const publication = { exchange: '', routingKey: 's', key: Buffer.from('\0\x01s'), mandatory: false, route: null };
-  const request = { publication, properties: Buffer.alloc(2), body: [body], bodyBytes: body.length, traits: null };
   const outcomes = Promise.allSettled([
     client.publish({ exchange: '', routingKey: 's', mandatory: true, properties: {}, body }),
-    client.ask<void>((channel, reply) => channel.commit([request], [], reply)),
+    client.ask<void>((channel, reply) => channel.commit([requestOf('s', 'record')], [], reply)),
   ]);
   await cluster.clock.run(20_000);
   const refused = { status: 'rejected', reason: { detail: `publishers have to wait: ${reason}` } };
@@ -92,17 +97,45 @@ test('a request is refused with the reason, and stores nothing', async () => {
   expect(await readAll(1, stream)).toEqual([]);
 });
 
-test('dead letters for a stream wait in their queue', async () => {
+test('connections that publish once and go store nothing, and are not kept', async () => {
+  const stream = await start();
+  await raiseAlarm();
+  for (let number = 0; number < 5; number++) {
+    const client = new BrokerClient(broker, cluster);
+    client.publish('s', 'record');
+    await cluster.clock.run(100);
+    expect([client.confirmed, client.blocked]).toEqual([[], reason]);
+    client.close();
+    expect(client.connection.gate.isEmpty).toBe(true);
+  }
+  expect(await readAll(1, stream)).toEqual([]);
+});
+
+test('transactions, publishes and other requests of a connection wait in their order', async () => {
+  const stream = await start();
+  const client = new BrokerClient(broker, cluster);
+  await client.declare('q');
+  await raiseAlarm();
+  const answers: unknown[] = [];
+  client.channel.commit([requestOf('q', 'both'), requestOf('s', 'first')], [], ({ ok }) => answers.push(ok));
+  client.publish('q', 'behind');
+  client.channel.checkQueue('q', ({ ok }) => answers.push(ok));
+  await cluster.clock.run(40_000);
+  const waiting = (await new BrokerClient(broker, cluster).state('q')).messages;
+  expect([answers, client.confirmed, client.blocked, waiting]).toEqual([[], [], reason, 0]);
+  leaveOnNode2(20 * mib);
+  await within(() => answers.length === 2 && !client.paused, 'the answers');
+  expect([answers, await readAll(1, stream)]).toEqual([[true, true], ['first']]);
+  expect([await client.get('q'), await client.get('q')].map((got) => textOf(got!.message))).toEqual(['both', 'behind']);
+});
+
+test('dead letters still reach a stream, since they would take the same room in their queue', async () => {
   const stream = await start();
   await raiseAlarm();
   const client = new BrokerClient(broker, cluster);
   const terms = { 'x-message-ttl': 1, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 's' };
   await client.declare('q', { arguments: terms });
   client.publish('q', 'letter');
-  await cluster.clock.run(3_000);
-  const pipes = cluster.nodes.map((row) => row.cluster.pipe(stream.group).unappliedBytes);
-  expect([await readAll(1, stream), pipes]).toEqual([[], [0, 0, 0]]);
-  leaveOnNode2(20 * mib);
   await cluster.clock.run(3_000);
   expect(await readAll(1, stream)).toEqual(['letter']);
 });
