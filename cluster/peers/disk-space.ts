@@ -2,7 +2,7 @@
 //
 //   ok ──► publishers to streams with a replica there are paused ──► low: publishers of the whole cluster are paused ──► full: groups with a replica there take no more messages
 //
-// The first two stop messages before they enter a pipe: a batch that the leader refuses holds up all that its node asks of the group.
+// The first two stop publishers before their pipes: a batch that the leader refuses holds up all that its node asks of the group.
 // Everything else continues: acknowledgements, deletions, declarations, logins. A write that finds no room waits for it (`log/spare-room.ts`).
 // Between two checks this node counts the bytes that it accepts, in every turn, because publishers can fill a small disk in that time.
 //

@@ -256,7 +256,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { publication, traits } = request;
     const tally = this.route(publication, request.properties, traits);
     if (tally instanceof BrokerError) return tally;
-    const stop = this.session.stopByStreams(tally.route.shards);
+    const stop = this.session.stopByAlarm(tally.route.shards, confirmTag > 0);
     if (stop !== null) return stop === 'held' ? this.#hold(request, confirmTag) : stop;
     if (tally.publishes++ === 0) tallies.listRoute(tally);
     const shards = targetsOf(cluster.metadata, this.session.vhost, publication, traits, tally.route);

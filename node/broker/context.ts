@@ -142,8 +142,11 @@ export interface SessionContext {
   spend(messages: number, bytes: number): BrokerError | null;
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
-  /** Null unless the streams of one of these groups have no room. Then a request gets an error; for a connection the gate is shut, and the caller must hold its publishes there. */
-  stopByStreams(groups: readonly { readonly shard: number }[]): 'held' | BrokerError | null;
+  /**
+   * Call it before a publish to these groups; null: go on. During a disk alarm a request gets an error, and a connection pauses. `held`: the gate is shut, and the publish must wait there,
+   * or connections that publish once would fill the disk. That takes `isAnswered`: if the connection ends, its client must know that the message is not stored.
+   */
+  stopByAlarm(groups: readonly { readonly shard: number }[], isAnswered: boolean): 'held' | BrokerError | null;
   channelClosed(channel: ChannelContext): void;
 }
 

@@ -1,4 +1,4 @@
-// Holds a connection's operations while this node may not rely on its metadata, or a stream that it publishes to has no room.
+// Holds a connection's operations while this node may not rely on its metadata, or a disk alarm stops its publishes.
 //
 //   open → shut, by a chunk of bytes that came while there was no lease, or by such a publish → opened again: what waited is done, in order
 //
@@ -6,8 +6,7 @@
 // that moment. So no declaration that was answered later can precede them, however long this process is then suspended.
 //
 // State owned: the held operations. They are bounded because the socket is not read meanwhile: the rest of one chunk, and what channels had waiting
-// behind replies. Publishes without confirms outlive their connection here, as they would have if they had been routed at once;
-// but not those that wait for room.
+// behind replies. Publishes without confirms outlive their connection here, as they would have if they had been routed at once.
 
 /** One operation, with copies of everything it needs. */
 export interface Held {

@@ -56,7 +56,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #receives = new Set<{ readonly queue: string; giveUp(): void; refuse(error: BrokerError): void }>();
   /** Pipes that this connection published to and that were too full. */
   readonly #congested = new Set<Pipe>();
-  /** The group of streams whose alarm keeps the gate shut. */
+  /** The group that the connection has published to during an alarm. */
   #alarmedGroup: number | null = null;
   /** Made for the first request of a client of Kafka. */
   #topics: SessionTopics | null = null;
@@ -185,20 +185,28 @@ export class ClientSession implements BrokerSession, SessionContext {
     if (!this.#paused && (isCongested || this.broker.cluster.alarm !== null)) this.#pause();
   }
 
-  stopByStreams(groups: readonly { readonly shard: number }[]): BrokerError | 'held' | null {
+  stopByAlarm(groups: readonly { readonly shard: number }[], isAnswered: boolean): BrokerError | 'held' | null {
+    // Nothing would open the gate again.
+    if (this.#closed) return null;
+    const { cluster } = this.broker;
     for (const { shard } of groups) {
-      const alarm = this.broker.cluster.streamsAlarm(shard);
+      // Doors of requests check the general alarm themselves, and let moves pass.
+      const alarm = this.#isOfRequests ? cluster.streamsAlarm(shard) : this.#alarmOf(shard);
       if (alarm === null) continue;
       if (this.#isOfRequests) return alarmed(alarm);
+      if (isAnswered) this.gate.isShut = true;
       this.#alarmedGroup = shard;
-      this.gate.isShut = true;
-      return 'held';
+      if (this.#paused) this.#tellAlarm();
+      else this.#pause();
+      return isAnswered ? 'held' : null;
     }
     return null;
   }
 
-  get #streamsAlarm(): string | null {
-    return this.#alarmedGroup === null ? null : this.broker.cluster.streamsAlarm(this.#alarmedGroup);
+  /** Without a group only the general alarm counts. */
+  #alarmOf(group: number | null): string | null {
+    const { cluster } = this.broker;
+    return cluster.alarm ?? (group === null ? null : cluster.streamsAlarm(group));
   }
 
   /** Requests share this session, so a pause would hold up other clients. */
@@ -254,7 +262,7 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   /** Tells a publisher that a disk alarm has paused it, if its protocol can. */
   #tellAlarm(): void {
-    const alarm = this.#paused ? (this.broker.cluster.alarm ?? this.#streamsAlarm) : null;
+    const alarm = this.#paused ? this.#alarmOf(this.#alarmedGroup) : null;
     if (alarm !== null) this.events.blocked(alarm);
   }
 
@@ -267,7 +275,8 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   /** Resumes the publishers, unless another reason still pauses them. */
   resume(): void {
-    if (!this.#paused || this.#rest !== null || !this.gate.isEmpty || this.broker.cluster.alarm !== null) return;
+    if (!this.#paused || this.#rest !== null || !this.gate.isEmpty) return;
+    if (this.#alarmOf(this.#alarmedGroup) !== null) return;
     for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
     this.#congested.clear();
     this.#paused = false;
@@ -287,9 +296,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** Holds an operation that needs the metadata, while the gate is shut. */
   hold(operation: Held): void {
     this.gate.hold({ ...operation, run: () => this.attempt(operation.run) });
-    if (this.#closed) return;
-    if (this.#paused) this.#tellAlarm();
-    else this.#pause();
+    if (!this.#paused && !this.#closed) this.#pause();
   }
 
   attempt(work: () => void): void {
@@ -298,7 +305,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   freshAgain(): void {
-    if (this.#streamsAlarm !== null) return;
+    if (this.#alarmedGroup !== null && this.#alarmOf(this.#alarmedGroup) !== null) return;
     this.#alarmedGroup = null;
     this.gate.open();
     this.resume();
@@ -339,8 +346,12 @@ export class ClientSession implements BrokerSession, SessionContext {
       pending++;
       channel.close(oneIsDone);
     }
-    // An alarm may last for days, in which any number of connections would leave their publishes here. None of them was confirmed.
-    if (this.#alarmedGroup !== null) this.gate.clear();
+    // An alarm may last for days, in which any number of connections would leave their publishes here. Only those without confirms are stored.
+    if (this.#alarmedGroup !== null) {
+      this.#alarmedGroup = null;
+      this.gate.refuse();
+      if (this.broker.cluster.isFresh) this.gate.open();
+    }
     this.broker.sessionClosed(this, !this.gate.isEmpty);
     // The command is sent once, and stays in its pipe until it is applied. If this incarnation ends before that, its queues end with it.
     const { cluster } = this.broker;

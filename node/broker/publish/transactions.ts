@@ -20,6 +20,7 @@ interface Share {
   readonly settlements: HeldSettlement[];
 }
 
+/** `hold`: a disk alarm has shut the session's gate, and nothing was done. */
 export function commit(
   channel: CommitContext,
   events: ChannelEvents,
@@ -36,7 +37,7 @@ export function commit(
   for (const held of publishes) {
     const tally = channel.route(held.publication, held.properties, held.traits);
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
-    const stop = channel.session.stopByStreams(tally.route.shards);
+    const stop = channel.session.stopByAlarm(tally.route.shards, true);
     if (stop !== null) return stop === 'held' ? hold() : reply({ ok: false, error: stop });
     tallies.push(tally);
     const shards = targetsOf(cluster.metadata, channel.session.vhost, held.publication, held.traits, tally.route);

@@ -56,11 +56,10 @@ describe('a disk with little free space', () => {
     ]);
     for (const client of clients) client.publish('q', 'b');
     for (const { paused, blocked } of clients) expect([paused, blocked]).toEqual([true, 'low on disk space: node 2']);
-    // Messages that arrived before the pause are accepted, and everything else continues: deliveries, acknowledgements, declarations, logins.
-    expect(await cluster.until(() => clients.every(({ confirmed }) => confirmed.length > 0), 2_000)).toBe(true);
+    // These messages wait, or connections that publish once would fill the disk. All else continues: deliveries, acknowledgements, declarations, logins.
     const reader = new BrokerClient(brokers[2]!, cluster);
     await reader.consume('q');
-    expect(await cluster.until(() => reader.delivered.length === 4, 2_000)).toBe(true);
+    expect(await cluster.until(() => reader.delivered.length === 1, 2_000)).toBe(true);
     reader.acceptAll();
     await reader.declare('another');
     expect(
@@ -69,10 +68,12 @@ describe('a disk with little free space', () => {
         2_000,
       ),
     ).toBe(true);
-    expect([reader.paused, reader.blocked]).toEqual([false, null]);
+    expect([reader.paused, reader.blocked, reader.bodies]).toEqual([false, null, ['a']]);
     leave(cluster.node(2), 10 * mib);
     expect(await cluster.until(() => cluster.nodes.every((row) => row.cluster.alarm === null), 3_000)).toBe(true);
     for (const { paused, blocked } of clients) expect([paused, blocked]).toEqual([false, null]);
+    expect(await cluster.until(() => reader.delivered.length === 4, 2_000)).toBe(true);
+    expect(clients.map(({ confirmed }) => confirmed)).toEqual([[1], [1], [1, 2]]);
   });
 
   test('of a dead node does not pause publishers', async () => {
@@ -100,7 +101,7 @@ test('that is small and fills between two checks pauses publishers before it is 
   }
   expect(client.blocked).toBe('low on disk space: node 1');
   expect(published).toBeLessThan(400);
-  expect(await cluster.until(() => client.confirmed.length === published, 10_000)).toBe(true);
+  expect(await cluster.until(() => client.confirmed.length >= published - 1, 10_000)).toBe(true);
   expect(cluster.node(1).fatal).toBeNull();
 });
 

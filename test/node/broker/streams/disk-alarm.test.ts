@@ -111,6 +111,19 @@ test('connections that publish once and go store nothing, and are not kept', asy
   expect(await readAll(1, stream)).toEqual([]);
 });
 
+test.each([false, true])('a publish without confirm is never dropped (behind one with: %s)', async (isBehind) => {
+  const stream = await start();
+  await raiseAlarm();
+  const client = new BrokerClient(broker, cluster);
+  if (isBehind) client.publish('s', 'with confirm');
+  client.channel.publish(requestOf('s', 'without'), 0);
+  await cluster.clock.run(2_000);
+  expect([client.paused, client.blocked]).toEqual([true, reason]);
+  client.close();
+  await cluster.clock.run(100);
+  expect(await readAll(1, stream)).toEqual(['without']);
+});
+
 test('transactions, publishes and other requests of a connection wait in their order', async () => {
   const stream = await start();
   const client = new BrokerClient(broker, cluster);
