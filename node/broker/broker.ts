@@ -69,6 +69,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly topics: TopicTable;
   readonly producerIds: ProducerIds;
   readonly consumerGroups: ClusterGroupStore;
+  bytesHeldByAlarms = 0;
   readonly #sessions = new Set<ClientSession>();
   /** Closed sessions whose publishes still wait for the metadata. */
   readonly #lingering = new Set<ClientSession>();

@@ -256,7 +256,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { publication, traits } = request;
     const tally = this.route(publication, request.properties, traits);
     if (tally instanceof BrokerError) return tally;
-    const stop = this.session.stopByAlarm(tally.route.shards, confirmTag > 0);
+    const stop = this.session.stopByAlarm(tally.route.shards, request.bodyBytes);
     if (stop !== null) return stop === 'held' ? this.#hold(request, confirmTag) : stop;
     if (tally.publishes++ === 0) tallies.listRoute(tally);
     const shards = targetsOf(cluster.metadata, this.session.vhost, publication, traits, tally.route);
@@ -382,12 +382,16 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { tallies } = this.broker;
     for (const { bodyBytes } of publishes) tallies.published(1, bodyBytes, false);
     for (const { settlement, count } of settlements) tallies.settled[settlement] += count;
-    this.#whenFresh(reply, () => {
-      // Streams lease nothing, so their settlements need no commit.
-      const leased = this.#readers?.settleOwn(settlements) ?? settlements;
-      const attempt = () => commit(this, this.#events, publishes, leased, reply, () => this.#whenFresh(reply, attempt));
-      attempt();
-    });
+    // Streams lease nothing, so their settlements need no entry. They count once the commit has succeeded.
+    const leased = settlements.filter(({ consumer }) => this.#readers?.has(consumer) !== true);
+    const committed: Reply<void> = (outcome) => {
+      if (outcome.ok)
+        for (const { consumer, first, count } of settlements) this.#readers?.settle(consumer, first, count);
+      reply(outcome);
+    };
+    const attempt = () =>
+      this.#whenFresh(reply, () => commit(this, this.#events, publishes, leased, committed, attempt));
+    attempt();
   }
 
   move(moves: readonly Move[], reply: Reply<MoveOutcome>): void {
@@ -562,7 +566,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
           // No client will acknowledge the message.
           getter.tally.acknowledged--;
           this.broker.tallies.settled.accept--;
-          this.settle('accept', number, leaseOrdinal, 1);
+          this.settleNow('accept', number, leaseOrdinal, 1);
         }
         const timeoutMilliseconds = queueTimeout(this.broker, queue);
         const { extra: remaining } = result;
@@ -588,6 +592,12 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   settle(settlement: Settlement, number: number, first: number, count: number): void {
+    if (!this.session.isStoppedByAlarm) return this.settleNow(settlement, number, first, count);
+    const run = () => void (this.#closed || this.settle(settlement, number, first, count));
+    this.session.hold({ run, refuse: () => false });
+  }
+
+  settleNow(settlement: Settlement, number: number, first: number, count: number): void {
     this.broker.tallies.settled[settlement] += count;
     const consumer = this.broker.consumers.get(number);
     // The consumer reads a stream, or its queue was deleted.

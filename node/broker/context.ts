@@ -47,6 +47,8 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly relayMilliseconds: number;
   /** Room for routes in the entry of a transaction, beside that for its messages. */
   readonly routesBytesMax: number;
+  /** Bytes of the messages at which connections wait during disk alarms. */
+  readonly alarmBytesMax: number;
   /** What is unpacked of Kafka's batches for readers of other protocols. */
   readonly batchLimits: BatchLimits;
   /** Largest arguments of a queue, exchange or binding. */
@@ -114,6 +116,8 @@ export interface BrokerContext {
   readonly rates: PublishRates;
   readonly topics: TopicTable;
   readonly producerIds: ProducerIds;
+  /** Bounded by `alarmBytesMax`. */
+  bytesHeldByAlarms: number;
   newConsumerNumber(): number;
   /** Asks for a flush at the end of this turn: the channel has deliveries or confirms to send. */
   channelDirty(channel: ChannelContext): void;
@@ -143,10 +147,12 @@ export interface SessionContext {
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
   /**
-   * Call it before a publish to these groups; null: go on. During a disk alarm a request gets an error, and a connection pauses. `held`: the gate is shut, and the publish must wait there,
-   * or connections that publish once would fill the disk. That takes `isAnswered`: if the connection ends, its client must know that the message is not stored.
+   * Call it before `bytes` are published to these groups; null: go on. `held`: a disk alarm has shut the gate, and the publish must wait there. A pause after the publish would not stop
+   * connections that publish once. Requests cannot wait, and get an error.
    */
-  stopByAlarm(groups: readonly { readonly shard: number }[], isAnswered: boolean): 'held' | BrokerError | null;
+  stopByAlarm(groups: readonly { readonly shard: number }[], bytes: number): 'held' | BrokerError | null;
+  /** A publish waits for room, and is dropped if the connection ends. So later acknowledgements must wait behind it. */
+  readonly isStoppedByAlarm: boolean;
   channelClosed(channel: ChannelContext): void;
 }
 
@@ -223,7 +229,8 @@ export interface CommitContext extends ChannelContext {
   returnUnroutable(publication: Publication, properties: Buffer, body: readonly Buffer[]): void;
   /** Returns the shard of a consumer's queue. Undefined: the queue was deleted. */
   shardOf(consumer: number): number | undefined;
-  settle(settlement: Settlement, consumer: number, first: number, count: number): void;
+  /** Does not wait behind a publish that an alarm holds. */
+  settleNow(settlement: Settlement, consumer: number, first: number, count: number): void;
   /** Settles messages, and leaves a cancelled consumer in place: `endSettled` must follow once the commit was sent. */
   settleHeld(settlement: Settlement, consumer: number, first: number, count: number): void;
   /** Ends a cancelled consumer whose last message was settled. */

@@ -6,7 +6,8 @@
 // that moment. So no declaration that was answered later can precede them, however long this process is then suspended.
 //
 // State owned: the held operations. They are bounded because the socket is not read meanwhile: the rest of one chunk, and what channels had waiting
-// behind replies. Publishes without confirms outlive their connection here, as they would have if they had been routed at once.
+// behind replies. Publishes without confirms outlive their connection here, as they would have if they had been routed at once,
+// unless an alarm holds them.
 
 /** One operation, with copies of everything it needs. */
 export interface Held {

@@ -56,8 +56,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #receives = new Set<{ readonly queue: string; giveUp(): void; refuse(error: BrokerError): void }>();
   /** Pipes that this connection published to and that were too full. */
   readonly #congested = new Set<Pipe>();
-  /** The group that the connection has published to during an alarm. */
-  #alarmedGroup: number | null = null;
+  /** The publish that a disk alarm holds at the gate. */
+  #stopped: { readonly group: number; readonly bytes: number } | null = null;
   /** Made for the first request of a client of Kafka. */
   #topics: SessionTopics | null = null;
   #paused = false;
@@ -185,28 +185,37 @@ export class ClientSession implements BrokerSession, SessionContext {
     if (!this.#paused && (isCongested || this.broker.cluster.alarm !== null)) this.#pause();
   }
 
-  stopByAlarm(groups: readonly { readonly shard: number }[], isAnswered: boolean): BrokerError | 'held' | null {
+  stopByAlarm(groups: readonly { readonly shard: number }[], bytes: number): BrokerError | 'held' | null {
     // Nothing would open the gate again.
     if (this.#closed) return null;
-    const { cluster } = this.broker;
+    const { broker } = this;
     for (const { shard } of groups) {
       // Doors of requests check the general alarm themselves, and let moves pass.
-      const alarm = this.#isOfRequests ? cluster.streamsAlarm(shard) : this.#alarmOf(shard);
+      const alarm = this.#isOfRequests ? broker.cluster.streamsAlarm(shard) : this.#alarmOf(shard);
       if (alarm === null) continue;
-      if (this.#isOfRequests) return alarmed(alarm);
-      if (isAnswered) this.gate.isShut = true;
-      this.#alarmedGroup = shard;
+      const held = broker.bytesHeldByAlarms;
+      if (this.#isOfRequests || (held > 0 && held + bytes > broker.options.alarmBytesMax)) return alarmed(alarm);
+      this.#setStopped({ group: shard, bytes });
+      this.gate.isShut = true;
       if (this.#paused) this.#tellAlarm();
-      else this.#pause();
-      return isAnswered ? 'held' : null;
+      return 'held';
     }
     return null;
   }
 
+  get isStoppedByAlarm(): boolean {
+    return this.#stopped !== null;
+  }
+
+  #setStopped(stopped: { readonly group: number; readonly bytes: number } | null): void {
+    this.broker.bytesHeldByAlarms += (stopped?.bytes ?? 0) - (this.#stopped?.bytes ?? 0);
+    this.#stopped = stopped;
+  }
+
   /** Without a group only the general alarm counts. */
-  #alarmOf(group: number | null): string | null {
+  #alarmOf(group = this.#stopped?.group): string | null {
     const { cluster } = this.broker;
-    return cluster.alarm ?? (group === null ? null : cluster.streamsAlarm(group));
+    return cluster.alarm ?? (group === undefined ? null : cluster.streamsAlarm(group));
   }
 
   /** Requests share this session, so a pause would hold up other clients. */
@@ -262,13 +271,13 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   /** Tells a publisher that a disk alarm has paused it, if its protocol can. */
   #tellAlarm(): void {
-    const alarm = this.#paused ? this.#alarmOf(this.#alarmedGroup) : null;
+    const alarm = this.#paused ? this.#alarmOf() : null;
     if (alarm !== null) this.events.blocked(alarm);
   }
 
   /** A pipe has drained, or an alarm has begun or ended. */
   congestionChanged(): void {
-    if (this.#alarmedGroup !== null && this.broker.cluster.isFresh) this.freshAgain();
+    if (this.isStoppedByAlarm && this.broker.cluster.isFresh) this.freshAgain();
     this.#tellAlarm();
     this.resume();
   }
@@ -276,7 +285,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** Resumes the publishers, unless another reason still pauses them. */
   resume(): void {
     if (!this.#paused || this.#rest !== null || !this.gate.isEmpty) return;
-    if (this.#alarmOf(this.#alarmedGroup) !== null) return;
+    if (this.#alarmOf() !== null) return;
     for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
     this.#congested.clear();
     this.#paused = false;
@@ -305,8 +314,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   freshAgain(): void {
-    if (this.#alarmedGroup !== null && this.#alarmOf(this.#alarmedGroup) !== null) return;
-    this.#alarmedGroup = null;
+    if (this.isStoppedByAlarm && this.#alarmOf() !== null) return;
+    this.#setStopped(null);
     this.gate.open();
     this.resume();
   }
@@ -324,6 +333,7 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.#expiry?.cancel();
     this.#rest?.cancel();
     this.gate.clear();
+    this.#setStopped(null);
     for (const channel of this.#channels) {
       channel.abandon();
       this.channelClosed(channel);
@@ -346,12 +356,9 @@ export class ClientSession implements BrokerSession, SessionContext {
       pending++;
       channel.close(oneIsDone);
     }
-    // An alarm may last for days, in which any number of connections would leave their publishes here. Only those without confirms are stored.
-    if (this.#alarmedGroup !== null) {
-      this.#alarmedGroup = null;
-      this.gate.refuse();
-      if (this.broker.cluster.isFresh) this.gate.open();
-    }
+    // An alarm may last for days, in which any number of connections would leave their publishes here.
+    if (this.isStoppedByAlarm) this.gate.clear();
+    this.#setStopped(null);
     this.broker.sessionClosed(this, !this.gate.isEmpty);
     // The command is sent once, and stays in its pipe until it is applied. If this incarnation ends before that, its queues end with it.
     const { cluster } = this.broker;

@@ -280,6 +280,7 @@ class Parts implements NodeParts {
         settings['commit.routes.bytes.max'],
         settings['peer.frame.bytes.max'] - 4 * settings['publish.batch.bytes.max'],
       ),
+      alarmBytesMax: settings['disk.alarm.memory.bytes'],
       lettersMilliseconds: settings['get.letters.milliseconds'],
       argumentsBytesMax: settings['arguments.bytes.max'],
       consumerTimeoutMilliseconds: settings['consumer.timeout.milliseconds'],

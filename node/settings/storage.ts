@@ -18,6 +18,12 @@ export const storageSettings = {
     1024 * GiB,
     'with less free disk (or less than a fiftieth of it, if that is smaller) the node takes no message at all',
   ),
+  'disk.alarm.memory.bytes': bytes(
+    256 * MiB,
+    1 * MiB,
+    64 * GiB,
+    'memory of a process for the messages of blocked publishers; further ones get an error',
+  ),
   'disk.check.milliseconds': integer(1000, 50, 60_000, 'time between two looks at the free disk'),
   'disk.stall.milliseconds': integer(
     2000,

@@ -455,6 +455,7 @@ export class World implements FaultTarget, ClientWorld {
       lettersMilliseconds: 100,
       relayMilliseconds: 30_000,
       routesBytesMax: 768 * 1024,
+      alarmBytesMax: 256 * 1024 * 1024,
       batchLimits: testLimits,
       argumentsBytesMax: 64 * 1024,
       consumerTimeoutMilliseconds: 0,

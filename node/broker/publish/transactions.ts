@@ -34,10 +34,11 @@ export function commit(
   const unroutable: PublishRequest[] = [];
   const tallies: RouteTally[] = [];
   const routed: RoutedPublish[] = [];
+  const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
   for (const held of publishes) {
     const tally = channel.route(held.publication, held.properties, held.traits);
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
-    const stop = channel.session.stopByAlarm(tally.route.shards, true);
+    const stop = channel.session.stopByAlarm(tally.route.shards, bytes);
     if (stop !== null) return stop === 'held' ? hold() : reply({ ok: false, error: stop });
     tallies.push(tally);
     const shards = targetsOf(cluster.metadata, channel.session.vhost, held.publication, held.traits, tally.route);
@@ -160,7 +161,7 @@ function send(
       channel.session,
       () => {
         for (const { settlement, consumer, first, count } of settlements)
-          channel.settle(settlement, consumer, first, count);
+          channel.settleNow(settlement, consumer, first, count);
         for (const { held, queues } of publishes) {
           const keptIn = queues === relayedTo ? channel.session.vhostUid : 0;
           pipe.publish(channel.session, queues, newMessage(held, machineVersion, keptIn), target, ++tag);

@@ -4,7 +4,7 @@
 
 import type { Arguments, QueueRecord, StreamStart, Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, HeldSettlement, Reply } from '../api.ts';
+import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, Reply } from '../api.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
 import { misplacedArgument } from '../topology/arguments.ts';
 import { notForStreams } from '../topology/stream-refusals.ts';
@@ -97,13 +97,8 @@ export class StreamReaders {
     else if (reader.held === 0) this.#readers.delete(number);
   }
 
-  /** Settles what readers have got. Returns the other settlements. */
-  settleOwn(settlements: readonly HeldSettlement[]): readonly HeldSettlement[] {
-    return settlements.filter(({ consumer, first, count }) => {
-      if (!this.#readers.has(consumer)) return true;
-      this.settle(consumer, first, count);
-      return false;
-    });
+  has(number: number): boolean {
+    return this.#readers.has(number);
   }
 
   figuresOf(number: number): ConsumerFigures | null {

@@ -32,6 +32,7 @@ const options = {
   lettersMilliseconds: 100,
   relayMilliseconds: 30_000,
   routesBytesMax: 768 * 1024,
+  alarmBytesMax: 256 * 1024 * 1024,
   batchLimits: testLimits,
   argumentsBytesMax: 64 * 1024,
   consumerTimeoutMilliseconds: 0,

@@ -1,11 +1,11 @@
-// A disk without room for streams: only their publishers wait, and those only at their door, so that nothing else waits behind their records.
+// Disk alarms, above all that for streams: publishers wait at their session's gate, so that nothing else waits behind their records.
 
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { defaultLimits } from '../../../../cluster/index.ts';
 import type { Broker } from '../../../../node/broker/broker.ts';
 import { RequestClient } from '../../../../node/broker/client.ts';
 import { BrokerClient, createBroker, textOf } from '../../../support/broker-client.ts';
-import { cluster, declare, publish, readAll, started, within } from '../../../support/stream-cluster.ts';
+import { bodies, cluster, declare, publish, readAll, started, within } from '../../../support/stream-cluster.ts';
 
 afterEach(() => {
   for (const row of cluster.nodes) expect(row.fatal, `node ${row.node}`).toBeNull();
@@ -17,7 +17,7 @@ let broker: Broker;
 
 async function start(streams = defaultLimits.streams) {
   await started(3, 9, { streams, disk: { freeBytesMin: 4 * mib, reserveBytes: mib, checkMilliseconds: 100 } });
-  broker = createBroker(cluster.node(1), cluster);
+  broker = createBroker(cluster.node(1), cluster, 1000, undefined, { alarmBytesMax: 100_000 });
   return declare(1, 's');
 }
 
@@ -97,31 +97,92 @@ test('a request is refused with the reason, and stores nothing', async () => {
   expect(await readAll(1, stream)).toEqual([]);
 });
 
-test('connections that publish once and go store nothing, and are not kept', async () => {
-  const stream = await start();
-  await raiseAlarm();
-  for (let number = 0; number < 5; number++) {
-    const client = new BrokerClient(broker, cluster);
-    client.publish('s', 'record');
-    await cluster.clock.run(100);
-    expect([client.confirmed, client.blocked]).toEqual([[], reason]);
-    client.close();
-    expect(client.connection.gate.isEmpty).toBe(true);
-  }
-  expect(await readAll(1, stream)).toEqual([]);
-});
+describe.each([
+  ['for streams', 's', 6 * mib],
+  ['for queues', 'q', 3 * mib],
+])('in the alarm %s', (_, target, free) => {
+  let admin: BrokerClient;
+  const sizeOf = async (name: string) => (await admin.state(name)).messages;
+  const leave = (bytes: number) => {
+    leaveOnNode2(bytes);
+    return cluster.clock.run(1_000);
+  };
+  beforeEach(async () => {
+    await start();
+    admin = new BrokerClient(broker, cluster);
+    await admin.declare('q');
+  });
 
-test.each([false, true])('a publish without confirm is never dropped (behind one with: %s)', async (isBehind) => {
-  const stream = await start();
-  await raiseAlarm();
-  const client = new BrokerClient(broker, cluster);
-  if (isBehind) client.publish('s', 'with confirm');
-  client.channel.publish(requestOf('s', 'without'), 0);
-  await cluster.clock.run(2_000);
-  expect([client.paused, client.blocked]).toEqual([true, reason]);
-  client.close();
-  await cluster.clock.run(100);
-  expect(await readAll(1, stream)).toEqual(['without']);
+  test.each([1, 0])(
+    'connections that publish once with tag %i, and go, store nothing and are not kept',
+    async (tag) => {
+      await leave(free);
+      for (let number = 0; number < 3; number++) {
+        const client = new BrokerClient(broker, cluster);
+        client.channel.publish(requestOf(target, 'record'), tag);
+        await cluster.clock.run(100);
+        expect([client.confirmed, client.blocked]).toEqual([[], expect.stringContaining('low on disk space')]);
+        client.close();
+      }
+      expect(broker.bytesHeldByAlarms).toBe(0);
+      await leave(20 * mib);
+      expect(await sizeOf(target)).toBe(0);
+    },
+  );
+
+  test.each([true, false])('an acknowledgement waits behind a publish (the connection ends: %s)', async (ends) => {
+    await admin.declare('jobs');
+    admin.publish('jobs', 'job');
+    const worker = new BrokerClient(broker, cluster);
+    await worker.consume('jobs');
+    await leave(free);
+    worker.publish(target, 'result');
+    worker.acceptAll();
+    await cluster.clock.run(500);
+    if (ends) worker.close();
+    await leave(20 * mib);
+    worker.close();
+    await cluster.clock.run(500);
+    expect([await sizeOf('jobs'), await sizeOf(target)]).toEqual(ends ? [1, 0] : [0, 1]);
+  });
+
+  test('a transaction that is dropped acknowledges no record of a stream', async () => {
+    await publish(1, await declare(1, 'jobs'), 0, 2);
+    const read = async () => {
+      const worker = new BrokerClient(broker, cluster);
+      const terms = { 'x-stream-offset': 'first', 'x-stream-automatic-offset-tracking': true };
+      const request = { queue: 'jobs', tag: 'worker', noAck: false, exclusive: false, prefetch: 9, arguments: terms };
+      await worker.ask((reply) => worker.channel.consume(request, reply));
+      await cluster.clock.run(500);
+      return worker;
+    };
+    const work = async () => {
+      const worker = await read();
+      const { consumer, leaseOrdinal: first } = worker.delivered[0]!;
+      worker.channel.commit(
+        [requestOf(target, 'result')],
+        [{ settlement: 'accept', consumer, first, count: 1 }],
+        () => {},
+      );
+      await cluster.clock.run(3_000);
+      worker.close();
+      await cluster.clock.run(3_000);
+    };
+    await work();
+    await leave(free);
+    await work();
+    await leave(20 * mib);
+    expect([(await read()).bodies, await sizeOf(target)]).toEqual([bodies(1, 2), 1]);
+  });
+
+  test('publishes beyond the memory for waiting ones are refused', async () => {
+    await leave(free);
+    const clients = [1, 2, 3].map(() => new BrokerClient(broker, cluster));
+    const answers = clients.map((client) => client.publish(target, 'x'.repeat(40_000)).answer);
+    expect(answers).toMatchObject(['routed', 'routed', { code: 'resource-error' }]);
+    await leave(20 * mib);
+    expect([await sizeOf(target), broker.bytesHeldByAlarms]).toEqual([2, 0]);
+  });
 });
 
 test('transactions, publishes and other requests of a connection wait in their order', async () => {
@@ -140,6 +201,28 @@ test('transactions, publishes and other requests of a connection wait in their o
   await within(() => answers.length === 2 && !client.paused, 'the answers');
   expect([answers, await readAll(1, stream)]).toEqual([[true, true], ['first']]);
   expect([await client.get('q'), await client.get('q')].map((got) => textOf(got!.message))).toEqual(['both', 'behind']);
+});
+
+test('a transaction in two steps acknowledges, though a later publish has stopped its connection', async () => {
+  await start();
+  const [admin, worker] = [new BrokerClient(broker, cluster), new BrokerClient(broker, cluster)];
+  for (const name of ['a', 'b']) {
+    await admin.declare(name);
+    admin.publish(name, 'job');
+    await worker.consume(name);
+  }
+  await admin.declare('results');
+  await raiseAlarm();
+  const settlements = worker.delivered.map(({ consumer, leaseOrdinal: first }) => {
+    return { settlement: 'accept', consumer, first, count: 1 } as const;
+  });
+  await worker.ask<void>((reply) => {
+    worker.channel.commit([requestOf('results', 'result')], settlements, reply);
+    worker.publish('s', 'record');
+  });
+  worker.close();
+  await cluster.clock.run(500);
+  expect([(await admin.state('a')).messages, (await admin.state('b')).messages]).toEqual([0, 0]);
 });
 
 test('dead letters still reach a stream, since they would take the same room in their queue', async () => {
