@@ -383,10 +383,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     for (const { bodyBytes } of publishes) tallies.published(1, bodyBytes, false);
     for (const { settlement, count } of settlements) tallies.settled[settlement] += count;
     // Streams lease nothing, so their settlements need no entry. They count once the commit has succeeded.
-    const leased = settlements.filter(({ consumer }) => this.#readers?.has(consumer) !== true);
+    const read = this.#readers?.takeOwn(settlements);
+    const leased = read?.others ?? settlements;
     const committed: Reply<void> = (outcome) => {
-      if (outcome.ok)
-        for (const { consumer, first, count } of settlements) this.#readers?.settle(consumer, first, count);
+      if (outcome.ok) read?.settle();
       reply(outcome);
     };
     const attempt = () =>

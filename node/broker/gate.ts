@@ -19,6 +19,8 @@ export interface Held {
 export class Gate {
   /** True while publishes must wait. A plain field, because every publish reads it. */
   isShut = false;
+  /** What has waited is being done. Nothing may stop it again: acknowledgements do not wait for the lease, and may have overtaken it. */
+  isOpening = false;
   #held: Held[] = [];
 
   get isEmpty(): boolean {
@@ -29,14 +31,16 @@ export class Gate {
     this.#held.push(operation);
   }
 
-  /** Runs what has waited. If one operation shuts the gate again, the later ones stay behind it. */
+  /** Operations requested from now on run at once: none of the same client can still be held here. */
   open(): void {
     this.isShut = false;
     const held = this.#held;
     this.#held = [];
-    for (const operation of held) {
-      if (this.isShut) this.#held.push(operation);
-      else operation.run();
+    this.isOpening = true;
+    try {
+      for (const operation of held) operation.run();
+    } finally {
+      this.isOpening = false;
     }
   }
 

@@ -56,7 +56,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #receives = new Set<{ readonly queue: string; giveUp(): void; refuse(error: BrokerError): void }>();
   /** Pipes that this connection published to and that were too full. */
   readonly #congested = new Set<Pipe>();
-  /** The publish that a disk alarm holds at the gate. */
+  /** The group whose disk alarm keeps the gate shut, and the bytes of the messages that wait there. */
   #stopped: { readonly group: number; readonly bytes: number } | null = null;
   /** Made for the first request of a client of Kafka. */
   #topics: SessionTopics | null = null;
@@ -186,21 +186,26 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   stopByAlarm(groups: readonly { readonly shard: number }[], bytes: number): BrokerError | 'held' | null {
-    // Nothing would open the gate again.
-    if (this.#closed) return null;
+    if (this.gate.isOpening) return null;
     const { broker } = this;
     for (const { shard } of groups) {
       // Doors of requests check the general alarm themselves, and let moves pass.
       const alarm = this.#isOfRequests ? broker.cluster.streamsAlarm(shard) : this.#alarmOf(shard);
       if (alarm === null) continue;
-      const held = broker.bytesHeldByAlarms;
-      if (this.#isOfRequests || (held > 0 && held + bytes > broker.options.alarmBytesMax)) return alarmed(alarm);
-      this.#setStopped({ group: shard, bytes });
+      if (this.#isOfRequests || !this.#countHeld(shard, bytes)) return alarmed(alarm);
       this.gate.isShut = true;
-      if (this.#paused) this.#tellAlarm();
+      this.#tellAlarm();
       return 'held';
     }
     return null;
+  }
+
+  /** False if the process has no memory for so many further bytes that wait for room. */
+  #countHeld(group: number, bytes: number): boolean {
+    const { bytesHeldByAlarms: held, options } = this.broker;
+    if (held > 0 && held + bytes > options.alarmBytesMax) return false;
+    this.#setStopped({ group, bytes: (this.#stopped?.bytes ?? 0) + bytes });
+    return true;
   }
 
   get isStoppedByAlarm(): boolean {
@@ -234,6 +239,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   spend(messages: number, bytes: number): BrokerError | null {
+    if (this.#stopped !== null && !this.#countHeld(this.#stopped.group, bytes))
+      return alarmed(this.#alarmOf() ?? 'low on disk space');
     return this.#shares.length === 0 ? null : this.#spend(messages, bytes);
   }
 

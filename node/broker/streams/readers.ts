@@ -4,7 +4,7 @@
 
 import type { Arguments, QueueRecord, StreamStart, Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, Reply } from '../api.ts';
+import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, HeldSettlement, Reply } from '../api.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
 import { misplacedArgument } from '../topology/arguments.ts';
 import { notForStreams } from '../topology/stream-refusals.ts';
@@ -91,14 +91,27 @@ export class StreamReaders {
 
   settle(number: number, first: number, count: number): void {
     const reader = this.#readers.get(number);
-    if (reader === undefined) return;
-    reader.settle(first, count);
-    if (this.#broker.streamReaders.has(reader)) this.#pumpSoon();
-    else if (reader.held === 0) this.#readers.delete(number);
+    if (reader !== undefined) this.#settle(reader, first, count);
   }
 
-  has(number: number): boolean {
-    return this.#readers.has(number);
+  #settle(reader: StreamReader, first: number, count: number): void {
+    reader.settle(first, count);
+    if (this.#broker.streamReaders.has(reader)) this.#pumpSoon();
+    else if (reader.held === 0) this.#readers.delete(reader.number);
+  }
+
+  /** Takes the settlements of readers out of a transaction. `settle` makes them, also once the channel is closed. */
+  takeOwn(settlements: readonly HeldSettlement[]): { readonly others: readonly HeldSettlement[]; settle(): void } {
+    const own: (() => void)[] = [];
+    const others = settlements.filter(({ consumer, first, count }) => {
+      const reader = this.#readers.get(consumer);
+      if (reader !== undefined) own.push(() => this.#settle(reader, first, count));
+      return reader === undefined;
+    });
+    const settle = () => {
+      for (const one of own) one();
+    };
+    return { others, settle };
   }
 
   figuresOf(number: number): ConsumerFigures | null {

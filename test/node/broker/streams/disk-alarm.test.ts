@@ -1,6 +1,6 @@
 // Disk alarms, above all that for streams: publishers wait at their session's gate, so that nothing else waits behind their records.
 
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { defaultLimits } from '../../../../cluster/index.ts';
 import type { Broker } from '../../../../node/broker/broker.ts';
 import { RequestClient } from '../../../../node/broker/client.ts';
@@ -146,7 +146,7 @@ describe.each([
     expect([await sizeOf('jobs'), await sizeOf(target)]).toEqual(ends ? [1, 0] : [0, 1]);
   });
 
-  test('a transaction that is dropped acknowledges no record of a stream', async () => {
+  test('a transaction acknowledges records of a stream if it is stored, also without its answer', async () => {
     await publish(1, await declare(1, 'jobs'), 0, 2);
     const read = async () => {
       const worker = new BrokerClient(broker, cluster);
@@ -156,7 +156,7 @@ describe.each([
       await cluster.clock.run(500);
       return worker;
     };
-    const work = async () => {
+    const work = async (milliseconds: number) => {
       const worker = await read();
       const { consumer, leaseOrdinal: first } = worker.delivered[0]!;
       worker.channel.commit(
@@ -164,22 +164,35 @@ describe.each([
         [{ settlement: 'accept', consumer, first, count: 1 }],
         () => {},
       );
-      await cluster.clock.run(3_000);
+      if (milliseconds > 0) await cluster.clock.run(milliseconds);
       worker.close();
       await cluster.clock.run(3_000);
     };
-    await work();
+    await work(0);
     await leave(free);
-    await work();
+    await work(3_000);
     await leave(20 * mib);
     expect([(await read()).bodies, await sizeOf(target)]).toEqual([bodies(1, 2), 1]);
+  });
+
+  test('a publish that has waited for the lease is stored, because its acknowledgement has not waited', async () => {
+    await leave(free);
+    const client = new BrokerClient(broker, cluster);
+    const lapse = vi.spyOn(cluster.node(1).cluster, 'isFresh', 'get').mockReturnValue(false);
+    client.publish(target, 'result');
+    lapse.mockRestore();
+    broker.metadataFresh();
+    client.close();
+    await cluster.clock.run(500);
+    expect(await sizeOf(target)).toBe(1);
   });
 
   test('publishes beyond the memory for waiting ones are refused', async () => {
     await leave(free);
     const clients = [1, 2, 3].map(() => new BrokerClient(broker, cluster));
     const answers = clients.map((client) => client.publish(target, 'x'.repeat(40_000)).answer);
-    expect(answers).toMatchObject(['routed', 'routed', { code: 'resource-error' }]);
+    answers.push(clients[0]!.publish(target, 'x'.repeat(40_000)).answer);
+    expect(answers).toMatchObject(['routed', 'routed', { code: 'resource-error' }, { code: 'resource-error' }]);
     await leave(20 * mib);
     expect([await sizeOf(target), broker.bytesHeldByAlarms]).toEqual([2, 0]);
   });
@@ -206,11 +219,13 @@ test('transactions, publishes and other requests of a connection wait in their o
 test('a transaction in two steps acknowledges, though a later publish has stopped its connection', async () => {
   await start();
   const [admin, worker] = [new BrokerClient(broker, cluster), new BrokerClient(broker, cluster)];
-  for (const name of ['a', 'b']) {
+  const names = [...'abcdef'];
+  for (const name of names) {
     await admin.declare(name);
     admin.publish(name, 'job');
     await worker.consume(name);
   }
+  expect(new Set(names.map((name) => cluster.node(1).cluster.metadata.queue('/', name)!.shard)).size).toBe(2);
   await admin.declare('results');
   await raiseAlarm();
   const settlements = worker.delivered.map(({ consumer, leaseOrdinal: first }) => {
@@ -222,7 +237,7 @@ test('a transaction in two steps acknowledges, though a later publish has stoppe
   });
   worker.close();
   await cluster.clock.run(500);
-  expect([(await admin.state('a')).messages, (await admin.state('b')).messages]).toEqual([0, 0]);
+  for (const name of names) expect((await admin.state(name)).messages).toBe(0);
 });
 
 test('dead letters still reach a stream, since they would take the same room in their queue', async () => {
