@@ -101,6 +101,8 @@ export interface BrokerSession {
   received(): void;
   /** Other clients wait for this node: a client that sends much at once should pause now and then. */
   readonly isBusy: boolean;
+  /** A disk alarm holds a publish, which is dropped if the session closes. A door puts off its client's requests, closing too, until `resume`. */
+  readonly isStoppedByAlarm: boolean;
   /** Streams as the topics of Kafka's clients. */
   readonly topics: BrokerTopics;
   openChannel(events: ChannelEvents): BrokerChannel;

@@ -292,7 +292,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** Resumes the publishers, unless another reason still pauses them. */
   resume(): void {
     if (!this.#paused || this.#rest !== null || !this.gate.isEmpty) return;
-    if (this.#alarmOf() !== null) return;
+    if (this.isStoppedByAlarm || this.broker.cluster.alarm !== null) return;
     for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
     this.#congested.clear();
     this.#paused = false;

@@ -16,8 +16,8 @@ export interface ChannelHost extends OverdueHost {
   readonly consumersPerChannelMax: number;
   /** The client understands basic.cancel from the server. */
   readonly cancelNotify: boolean;
-  /** Too many replies wait for the socket: produce no more. */
-  readonly isStuffed: boolean;
+  /** Too many replies wait for the socket, or a disk alarm holds an earlier publish. */
+  readonly mustMethodsWait: boolean;
   makeConsumerTag(): string;
   /** Writes to the node's log. */
   warn(details: object, message: string): void;

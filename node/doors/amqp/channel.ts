@@ -152,7 +152,7 @@ export class Channel implements ChannelEvents, ChannelCore {
       if (error !== null) this.fail(error);
     } else if (id === methodId.basicAck && end - start === 13) {
       this.#settlements.settle(readU64(bytes, start + 4), (bytes[start + 12]! & 1) !== 0, 'accept');
-    } else if (this.#host.isStuffed) {
+    } else if (this.#host.mustMethodsWait) {
       this.#wait(FrameType.method, bytes, start, end);
     } else {
       const method = readMethod(bytes, start, end);
@@ -261,7 +261,7 @@ export class Channel implements ChannelEvents, ChannelCore {
 
   /** Starts a declaration while earlier ones are pending. Returns false if it has to wait. */
   #join(type: number, bytes: Buffer, start: number, end: number): boolean {
-    if (!this.#isDeclaring || this.#pending.length >= declarationsMax || this.#host.isStuffed) return false;
+    if (!this.#isDeclaring || this.#pending.length >= declarationsMax || this.#host.mustMethodsWait) return false;
     const id = type !== FrameType.method || end - start < 4 ? 0 : readU32(bytes, start);
     if (!declarations.has(id)) return false;
     const method = readMethod(bytes, start, end);
@@ -276,12 +276,16 @@ export class Channel implements ChannelEvents, ChannelCore {
     this.#host.writer.method(this.number, method);
   }
 
-  /** Executes waiting frames until a reply is pending again or too many replies wait for the socket. */
+  /** Executes waiting frames until a reply is pending again, or methods must wait. */
   proceed(): void {
     if (this.#proceeding) return;
     this.#proceeding = true;
     const hadWaiting = this.#backlog.first !== undefined;
-    for (let next = this.#backlog.first; next !== undefined && !this.#host.isStuffed; next = this.#backlog.first) {
+    for (
+      let next = this.#backlog.first;
+      next !== undefined && !this.#host.mustMethodsWait;
+      next = this.#backlog.first
+    ) {
       const { type, payload } = next;
       const isBehind = this.#pending.length > 0;
       if (isBehind && !(this.#life === 'open' && this.#join(type, payload, 0, payload.length))) break;

@@ -82,6 +82,8 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   #forgetLogin: () => void = () => {};
   #session: BrokerSession | null = null;
   #isBlocked = false;
+  /** What has waited during an alarm. Null: there is none. */
+  #afterAlarm: 'methods' | 'close' | null = null;
   /** The client has sent connection.close and waits for the answer. */
   #owesCloseOk = false;
   /** The client has closed the connection and got the answer. */
@@ -125,8 +127,8 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   heartbeat(): void {
     this.writer.heartbeat();
   }
-  get isStuffed(): boolean {
-    return this.#host.isStuffed;
+  get mustMethodsWait(): boolean {
+    return this.#host.isStuffed || this.#session?.isStoppedByAlarm === true;
   }
   get isRead(): boolean {
     return this.#host.isRead;
@@ -469,6 +471,10 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   }
   resume(): void {
     this.#host.setPaused('broker', false);
+    const waited = this.#afterAlarm;
+    this.#afterAlarm = null;
+    if (waited !== null) this.drained();
+    if (waited === 'close' && this.#stage === 'running') this.#closedByClient();
   }
   shutdown(error: BrokerError): void {
     // Before the login a client may not understand connection.close.
@@ -476,6 +482,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     else this.fail(error, 0);
   }
   blocked(reason: string): void {
+    this.#afterAlarm ??= 'methods';
     if (this.#stage !== 'running' || this.#isBlocked || this.#capabilities['connection.blocked'] !== true) return;
     this.#isBlocked = true;
     this.#send({ kind: 'connection.blocked', reason });
@@ -505,6 +512,10 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
 
   /** Answers the client once its messages are back in their queues and its exclusive queues are deleted, because the client may check that next. */
   #closedByClient(): void {
+    if (this.#session?.isStoppedByAlarm === true) {
+      this.#afterAlarm = 'close';
+      return;
+    }
     this.#owesCloseOk = true;
     this.#setStage('closing');
     this.#leave(() => this.answerClose());

@@ -156,6 +156,7 @@ export class FakeConnection implements BrokerSession {
   closed = 0;
   chunks = 0;
   isBusy = false;
+  isStoppedByAlarm = false;
   readonly topics = {} as never;
 
   constructor(backend: FakeBackend, info: SessionInfo, events: SessionEvents) {

@@ -75,6 +75,7 @@ const backend: BrokerApi = {
       renew: () => null,
       received() {},
       isBusy: false,
+      isStoppedByAlarm: false,
       topics: {} as never,
       receive: no,
       readRecords: no,
