@@ -85,8 +85,8 @@ export interface SessionEvents {
   /** Too many published bytes wait for the disks: stop reading the socket until `resume`. */
   pause(): void;
   resume(): void;
-  /** Memory or disk alarm: asks publishers to stop (connection.blocked), if the client understands it. */
-  blocked(reason: string): void;
+  /** Memory or disk alarm: asks publishers to stop (connection.blocked), if the client understands it. `isOfStreams`: publishers to queues go on. */
+  blocked(reason: string, isOfStreams: boolean): void;
   unblocked(): void;
   /** The connection must end with 320, because the node stops or was fenced. The session sends connection.close and closes. */
   shutdown(error: BrokerError): void;

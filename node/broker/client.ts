@@ -96,7 +96,7 @@ export class RequestClient {
     const opened = broker.openSession(info, {
       pause: () => pressure.pause(),
       resume: () => pressure.resume(),
-      blocked: (alarm) => pressure.blocked(alarm),
+      blocked: (...alarm) => pressure.blocked(...alarm),
       unblocked: () => {},
       shutdown: (error) => {
         this.#ended = error;

@@ -49,7 +49,7 @@ export class GuardedBroker {
     const opened = this.#broker.openSession(info, {
       pause: () => compartment.run(() => events.pause()),
       resume: () => compartment.run(() => events.resume()),
-      blocked: (reason) => compartment.run(() => events.blocked(reason)),
+      blocked: (...alarm) => compartment.run(() => events.blocked(...alarm)),
       unblocked: () => compartment.run(() => events.unblocked()),
       shutdown: (error) => compartment.run(() => events.shutdown(error)),
       attempt: (work) => compartment.run(() => this.#call(work, null, [], false)),

@@ -279,7 +279,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** Tells a publisher that a disk alarm has paused it, if its protocol can. */
   #tellAlarm(): void {
     const alarm = this.#paused ? this.#alarmOf() : null;
-    if (alarm !== null) this.events.blocked(alarm);
+    if (alarm !== null) this.events.blocked(alarm, this.broker.cluster.alarm === null);
   }
 
   /** A pipe has drained, or an alarm has begun or ended. */

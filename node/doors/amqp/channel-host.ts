@@ -18,6 +18,8 @@ export interface ChannelHost extends OverdueHost {
   readonly cancelNotify: boolean;
   /** Too many replies wait for the socket, or a disk alarm holds an earlier publish. */
   readonly mustMethodsWait: boolean;
+  /** The client may have closed, so messages without acknowledgements would be lost. */
+  readonly mustDeliveriesWait: boolean;
   makeConsumerTag(): string;
   /** Writes to the node's log. */
   warn(details: object, message: string): void;

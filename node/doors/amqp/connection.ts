@@ -82,8 +82,11 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   #forgetLogin: () => void = () => {};
   #session: BrokerSession | null = null;
   #isBlocked = false;
-  /** What has waited during an alarm. Null: there is none. */
-  #afterAlarm: 'methods' | 'close' | null = null;
+  /** An alarm has stopped the connection once, so frames that the client has sent over a long time may be done together. */
+  #hadAlarm = false;
+  /** The client's connection.close waits behind such frames. */
+  #isClosePutOff = false;
+  mustDeliveriesWait = false;
   /** The client has sent connection.close and waits for the answer. */
   #owesCloseOk = false;
   /** The client has closed the connection and got the answer. */
@@ -440,6 +443,8 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     this.#backlogBytes += bytes;
     if (bytes > 0 && this.#backlogBytes > limit) this.#host.setPaused('backlog', true);
     else if (bytes < 0 && this.#backlogBytes <= limit / 2) this.#host.setPaused('backlog', false);
+    // The last frame is done after this call.
+    if (this.#isClosePutOff && this.#backlogBytes === 0) this.after(0, () => this.#proceed());
   }
 
   heldChanged(bytes: number): void {
@@ -471,18 +476,24 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   }
   resume(): void {
     this.#host.setPaused('broker', false);
-    const waited = this.#afterAlarm;
-    this.#afterAlarm = null;
-    if (waited !== null) this.drained();
-    if (waited === 'close' && this.#stage === 'running') this.#closedByClient();
+    if (this.#hadAlarm) this.#proceed();
+  }
+  /** Goes on with what an alarm has put off, as far as that is possible now. */
+  #proceed(): void {
+    this.mustDeliveriesWait = this.#isClosePutOff;
+    this.drained();
+    if (this.#isClosePutOff && this.#stage === 'running') this.#closedByClient();
   }
   shutdown(error: BrokerError): void {
     // Before the login a client may not understand connection.close.
     if (this.#isBeforeLogin) this.lost(error);
     else this.fail(error, 0);
   }
-  blocked(reason: string): void {
-    this.#afterAlarm ??= 'methods';
+  blocked(reason: string, isOfStreams: boolean): void {
+    this.#hadAlarm = true;
+    // The socket is not read, so a close goes unseen. But in the general alarm the consumers may be the ones that end it.
+    if (isOfStreams) this.mustDeliveriesWait = true;
+    else if (this.mustDeliveriesWait) this.#proceed();
     if (this.#stage !== 'running' || this.#isBlocked || this.#capabilities['connection.blocked'] !== true) return;
     this.#isBlocked = true;
     this.#send({ kind: 'connection.blocked', reason });
@@ -512,8 +523,9 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
 
   /** Answers the client once its messages are back in their queues and its exclusive queues are deleted, because the client may check that next. */
   #closedByClient(): void {
-    if (this.#session?.isStoppedByAlarm === true) {
-      this.#afterAlarm = 'close';
+    if (this.#hadAlarm && (this.#backlogBytes > 0 || this.#session?.isStoppedByAlarm === true)) {
+      this.#isClosePutOff = true;
+      this.mustDeliveriesWait = true;
       return;
     }
     this.#owesCloseOk = true;

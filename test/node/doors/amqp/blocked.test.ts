@@ -2,46 +2,73 @@
 
 import { expect, test } from 'vitest';
 import { BrokerClient, createBroker } from '../../../support/broker-client.ts';
-import { MemoryCluster } from '../../../support/memory-cluster.ts';
-import { consume, methodFrame, publishFrames, serve } from './harness.ts';
+import { cluster, declare as declareStream, started } from '../../../support/stream-cluster.ts';
+import { consume, declare, methodFrame, publishFrames, serve } from './harness.ts';
 
 const mib = 1024 * 1024;
 const reason = { replyCode: 200, replyText: '', classId: 0, methodId: 0 };
 const ack = methodFrame(1, { kind: 'basic.ack', deliveryTag: 1, multiple: false });
 const closeChannel = methodFrame(1, { kind: 'channel.close', ...reason });
 const close = methodFrame(0, { kind: 'connection.close', ...reason });
+const result = (queue = 'results') => publishFrames(1, '', queue, Buffer.from('result'));
+/** Free bytes on the disk. */
+const room = { ample: 20 * mib, forQueues: 3 * mib, none: mib };
 
-test.each([
-  [['channel.close-ok'], [closeChannel]],
-  [['connection.close-ok'], [close]],
-])('%j comes only when there is room, and the job is done once', async (answers, closing) => {
-  const disk = { freeBytesMin: mib, reserveBytes: mib / 4, checkMilliseconds: 100 };
-  const cluster = new MemoryCluster(1, 9, { shards: 1, disk });
-  await cluster.start();
+async function start(noAck: boolean) {
+  await started(1, 9, { disk: { freeBytesMin: 2 * mib, reserveBytes: mib / 4, checkMilliseconds: 100 } });
   const broker = createBroker(cluster.node(1), cluster);
   const server = await serve(broker);
-  const run = async () => {
-    for (let turn = 0; turn < 10; turn++) {
-      await cluster.clock.run(100);
-      server.clock.turn();
-    }
-  };
   const admin = new BrokerClient(broker, cluster);
   for (const name of ['jobs', 'results']) await admin.declare(name);
-  admin.publish('jobs', 'job');
+  await declareStream(1, 'stream');
   const worker = server.connect().handshake().channels(1);
-  const heard = () => worker.take().flatMap((item) => ('method' in item ? [item.method.kind] : []));
-  worker.send(1, consume('jobs', 'worker'));
-  const { disk: files } = cluster.node(1);
-  files.capacity = 20 * mib;
-  files.put('filler', Buffer.alloc(files.capacity - files.usedBytes() - mib / 2));
-  await run();
-  expect(heard()).toContain('basic.deliver');
-  worker.bytes(publishFrames(1, '', 'results', Buffer.from('result')), ack, ...closing);
-  await run();
-  expect(heard().filter((kind) => kind !== 'connection.blocked')).toEqual([]);
-  files.put('filler', null);
-  await run();
-  expect(heard().filter((kind) => kind !== 'connection.unblocked')).toEqual(answers);
-  expect([(await admin.state('jobs')).messages, (await admin.state('results')).messages]).toEqual([0, 1]);
+  worker.send(1, consume('jobs', 'worker', noAck));
+  const { disk } = cluster.node(1);
+  disk.put('filler', Buffer.alloc(20 * mib));
+  /** Lets a second pass with this room. Returns what the worker has heard, but for the news of the alarm. */
+  const run = async (free: number) => {
+    disk.capacity = disk.usedBytes() + free;
+    for (let turn = 0; turn < 10; turn++) {
+      await cluster.clock.run(100);
+      server.clock.advance(100);
+      server.clock.turn();
+    }
+    const kinds = worker.take().flatMap((item) => ('method' in item ? [item.method.kind] : []));
+    return kinds.filter((kind) => !kind.endsWith('blocked'));
+  };
+  await run(room.ample);
+  const sizes = async () => [(await admin.state('jobs')).messages, (await admin.state('results')).messages];
+  return { admin, worker, run, sizes };
+}
+
+test.each([
+  [['channel.close-ok'], [closeChannel], 1],
+  [['connection.close-ok'], [close], 1],
+  [['queue.declare-ok', 'connection.close-ok'], [methodFrame(1, declare('further')), result(), close], 2],
+])('%j come only when there is room, and nothing is lost or doubled', async (answers, later, results) => {
+  const { admin, worker, run, sizes } = await start(false);
+  admin.publish('jobs', 'job');
+  expect(await run(room.none)).toEqual(['basic.deliver']);
+  worker.bytes(result(), ack, ...later);
+  expect(await run(room.none)).toEqual([]);
+  expect(await run(room.ample)).toEqual(answers);
+  expect(await sizes()).toEqual([0, results]);
+});
+
+test('while others go on publishing, its consumers get nothing, because the client may have gone unnoticed', async () => {
+  const { admin, worker, run } = await start(true);
+  await run(room.forQueues);
+  worker.bytes(result('stream'));
+  admin.publish('jobs', 'job');
+  expect(await run(room.forQueues)).toEqual([]);
+  expect(await run(room.none), 'they may end the general alarm').toEqual(['basic.deliver']);
+});
+
+test('after its close its consumers get nothing', async () => {
+  const { admin, worker, run, sizes } = await start(true);
+  await run(room.forQueues);
+  worker.bytes(result('stream'), close);
+  admin.publish('jobs', 'job');
+  expect([...(await run(room.none)), ...(await run(room.ample))]).toEqual(['connection.close-ok']);
+  expect(await sizes()).toEqual([1, 0]);
 });

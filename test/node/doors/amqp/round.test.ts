@@ -460,7 +460,7 @@ describe('order', () => {
     expect(client.socket.isPaused).toBe(true);
     events.resume();
     expect(client.socket.isPaused).toBe(false);
-    events.blocked('low on disk');
+    events.blocked('low on disk', false);
     events.unblocked();
     broker.clock.turn();
     expect(client.methods()).toEqual([
