@@ -59,6 +59,9 @@ const serverCapabilities: Arguments = {
   direct_reply_to: true,
 };
 
+/** Time to read what a client has sent during an alarm, which may end with its close, before it gets deliveries again. */
+const unreadMilliseconds = 1_000;
+
 export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHost, SessionEvents, Sender {
   readonly writer: FrameWriter;
   /** The name that the client claims; verified only from the stage `running` on. */
@@ -87,6 +90,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   /** The client's connection.close waits behind such frames. */
   #isClosePutOff = false;
   mustDeliveriesWait = false;
+  #unreadTimer: Timer | null = null;
   /** The client has sent connection.close and waits for the answer. */
   #owesCloseOk = false;
   /** The client has closed the connection and got the answer. */
@@ -477,10 +481,15 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   resume(): void {
     this.#host.setPaused('broker', false);
     if (this.#hadAlarm) this.#proceed();
+    if (!this.mustDeliveriesWait) return;
+    this.#unreadTimer ??= this.after(unreadMilliseconds, () => {
+      this.#unreadTimer = null;
+      this.mustDeliveriesWait = this.#isClosePutOff;
+      this.drained();
+    });
   }
   /** Goes on with what an alarm has put off, as far as that is possible now. */
   #proceed(): void {
-    this.mustDeliveriesWait = this.#isClosePutOff;
     this.drained();
     if (this.#isClosePutOff && this.#stage === 'running') this.#closedByClient();
   }
@@ -492,8 +501,11 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   blocked(reason: string, isOfStreams: boolean): void {
     this.#hadAlarm = true;
     // The socket is not read, so a close goes unseen. But in the general alarm the consumers may be the ones that end it.
-    if (isOfStreams) this.mustDeliveriesWait = true;
-    else if (this.mustDeliveriesWait) this.#proceed();
+    if (isOfStreams) {
+      this.mustDeliveriesWait = true;
+      this.#unreadTimer?.cancel();
+      this.#unreadTimer = null;
+    }
     if (this.#stage !== 'running' || this.#isBlocked || this.#capabilities['connection.blocked'] !== true) return;
     this.#isBlocked = true;
     this.#send({ kind: 'connection.blocked', reason });

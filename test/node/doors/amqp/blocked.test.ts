@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { BrokerClient, createBroker } from '../../../support/broker-client.ts';
-import { cluster, declare as declareStream, started } from '../../../support/stream-cluster.ts';
+import { cluster, declare as declareStream, publish, started } from '../../../support/stream-cluster.ts';
 import { consume, declare, methodFrame, publishFrames, serve } from './harness.ts';
 
 const mib = 1024 * 1024;
@@ -25,10 +25,10 @@ async function start(noAck: boolean) {
   worker.send(1, consume('jobs', 'worker', noAck));
   const { disk } = cluster.node(1);
   disk.put('filler', Buffer.alloc(20 * mib));
-  /** Lets a second pass with this room. Returns what the worker has heard, but for the news of the alarm. */
-  const run = async (free: number) => {
+  /** Lets turns of 100 ms pass with this room. Returns what the worker has heard, but for the news of the alarm. */
+  const run = async (free: number, turns = 10) => {
     disk.capacity = disk.usedBytes() + free;
-    for (let turn = 0; turn < 10; turn++) {
+    for (let turn = 0; turn < turns; turn++) {
       await cluster.clock.run(100);
       server.clock.advance(100);
       server.clock.turn();
@@ -55,20 +55,30 @@ test.each([
   expect(await sizes()).toEqual([0, results]);
 });
 
-test('while others go on publishing, its consumers get nothing, because the client may have gone unnoticed', async () => {
-  const { admin, worker, run } = await start(true);
-  await run(room.forQueues);
-  worker.bytes(result('stream'));
-  admin.publish('jobs', 'job');
-  expect(await run(room.forQueues)).toEqual([]);
-  expect(await run(room.none), 'they may end the general alarm').toEqual(['basic.deliver']);
-});
+test.each([
+  ['with the publish', [close], [], ['connection.close-ok'], 1],
+  ['later', [], [close], ['connection.close-ok'], 1],
+  ['never', [], [], ['basic.deliver'], 0],
+])(
+  'in the alarm for streams its consumers get nothing, and its close comes %s',
+  async (_, first, later, heard, left) => {
+    const { admin, worker, run, sizes } = await start(true);
+    await run(room.forQueues);
+    worker.bytes(result('stream'), ...first);
+    admin.publish('jobs', 'job');
+    expect([...(await run(room.forQueues)), ...(await run(room.none))]).toEqual([]);
+    const early = await run(room.ample, 5);
+    if (later.length > 0) worker.bytes(...later);
+    expect([...early, ...(await run(room.ample))]).toEqual(heard);
+    expect(await sizes()).toEqual([left, 0]);
+  },
+);
 
-test('after its close its consumers get nothing', async () => {
-  const { admin, worker, run, sizes } = await start(true);
-  await run(room.forQueues);
-  worker.bytes(result('stream'), close);
-  admin.publish('jobs', 'job');
-  expect([...(await run(room.none)), ...(await run(room.ample))]).toEqual(['connection.close-ok']);
-  expect(await sizes()).toEqual([1, 0]);
+test('in the general alarm its consumers go on, because they may be the ones that end it', async () => {
+  const { worker, run } = await start(true);
+  await run(room.none);
+  worker.bytes(result());
+  const { shard, uid } = cluster.node(1).cluster.metadata.queue('/', 'jobs')!;
+  await publish(1, { group: shard, uid }, 0, 1);
+  expect(await run(room.none)).toEqual(['basic.deliver']);
 });
