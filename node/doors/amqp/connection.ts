@@ -481,7 +481,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   resume(): void {
     this.#host.setPaused('broker', false);
     if (this.#hadAlarm) this.#proceed();
-    if (!this.mustDeliveriesWait) return;
+    if (!this.mustDeliveriesWait || this.#session?.isStoppedByAlarm === true) return;
     this.#unreadTimer ??= this.after(unreadMilliseconds, () => {
       this.#unreadTimer = null;
       this.mustDeliveriesWait = this.#isClosePutOff;
