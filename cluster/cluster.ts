@@ -18,6 +18,7 @@ import { MemberRefusal, refusalText } from './machine/metadata/refusals.ts';
 import { lossesOf, type ZoneLoss } from './machine/metadata/zones.ts';
 import type { MemberState, MetadataCommand, MetadataView, NodeAddress } from './machine/metadata-types.ts';
 import type { WaitingMessage } from './machine/queue/fifo.ts';
+import type { LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 import type { Place } from './machine/queue/queue.ts';
 import type { WaitingPage } from './machine/queue/waiting-pages.ts';
 import type { ShardMachine, ShardTotals } from './machine/shard/shard.ts';
@@ -90,6 +91,8 @@ export interface ClusterMeasures {
   /** Requests of this node's sessions that are not applied yet: their bytes, and the age of the oldest. */
   readonly unapplied: { readonly bytes: number; readonly milliseconds: number };
   readonly deadLetters: Readonly<DeadLetterCounts>;
+  /** Copies of broadcasts for other processes that did not take them. */
+  readonly broadcastsDropped: number;
   /** Numbers of each group's queues, as the replicas here know them; volatile groups are combined. */
   readonly queues: readonly {
     readonly group: string;
@@ -101,6 +104,7 @@ export interface ClusterMeasures {
     readonly departing: number;
     readonly consumers: number;
     readonly bytes: number;
+    readonly lastValues: number;
   }[];
   /** Streams by group. */
   readonly streams: readonly {
@@ -305,6 +309,8 @@ export interface Cluster extends Streams {
   waitingMessages(group: number, uid: number, max: number): readonly WaitingMessage[] | null;
   /** The first `count` ready messages after a place in the log, by this node's replica. Null if that does not have the queue. */
   waitingPage(group: number, uid: number, after: Place, count: number): WaitingPage | null;
+  /** A page of last values, by this node's replica. Null if there is none, or it has not applied the batch that the search names. */
+  lastValues(search: LastValueSearch): LastValuePage | null;
   /** The payload of an entry, if it is in memory here. */
   payload(shard: number, entryIndex: number): Buffer | null;
   /**
@@ -591,6 +597,12 @@ class NodeCluster implements Cluster {
     return this.#host.shards.get(group)?.waitingPage(uid, after, count) ?? null;
   }
 
+  lastValues({ group, uid, pattern, from, bytesMax, after }: LastValueSearch): LastValuePage | null {
+    const machine = this.#host.groups.get(group)?.isReadable ? this.#host.shards.get(group) : undefined;
+    if (machine === undefined || machine.lastSequence(after) < after.sequence) return null;
+    return machine.lastValues(uid, pattern, from, bytesMax);
+  }
+
   payload(shard: number, entryIndex: number): Buffer | null {
     return this.#host.feeds.cached(shard, entryIndex);
   }
@@ -709,8 +721,8 @@ class NodeCluster implements Cluster {
     }
     queues.push(countQueues('volatile', volatile));
     const { writeTimes } = this.#log.status();
-    const { confirmTimes, unapplied } = origin;
-    return { elections, writeTimes, confirmTimes, unapplied, deadLetters, queues, streams };
+    const { confirmTimes, unapplied, broadcastsDropped } = origin;
+    return { elections, writeTimes, confirmTimes, unapplied, deadLetters, broadcastsDropped, queues, streams };
   }
 
   #zoneWaitsFor(): string | null {
@@ -849,7 +861,7 @@ function nameOf(group: number, metadata: MetadataView): string {
 type Totalled = Pick<ShardMachine, 'totals'>;
 
 function countQueues(group: string, shards: readonly Totalled[]): ClusterMeasures['queues'][number] {
-  let [queues, ready, unsettled, delayed, departing, consumers, bytes] = [0, 0, 0, 0, 0, 0, 0];
+  let [queues, ready, unsettled, delayed, departing, consumers, bytes, lastValues] = [0, 0, 0, 0, 0, 0, 0, 0];
   for (const shard of shards) {
     const totals = shard.totals();
     queues += totals.queues;
@@ -859,8 +871,9 @@ function countQueues(group: string, shards: readonly Totalled[]): ClusterMeasure
     departing += totals.departing;
     consumers += totals.consumers;
     bytes += totals.bytes;
+    lastValues += totals.lastValues;
   }
-  return { group, queues, ready, unsettled, delayed, departing, consumers, bytes };
+  return { group, queues, ready, unsettled, delayed, departing, consumers, bytes, lastValues };
 }
 
 function countRecords(group: string, machine: Totalled): ClusterMeasures['streams'][number] {

@@ -32,7 +32,7 @@ export { isVolatileGroup } from './machine/groups.ts';
 export type { NewLease, QueueStatus } from './machine/machine.ts';
 export { Memo } from './machine/memo.ts';
 export type { MessageView } from './machine/message-view.ts';
-export { viewMessage } from './machine/message-view.ts';
+export { routingKeyOf, viewMessage } from './machine/message-view.ts';
 export { changedKeys } from './machine/metadata/access.ts';
 export type { Difference } from './machine/metadata/arguments.ts';
 export { comparedQueueArguments, exchangeDifference, queueDifference } from './machine/metadata/arguments.ts';
@@ -79,9 +79,11 @@ export type {
   Route,
   RoutingType,
 } from './machine/metadata-types.ts';
+export { broadcastExchange, broadcastPrefix, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
+export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
-export { isHeadersBinding } from './machine/routing.ts';
+export { createMatcher, isHeadersBinding } from './machine/routing.ts';
 export { streamBounds } from './machine/streams/bounds.ts';
 export {
   type ConsumerGroups,

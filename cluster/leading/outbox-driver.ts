@@ -17,7 +17,7 @@ import type { MessageView } from '../machine/message-view.ts';
 import { isKept, type Letter, type LetterPolicy, type LetterReason } from '../machine/messages/letters.ts';
 import { type Destination, rowsAheadMax } from '../machine/messages/outbox.ts';
 import type { LetterRoutes } from '../machine/messages/store.ts';
-import type { MetadataView } from '../machine/metadata-types.ts';
+import type { MetadataView, Route } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { OutboxOptions } from '../options.ts';
@@ -82,6 +82,8 @@ interface Driven {
   isRouting: boolean;
   /** The entry with the last route. */
   routedWith: number;
+  /** A pipe that copies of broadcasts have filled: further routes wait for it. */
+  filled: Pipe | null;
   readonly flows: Map<number, Flow>;
 }
 
@@ -139,7 +141,7 @@ export class OutboxDriver {
     const { term } = group.raft;
     const known = this.#driven.get(group.id);
     if (known !== undefined && known.term === term) return known;
-    const driven: Driven = { term, isRouting: false, routedWith: 0, flows: new Map() };
+    const driven: Driven = { term, isRouting: false, routedWith: 0, filled: null, flows: new Map() };
     this.#driven.set(group.id, driven);
     return driven;
   }
@@ -181,6 +183,8 @@ export class OutboxDriver {
 
   #route(group: Replica, shard: ShardMachine, driven: Driven): void {
     if (driven.isRouting || group.appliedIndex < driven.routedWith) return;
+    if (driven.filled?.isCongestedFor() && !driven.filled.dropsBroadcasts) return;
+    driven.filled = null;
     const letters = shard.letters(this.#context.limits.lettersPerRouteMax);
     if (letters.length === 0 || !this.#context.isFresh()) return;
     const first = shard.lettersRouted;
@@ -199,28 +203,30 @@ export class OutboxDriver {
     const read = this.#readerOf(group, driven, letters);
     inOrder(letters, propose, (letter, at, next) =>
       read(at, isOwed, (view) => {
-        const destinations = this.#destinations(letter, view!);
+        const destinations = this.#destinations(letter, view!, driven);
         routes.push(destinations);
         for (const [, uids] of destinations) queues += uids.length;
-        if (queues < this.#context.limits.queuesPerRouteMax) next();
+        if (queues < this.#context.limits.queuesPerRouteMax && driven.filled === null) next();
         else propose();
       }),
     );
   }
 
-  #destinations(letter: Letter, view: MessageView): Destination[] {
+  #destinations(letter: Letter, view: MessageView, driven: Driven): Destination[] {
     const { heldFor } = letter;
     // The other queues have their copies: a new route would double the message there.
-    const routed = heldFor?.isCopy ? [] : this.#routesOf(letter, view);
+    const routed = heldFor?.isCopy ? [] : this.#routesOf(letter, view, driven);
     // A message that was routed to a queue stays for it, also when the binding has gone.
     const queue =
       routed.length === 0 && heldFor !== undefined ? this.#context.metadata.queueByUid(heldFor.uid) : undefined;
     return queue === undefined ? routed : [[queue.shard, [queue.uid]]];
   }
 
-  #routesOf(letter: Letter, view: MessageView): Destination[] {
+  #routesOf(letter: Letter, view: MessageView, driven: Driven): Destination[] {
     const { ordinal, reason } = letter;
     const made = this.#letterOf({ view, ordinal, policy: letter, reason });
+    // The node of a transaction broadcasts its messages itself.
+    if (!letter.isRetried && letter.kind !== 'relayed') this.#broadcast(letter, made, driven);
     const { source } = made;
     // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.
     if (
@@ -232,11 +238,26 @@ export class OutboxDriver {
     return this.#reachedBy(letter, made);
   }
 
-  #reachedBy({ uid, vhost }: LetterPolicy, { exchange, routingKeys, headers, forbidden }: DeadLetter): Destination[] {
-    const { metadata } = this.#context;
+  /** No row records these copies, so a new leader may send them again. */
+  #broadcast(letter: Letter, made: DeadLetter, driven: Driven): void {
+    for (const { shard, queues } of this.#routeOf(letter, made)?.broadcasts ?? []) {
+      const pipe = this.#context.pipe(shard);
+      if (pipe.broadcast(pipe, queues, { ...made.message, bodyBytes: bytesOf(made.message.body) }))
+        driven.filled = pipe;
+    }
+  }
+
+  #routeOf({ vhost }: LetterPolicy, { exchange, routingKeys, headers }: DeadLetter): Route | undefined {
     const [key, ...moreKeys] = routingKeys;
-    if (key === undefined) return [];
-    const shards = metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys)?.shards ?? [];
+    return key === undefined
+      ? undefined
+      : this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
+  }
+
+  #reachedBy(policy: LetterPolicy, made: DeadLetter): Destination[] {
+    const { metadata } = this.#context;
+    const [{ uid }, { forbidden }] = [policy, made];
+    const shards = this.#routeOf(policy, made)?.shards ?? [];
     const isOpen = (to: number) => {
       if (forbidden.size === 0) return true;
       if (to === uid || forbidden.size === 1) return to !== uid;

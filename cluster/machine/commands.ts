@@ -101,8 +101,11 @@ export const namedPriority = (flags: number, priority: number): number =>
 /** `first`: the first part of a message. Waiting parts of another message are dropped. */
 export const PartFlag = { first: 1 } as const;
 export const SuspectFlag = { suspected: 1 } as const;
-/** `receives`: a receiver (`queue/receivers.ts`); its `unsettledMax` is the number of messages for a receive. Since machine version 7. */
-export const ConsumeFlag = { noAck: 1, exclusive: 2, receives: 4 } as const;
+/**
+ * `receives`: a receiver (`queue/receivers.ts`); its `unsettledMax` is the number of messages for a receive. Since machine version 7. `lasting`: the
+ * consumer replaces the queue's earlier lasting one, and has its leases (`queue/consumers.ts`). Since machine version 21.
+ */
+export const ConsumeFlag = { noAck: 1, exclusive: 2, receives: 4, lasting: 8 } as const;
 export const GetFlag = { noAck: 1 } as const;
 /** `failed`: as `settleFailed`. `any`: an earlier receive of the message counts too. `extends`: the lease ends later, and is not settled. */
 export const ReceivedFlag = { failed: 1, any: 2, extends: 4 } as const;

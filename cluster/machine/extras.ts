@@ -16,29 +16,37 @@ export interface Extras {
   readonly tellsPlace: boolean;
   /** Uid of the virtual host whose exchange keeps the message for its delay (`messages/postponed.ts`); 0: its queues do. Since machine version 8. */
   readonly keptIn: number;
+  /**
+   * The message is the last value of its routing key (`queue/last-values.ts`), or deletes that if its body is empty. A queue with this many last values
+   * refuses a further key. Absent: a usual message. Since machine version 21.
+   */
+  readonly lastValuesMax?: number;
 }
 
 export const noExtras: Extras = { delay: 0, repeatKey: null, group: 0, tellsPlace: false, keptIn: 0 };
 
-const ExtraFlag = { delay: 1, repeatKey: 2, group: 4, tellsPlace: 8, keptIn: 16 } as const;
+const ExtraFlag = { delay: 1, repeatKey: 2, group: 4, tellsPlace: 8, keptIn: 16, lastValue: 32 } as const;
 /** Bytes of a hash, so many that two ids never share one: the second message would be lost. */
 export const repeatKeyBytes = 16;
 
-export const extraFlagsOf = ({ delay, repeatKey, group, tellsPlace, keptIn }: Extras): number =>
+export const extraFlagsOf = ({ delay, repeatKey, group, tellsPlace, keptIn, lastValuesMax }: Extras): number =>
   (delay > 0 ? ExtraFlag.delay : 0) |
   (repeatKey !== null ? ExtraFlag.repeatKey : 0) |
   (group > 0 ? ExtraFlag.group : 0) |
   (tellsPlace ? ExtraFlag.tellsPlace : 0) |
-  (keptIn > 0 ? ExtraFlag.keptIn : 0);
+  (keptIn > 0 ? ExtraFlag.keptIn : 0) |
+  (lastValuesMax !== undefined ? ExtraFlag.lastValue : 0);
 
 /** Bytes behind the body. */
 export const extraBytes = (flags: number): number =>
   ((flags & ExtraFlag.delay) === 0 ? 0 : 8) +
   ((flags & ExtraFlag.repeatKey) === 0 ? 0 : repeatKeyBytes) +
   ((flags & ExtraFlag.group) === 0 ? 0 : 8) +
-  ((flags & ExtraFlag.keptIn) === 0 ? 0 : 8);
+  ((flags & ExtraFlag.keptIn) === 0 ? 0 : 8) +
+  ((flags & ExtraFlag.lastValue) === 0 ? 0 : 8);
 
-export function writeExtras(bytes: Buffer, start: number, { delay, repeatKey, group, keptIn }: Extras): void {
+export function writeExtras(bytes: Buffer, start: number, extras: Extras): void {
+  const { delay, repeatKey, group, keptIn, lastValuesMax } = extras;
   let at = start;
   if (delay > 0) {
     writeU64(bytes, delay, at);
@@ -53,6 +61,7 @@ export function writeExtras(bytes: Buffer, start: number, { delay, repeatKey, gr
     at += 8;
   }
   if (keptIn > 0) writeU64(bytes, keptIn, at);
+  if (lastValuesMax !== undefined) writeU64(bytes, lastValuesMax, keptIn > 0 ? at + 8 : at);
 }
 
 /** `start`: the end of the body. The key is a view of `bytes`. */
@@ -74,7 +83,9 @@ export function readExtras(bytes: Buffer, start: number, flags: number): Extras 
     at += 8;
   }
   const keptIn = (flags & ExtraFlag.keptIn) === 0 ? 0 : readNumber(bytes, at);
-  return { delay, repeatKey, group, tellsPlace: (flags & ExtraFlag.tellsPlace) !== 0, keptIn };
+  const extras = { delay, repeatKey, group, tellsPlace: (flags & ExtraFlag.tellsPlace) !== 0, keptIn };
+  if ((flags & ExtraFlag.lastValue) === 0) return extras;
+  return { ...extras, lastValuesMax: readNumber(bytes, start + extraBytes(flags) - 8) };
 }
 
 const readNumber = (bytes: Buffer, at: number): number => Math.min(readU64(bytes, at), Number.MAX_SAFE_INTEGER);

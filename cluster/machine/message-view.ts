@@ -32,7 +32,7 @@ export function viewPublish(payload: Buffer, at: number): MessageView {
 }
 
 /** The second of the two short strings in the message's key. */
-export function routingKeyOf({ payload, keyStart, propertiesStart }: MessageView): string {
+export function routingKeyOf({ payload, keyStart, propertiesStart }: Omit<MessageView, 'flags'>): string {
   const at = keyStart + 1 + payload[keyStart]!;
   return payload.toString('utf8', at + 1, propertiesStart);
 }

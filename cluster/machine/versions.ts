@@ -21,6 +21,7 @@ import {
   thirdStoreBounds,
   thirteenthStoreBounds,
   twelfthStoreBounds,
+  twentyFirstStoreBounds,
 } from './queue/bounds.ts';
 import type { StreamBounds } from './streams/bounds.ts';
 
@@ -79,6 +80,7 @@ export const shardVersions: readonly StoreBounds[] = [
   eighteenthStoreBounds,
   eighteenthStoreBounds,
   eighteenthStoreBounds,
+  twentyFirstStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -111,6 +113,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   fourteenthMetadataRules,
   fourteenthMetadataRules,
   fourteenthMetadataRules,
+  eighteenthMetadataRules,
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   eighteenthMetadataRules,
@@ -178,6 +181,8 @@ export const since = {
   expectedSettings: 19,
   /** Segments of format 2. No other node reads them, but an earlier release that starts on the same folder would take them for damaged. */
   linkedSegments: 20,
+  /** The queues of `own-queues.ts`, `ConsumeFlag.lasting` and `Extras.lastValuesMax`. */
+  subscriptions: 21,
 } as const;
 export type Novelty = keyof typeof since;
 

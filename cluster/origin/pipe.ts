@@ -43,6 +43,7 @@ import {
   type SettleOperation,
   settleRecordBytes,
 } from '../machine/commands.ts';
+import { isVolatileGroup } from '../machine/groups.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
 import type { BatchReply } from '../peers/wire.ts';
 import { isOfLargeMessages, Lane, type OpenBatch, openBatch, splitBody } from './lanes.ts';
@@ -70,6 +71,8 @@ const settlesWaitingMax = 256;
 
 export class Pipe {
   readonly group: number;
+  /** Sequence of the last batch that this node has seen applied. */
+  appliedSequence = 0;
   readonly #options: PipeOptions;
   readonly #host: PipeHost;
   /** Settlements enter the first open batch, everything else the last. */
@@ -114,6 +117,10 @@ export class Pipe {
   /** True if `source` should pause; by default the source is this node itself. */
   isCongestedFor(source: Source = this): boolean {
     return this.#congested || (this.#largeCongested && this.#largeSources.has(source));
+  }
+  /** The pipe is full, and its group does not answer: publishers must not wait for it because of a broadcast. */
+  get dropsBroadcasts(): boolean {
+    return (this.#congested || this.#largeCongested) && this.#sent.milliseconds >= this.#options.broadcastMilliseconds;
   }
   /** The group has applied no batch of this pipe within the deadline: new publishes are nacked at once. */
   get isStalled(): boolean {
@@ -169,6 +176,16 @@ export class Pipe {
         open.large = [...open.large, { ordinal, before: parts.flat() }];
     }
     this.#markUrgent();
+  }
+
+  /** Publishes the copy of a broadcast. Returns true if `source` should pause, until the congestion ends or `dropsBroadcasts`. */
+  broadcast(source: Source, queues: readonly number[], message: NewMessage): boolean {
+    if (this.dropsBroadcasts) {
+      this.#host.broadcastDropped();
+      return false;
+    }
+    this.publish(source, queues, message, null, 0);
+    return this.isCongestedFor(source);
   }
 
   /**
@@ -458,6 +475,7 @@ export class Pipe {
 
   /** This node's replica has applied batch `sequence` of this pipe, and so all before it. */
   applied(sequence: number): void {
+    this.appliedSequence = Math.max(this.appliedSequence, sequence);
     if (!this.#sent.applied(sequence, (milliseconds) => this.#largeApplied(milliseconds))) return;
     this.#measureCongestion();
     if (this.#isUrgent) this.#host.dirty();
@@ -480,6 +498,7 @@ export class Pipe {
 
   /** Called every now and then: checks deadlines and resends batches that seem lost. */
   tick(): void {
+    if (isVolatileGroup(this.group) && this.dropsBroadcasts) this.#host.congestion();
     if (!this.#sent.tick()) return;
     for (const batch of [...this.#lane.open, ...this.#largeLane.open]) abandon(batch);
   }
@@ -494,6 +513,7 @@ export class Pipe {
     const sent = this.#sent;
     const open = [...this.#lane.open, ...this.#largeLane.open];
     this.#origin = origin;
+    this.appliedSequence = 0;
     this.#sent = new SentBatches(this.group, origin, this.#options, this.#host);
     this.#lane = new Lane();
     this.#largeLane = new Lane();

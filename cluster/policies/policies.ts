@@ -18,6 +18,7 @@ import type {
   PolicyTarget,
   QueueRecord,
 } from '../machine/metadata-types.ts';
+import { isOwnQueue } from '../machine/own-queues.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
 import { createPattern, type Pattern } from './patterns.ts';
@@ -61,8 +62,8 @@ export class PolicyFinder {
     subject: PolicySubject,
     name: string,
   ): { readonly policy?: PolicyRecord; readonly operatorPolicy?: PolicyRecord } {
-    // No policy applies to the default exchange.
-    if (name === '') return {};
+    // No policy applies to the default exchange, or to the broker's own queues.
+    if (name === '' || isOwnQueue(name)) return {};
     const applies = ({ record: { applyTo }, pattern }: Candidate): boolean => {
       const isMeant = applyTo === 'all' || applyTo === subject || (applyTo === 'queues' && subject !== 'exchanges');
       return isMeant && pattern.matches(name);

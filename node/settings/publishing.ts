@@ -27,6 +27,25 @@ export const publishingSettings = {
     ),
   ),
   'publish.resend.milliseconds': integer(1000, 50, 60_000, 'a batch without an answer is sent again after this time'),
+  'broadcast.wait.milliseconds': integer(
+    500,
+    0,
+    60_000,
+    'a process that takes no messages for its subscribers pauses publishers at most this long; then these subscribers miss messages',
+  ),
+  'broadcast.backlog.max': integer(
+    100_000,
+    1,
+    1_000_000,
+    'messages that wait for the subscribers of one process and virtual host; beyond it transient ones (QoS 0) are dropped',
+  ),
+  'retained.messages.max': integer(100_000, 1, 1_000_000, 'topics with a retained message in one virtual host'),
+  'takeover.milliseconds': integer(
+    2_000,
+    10,
+    60_000,
+    'longest wait of a new client for other nodes to disconnect an earlier one with its id',
+  ),
   'settle.delay.milliseconds': integer(
     5,
     0,
@@ -62,6 +81,7 @@ export const publishingLimits = (settings: Values<typeof publishingSettings>) =>
       largeInFlightBytes: settings['publish.large.inflight.bytes'],
       windowBytes: settings['publish.window.bytes'],
       deadlineMilliseconds: settings['publish.deadline.milliseconds'],
+      broadcastMilliseconds: settings['broadcast.wait.milliseconds'],
       resendMilliseconds: settings['publish.resend.milliseconds'],
       settleDelayMilliseconds: settings['settle.delay.milliseconds'],
       partRestMillisecondsMax: settings['large.part.rest.milliseconds.max'],

@@ -21,6 +21,7 @@ export function createQuietPipe(options: Partial<PipeOptions> = {}, host: Partia
       metadataVersion: () => 5,
       send: (_group, payload) => payloads.push(payload) > 0,
       confirming: () => {},
+      broadcastDropped: () => {},
       congestion: () => {},
       refused: () => {},
       ...host,

@@ -54,6 +54,8 @@ export interface Letter extends LetterPolicy {
   readonly reason: LetterReason;
   /** Present if the dead letter stays until all its targets have it. */
   readonly isKept?: true;
+  /** Present if the message was routed before. */
+  readonly isRetried?: true;
   /** Present if a message other than a dead letter is tried again: the queue that it waits for, and whether other queues have copies. */
   readonly heldFor?: { readonly uid: number; readonly isCopy: boolean };
 }
@@ -179,6 +181,7 @@ export class Letters {
         ordinal,
         reason: this.reason(mark),
         ...(isKept(mark) && { isKept: true }),
+        ...((values[2] ?? -1) >= 0 && { isRetried: true }),
         ...(terms.kind !== 'dead' && uid > 0 && { heldFor: { uid, isCopy: copyMarkOf(mark) === mark } }),
       });
     });

@@ -85,6 +85,8 @@ export interface Vhost {
   /** True if the virtual host is deleted: its contents are invisible, and are removed step by step. */
   isLeaving: boolean;
   readonly queues: Map<string, QueueNode>;
+  /** The broker's own queues among `queues` (`own-queues.ts`). */
+  readonly own: Set<QueueNode>;
   readonly exchanges: Map<string, ExchangeNode>;
 }
 

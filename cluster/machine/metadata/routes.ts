@@ -10,6 +10,7 @@
 
 import { foldHash } from '../bytes.ts';
 import type { HeaderLookup, Route } from '../metadata-types.ts';
+import { broadcastExchange } from '../own-queues.ts';
 import { argumentOf } from './arguments.ts';
 import { type Binding, type ExchangeNode, isLive, live, type QueueNode, type Vhost } from './graph.ts';
 import { textHash } from './hash.ts';
@@ -55,15 +56,14 @@ export class Routes {
     const exchange = vhost?.exchanges.get(exchangeName);
     if (vhost === undefined || exchange === undefined) return undefined;
     // Routes of messages with several routing keys are not cached, because such messages are rare.
-    if (moreKeys.length > 0) return routeTo(resolve(vhost, exchange, [routingKey, ...moreKeys], headers).queues);
+    if (moreKeys.length > 0) return resolve(vhost, exchange, [routingKey, ...moreKeys], headers).route;
     if (this.#version !== this.#topology.version) this.#forget();
     const routes = this.#routes.get(exchange);
     const known = routes?.always ?? routes?.byKey.get(routingKey);
     if (known !== undefined) return known;
 
-    const { queues, dependsOn } = resolve(vhost, exchange, [routingKey], headers);
-    const route = routeTo(queues);
-    if (dependsOn !== 'headers') this.#keep(exchange, dependsOn === 'key' ? routingKey : null, route, queues.size);
+    const { route, queues, dependsOn } = resolve(vhost, exchange, [routingKey], headers);
+    if (dependsOn !== 'headers') this.#keep(exchange, dependsOn === 'key' ? routingKey : null, route, queues);
     return route;
   }
 
@@ -96,7 +96,7 @@ export class Routes {
 }
 
 /**
- * Returns the queues of a message with these routing keys. A binding matches if any of the keys does. `dependsOn`: the part of the message that
+ * Returns the route of a message with these routing keys, and its number of queues. A binding matches if any of the keys does. `dependsOn`: the part of the message that
  * decided the route; messages that are equal in it have the same route.
  */
 function resolve(
@@ -104,7 +104,7 @@ function resolve(
   start: ExchangeNode,
   routingKeys: readonly string[],
   headers: HeaderLookup,
-): { readonly queues: Set<QueueNode>; readonly dependsOn: 'nothing' | 'key' | 'headers' } {
+): { readonly route: Route; readonly queues: number; readonly dependsOn: 'nothing' | 'key' | 'headers' } {
   const queues = new Set<QueueNode>();
   const seen = new Set([start]);
   let dependsOn: 'nothing' | 'key' | 'headers' = 'nothing';
@@ -138,7 +138,19 @@ function resolve(
     const alternate = vhost.exchanges.get(exchange.alternate);
     if (alternate !== undefined) seen.add(alternate);
   }
-  return { queues, dependsOn };
+  if (vhost.own.size === 0) return { route: routeTo(queues), queues: queues.size, dependsOn };
+  for (const own of vhost.own) queues.delete(own);
+  const route = routeTo(queues);
+  const broadcasts = seen.has(vhost.exchanges.get(broadcastExchange)!) ? broadcastsOf(vhost) : [];
+  const whole = broadcasts.length === 0 ? route : { ...route, broadcasts };
+  return { route: whole, queues: queues.size + broadcasts.length, dependsOn };
+}
+
+function broadcastsOf({ own }: Vhost): Route['shards'] {
+  const broadcasts: Route['shards'][number][] = [];
+  for (const { record, home } of own)
+    if (home?.isEnded === false) broadcasts.push({ shard: record.shard, queues: [record.uid] });
+  return broadcasts;
 }
 
 /**

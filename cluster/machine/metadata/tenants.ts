@@ -7,6 +7,7 @@
 
 import { foldHash } from '../bytes.ts';
 import { ResultCode } from '../commands.ts';
+import { isOwnQueue } from '../own-queues.ts';
 import { Access } from './access.ts';
 import type { AppliedRow } from './applied.ts';
 import type { DeclareExchange, DeclareQueue } from './arguments.ts';
@@ -103,7 +104,7 @@ export class Tenants {
 
   /** Returns why a new queue must be refused, or null. */
   obstacleTo(command: DeclareQueue, vhost: Vhost): Refusal | null {
-    const queuesMax = vhost.record.limits['max-queues'] ?? -1;
+    const queuesMax = isOwnQueue(command.name) ? -1 : (vhost.record.limits['max-queues'] ?? -1);
     if (queuesMax >= 0 && vhost.queues.size >= queuesMax && this.#topology.queuesIn(vhost) >= queuesMax)
       return Refusal.queueLimit;
     return this.policies.isStale(vhost, command.policies) ? Refusal.stalePolicies : null;

@@ -150,6 +150,8 @@ export interface BindingRecord {
 /** Where one publish goes: queues per shard. Immutable; valid while `metadata.topologyVersion` is unchanged. */
 export interface Route {
   readonly shards: readonly { readonly shard: number; readonly queues: readonly number[] }[];
+  /** Queues that get a copy which nobody waits for, and that are no part of the route (`own-queues.ts`). Absent: none. */
+  readonly broadcasts?: Route['shards'];
 }
 
 /** Decodes the headers of a message. Called only if an exchange routes by headers. */

@@ -29,6 +29,7 @@ import type {
   ExchangeType,
   QueueRecord,
 } from '../metadata-types.ts';
+import { isOwnQueue } from '../own-queues.ts';
 import { createMatcher, isHeadersBinding } from '../routing.ts';
 import { AppliedTable } from './applied.ts';
 import {
@@ -244,10 +245,10 @@ export class Topology {
   }
 
   /** Counts the queues that clients see, including exclusive ones. */
-  queuesIn({ queues }: Vhost): number {
-    if (this.#ended.length === 0) return queues.size;
+  queuesIn({ queues, own }: Vhost): number {
+    if (this.#ended.length === 0) return queues.size - own.size;
     let count = 0;
-    for (const queue of queues.values()) if (live(queue) !== undefined) count++;
+    for (const queue of queues.values()) if (live(queue) !== undefined && !own.has(queue)) count++;
     return count;
   }
 
@@ -589,6 +590,7 @@ export class Topology {
     const hash = hashWithin(vhost, queueHash(record));
     const queue: QueueNode = { record, vhost, hash, home, incoming: undefined, applied: undefined };
     vhost.queues.set(record.name, queue);
+    if (isOwnQueue(record.name)) vhost.own.add(queue);
     this.#queues.set(record.uid, queue);
     if (home === null) this.#countQueue(record.shard, 1);
     else {
@@ -603,6 +605,7 @@ export class Topology {
     const { record, hash, incoming } = queue;
     this.watcher?.queueRemoved(queue);
     queue.vhost.queues.delete(record.name);
+    queue.vhost.own.delete(queue);
     this.#queues.delete(record.uid);
     if (queue.home === null) this.#countQueue(record.shard, -1);
     else this.#leaveHome(queue, queue.home);

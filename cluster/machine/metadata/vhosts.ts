@@ -76,7 +76,7 @@ export class VhostTable {
   put(record: VhostRecord, isLeaving: boolean): Vhost {
     if (record.uid <= this.#lastUid || (!isLeaving && this.#byName.has(record.name)))
       throw new Error(`virtual host out of place: uid ${record.uid}`);
-    const vhost: Vhost = { record, isLeaving, queues: new Map(), exchanges: new Map() };
+    const vhost: Vhost = { record, isLeaving, queues: new Map(), own: new Set(), exchanges: new Map() };
     this.#lastUid = record.uid;
     this.#all.set(record.uid, vhost);
     if (isLeaving) this.#leaving.push(record.uid);

@@ -58,6 +58,10 @@ export interface StoreBounds {
   readonly joinsRows?: boolean;
   /** A transfer that is not applied drops only its own parts. Absent: also those of a publish of its node, which is then refused. */
   readonly sparesParts?: boolean;
+  /** A consumer can keep its leases for its successor. Absent: `ConsumeFlag.lasting` has no effect. */
+  readonly hasLastingConsumers?: boolean;
+  /** Queues keep last values (`last-values.ts`). Absent: a publish with `Extras.lastValuesMax` is refused. */
+  readonly keepsLastValues?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -99,3 +103,8 @@ export const seventeenthStoreBounds: StoreBounds = {
   takesOversized: true,
 };
 export const eighteenthStoreBounds: StoreBounds = { ...seventeenthStoreBounds, joinsRows: true, sparesParts: true };
+export const twentyFirstStoreBounds: StoreBounds = {
+  ...eighteenthStoreBounds,
+  hasLastingConsumers: true,
+  keepsLastValues: true,
+};

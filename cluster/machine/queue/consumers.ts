@@ -1,15 +1,22 @@
 // Adds, grants, cancels and removes the consumers of a shard's queues, and settles their leases. PURE.
 //
+// A queue has at most one *lasting* consumer. When that is removed, its leases stay with a draining consumer of no node. The next lasting consumer takes
+// them over with their ordinals, which a protocol can use as the numbers of its deliveries.
+//
 // State owned: the consumers by the node that they belong to, and the suspected nodes.
 
 import { ConsumeFlag, restOrdinals, SettleOperation } from '../commands.ts';
 import type { PipeSink } from '../machine.ts';
 import type { Assignment } from './assignment.ts';
 import type { QueueHost } from './host.ts';
+import { Leases } from './leases.ts';
 import { Consumer, ConsumerMode, type ConsumerOptions, type Owner, type Queue } from './queue.ts';
 import { isReturn, type Settlements } from './settlements.ts';
-import { reservedBit } from './standing.ts';
+import { redeliveredBit, reservedBit } from './standing.ts';
 import { Suspicions } from './suspicions.ts';
+
+/** Owns the leases of lasting consumers that were removed. No node has this number. */
+const absentNode = 0xffff_ffff;
 
 export class Consumers {
   /** Owners by node, because a node has at most one open incarnation. */
@@ -36,10 +43,14 @@ export class Consumers {
     return owner;
   }
 
-  /** Adds a consumer. Its owner must not use the number yet. */
-  attach(owner: Owner, queue: Queue, options: ConsumerOptions): Consumer {
+  /** Adds a consumer. Its owner must not use the number yet. It takes the leases of `predecessor`. */
+  attach(owner: Owner, queue: Queue, options: ConsumerOptions, predecessor?: Consumer): Consumer {
     this.#host.touch(queue);
     const consumer = this.place(owner, queue, options);
+    if (predecessor !== undefined) {
+      consumer.leases = predecessor.leases;
+      predecessor.leases = new Leases();
+    }
     if (consumer.mode === ConsumerMode.active) {
       queue.consumers++;
       if (consumer.priority !== 0) queue.prioritised++;
@@ -48,6 +59,25 @@ export class Consumers {
       this.#line(consumer);
     }
     return consumer;
+  }
+
+  /** Adds a lasting consumer in place of the earlier one, and delivers the leases of that one again. */
+  takeOver(owner: Owner, queue: Queue, options: ConsumerOptions): void {
+    const earlier = queue.attached.find((other) => this.#isLasting(other));
+    const { leases, number } = this.attach(owner, queue, options, earlier);
+    if (earlier === undefined) return;
+    earlier.owner.sink?.consumerCancelled(earlier.number);
+    this.#remove(earlier);
+    this.#host.fold(leases.next);
+    leases.markLast(leases.unsettled, redeliveredBit);
+    for (let more = leases.seek(0); more && owner.sink !== null; more = leases.advance()) {
+      const { leaseOrdinal, index, ordinal, history, standing } = leases;
+      this.#assignment.tellLease(owner.sink, number, leaseOrdinal, index, ordinal, history, standing);
+    }
+  }
+
+  #isLasting({ flags }: Consumer): boolean {
+    return flags === ConsumeFlag.lasting && this.#host.bounds.hasLastingConsumers === true;
   }
 
   /** Adds a consumer to its owner and queue, without any other effect. */
@@ -67,7 +97,8 @@ export class Consumers {
     else {
       consumer.unsettledMax = unsettledMax;
       consumer.grantedTo = Math.max(consumer.grantedTo, grantedTo);
-      if (this.#host.bounds.fillsReserves && consumer.mode === ConsumerMode.active) consumer.reserveMax = reserveMax;
+      const mayReserve = consumer.mode === ConsumerMode.active && !this.#isLasting(consumer);
+      if (this.#host.bounds.fillsReserves && mayReserve) consumer.reserveMax = reserveMax;
     }
     if (consumer.waiting && !consumer.hasCredit) this.#park(consumer);
     this.#line(consumer);
@@ -138,11 +169,28 @@ export class Consumers {
   /** Removes a consumer. Its leases return, at once if there are few, otherwise in steps. Those within its prefetch count as failed deliveries. */
   withdraw(consumer: Consumer): void {
     const { leases, reserved, unsettledMax } = consumer;
+    if (this.#keepLeases(consumer)) return this.#remove(consumer);
     this.#host.touch(consumer.queue);
     if (this.#host.bounds.hidesReserves && reserved > 0) leases.markLast(leases.unsettled - unsettledMax, reservedBit);
     if (this.#settlements.countReturns(leases.unsettled))
       this.settle(consumer, SettleOperation.requeue, true, 0, leases.next);
     else this.#settlements.returnInSteps(consumer);
+    this.#remove(consumer);
+  }
+
+  /** Keeps the leases of a lasting consumer for its successor. False if there are none to keep. */
+  #keepLeases(consumer: Consumer): boolean {
+    const { queue, leases, flags, tag } = consumer;
+    if (!this.#isLasting(consumer) || leases.unsettled === 0 || queue.isGrouped) return false;
+    const owner = this.owner(absentNode, 0, null);
+    if (owner.consumers.has(queue.uid)) return false;
+    const idle = { mode: ConsumerMode.draining, priority: 0, unsettledMax: 0, grantedTo: 0 };
+    this.attach(owner, queue, { number: queue.uid, flags, tag, ...idle }, consumer);
+    return true;
+  }
+
+  /** The consumer must have no leases. */
+  #remove(consumer: Consumer): void {
     this.drain(consumer);
     if (!consumer.gone) this.forget(consumer);
   }

@@ -7,6 +7,7 @@ import type { ByteReader, Steps } from '../bytes.ts';
 import type { Extras } from '../extras.ts';
 import { type Sections, writtenAtOnceMax } from '../images.ts';
 import { Delays } from './delays.ts';
+import { LastValues } from './last-values.ts';
 import { MessageGroups } from './message-groups.ts';
 import type { Consumer, Queue } from './queue.ts';
 import { restoreRedrive } from './redrive.ts';
@@ -51,28 +52,32 @@ export function enqueueWithExtras(store: QueueStore, queue: Queue, arrival: Arri
   return 'taken';
 }
 
-const Part = { repeats: 1, delays: 2, groups: 4, timed: 8, redrive: 16 } as const;
+const Part = { repeats: 1, delays: 2, groups: 4, timed: 8, redrive: 16, lastValues: 32 } as const;
 
 /** True if the queue's structures for features are small enough to be written at once. */
-export const areFeaturesSmall = ({ repeats, delays, groups }: Queue): boolean =>
+export const areFeaturesSmall = ({ repeats, delays, groups, lastValues }: Queue): boolean =>
+  lastValues === null &&
   (repeats === null || repeats.length <= writtenAtOnceMax) &&
   (delays === null || delays.isSmall) &&
   (groups === null || groups.size <= writtenAtOnceMax);
 
-export function captureFeatures(sections: Sections, { repeats, delays, groups, timed, redrive }: Queue): void {
+export function captureFeatures(sections: Sections, queue: Queue): void {
+  const { repeats, delays, groups, timed, redrive, lastValues } = queue;
   const hasGroups = groups !== null && groups.size > 0;
   sections.bytes.u8(
     (repeats !== null ? Part.repeats : 0) |
       (delays !== null ? Part.delays : 0) |
       (hasGroups ? Part.groups : 0) |
       (timed !== null ? Part.timed : 0) |
-      (redrive !== null ? Part.redrive : 0),
+      (redrive !== null ? Part.redrive : 0) |
+      (lastValues !== null ? Part.lastValues : 0),
   );
   repeats?.capture(sections);
   delays?.capture(sections);
   if (hasGroups) groups.capture(sections);
   timed?.capture(sections);
   redrive?.serialise(sections.bytes);
+  lastValues?.capture(sections);
 }
 
 export function* restoreFeatures(reader: ByteReader, store: QueueStore, queue: Queue): Steps {
@@ -99,6 +104,10 @@ export function* restoreFeatures(reader: ByteReader, store: QueueStore, queue: Q
     store.receivers.restored(queue);
   }
   if ((parts & Part.redrive) !== 0) queue.redrive = restoreRedrive(reader, queue);
+  if ((parts & Part.lastValues) !== 0) {
+    queue.lastValues = new LastValues();
+    yield* queue.lastValues.restore(reader, live);
+  }
 }
 
 /** Steps of `rejoinGroups` at a time. */

@@ -10,16 +10,19 @@ import type { LeasedRow } from './timed-leases.ts';
  */
 const pickedMax = 4096;
 
-/** Drops the ready and the delayed messages. Unsettled ones stay. Returns the number of dropped messages. */
+/** Drops the ready and the delayed messages, and the last values. Unsettled ones stay. Returns the number of dropped messages. */
 export function purge(queue: Queue, debt: Debt): number {
-  const { fifo, ranks, returned, delays, groups } = queue;
-  const count = queue.ready + (delays?.waiting ?? 0);
+  const { fifo, ranks, returned, delays, groups, lastValues } = queue;
+  const count = queue.ready + (delays?.waiting ?? 0) + (lastValues?.size ?? 0);
   queue.bytes -= queue.readyBytes;
   // Messages are dropped in the order of delivery.
   ranks?.dropAbove(queue.terms.rankUsual, debt);
   if (returned !== null) debt.addReturned(returned);
   queue.returned = null;
   debt.addFifo(fifo);
+  for (const { index, ordinal, bytes } of lastValues?.rows() ?? []) fifo.push(index, ordinal, bytes);
+  debt.addFifo(fifo);
+  queue.lastValues = null;
   ranks?.dropAbove(-1, debt);
   queue.ranks = null;
   delays?.drop(debt);

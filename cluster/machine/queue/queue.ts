@@ -13,6 +13,7 @@ import { Policy } from '../messages/letters.ts';
 import { Delays } from './delays.ts';
 import type { Expirations } from './expirations.ts';
 import { type ChunkPool, Fifo, type WaitingMessage } from './fifo.ts';
+import type { LastValues } from './last-values.ts';
 import { Leases } from './leases.ts';
 import { Line } from './line.ts';
 import { MessageGroups, type ReturnedMessage } from './message-groups.ts';
@@ -172,6 +173,8 @@ export class Queue {
   delays: Delays | null = null;
   /** The deduplication ids of the queue's latest messages; null if none counts. */
   repeats: Repeats | null = null;
+  /** The latest message of each routing key, in none of the queue's counts; null if there are none. */
+  lastValues: LastValues | null = null;
   /** The redrive of the queue's messages, running or the last one; null if there was none. */
   redrive: Redrive | null = null;
   /** The stamp at which a consumer or a `get` last used the queue. Updated only if the queue expires. */

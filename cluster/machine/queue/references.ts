@@ -68,6 +68,7 @@ export class StoreReferences implements References, QueueCapture {
     for (const leases of queue.leaving ?? []) leases.captureRows(sections, writeDropped);
     for (const { leases } of queue.attached) leases.captureRows(sections, writeDropped);
     queue.timed?.captureReferences(sections);
+    queue.lastValues?.captureReferences(sections);
     sections.close();
     return { arguments: '', sections };
   }

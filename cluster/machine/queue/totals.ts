@@ -1,4 +1,4 @@
-// Sums over all queues of one shard, which are read without visiting each queue. PURE.
+// Sums over the clients' queues of one shard, which are read without visiting each queue. PURE.
 //
 //   a queue changes → its numbers leave the sums → the sums are read → the numbers of changed queues return first
 //
@@ -6,6 +6,7 @@
 //
 // Invariant: `exclude` precedes the first change of a queue since the last read. `QueueStore.touch` keeps it, as it does for snapshots.
 
+import { isOwnQueue } from '../own-queues.ts';
 import type { Queue } from './queue.ts';
 
 export interface QueueTotals {
@@ -19,6 +20,8 @@ export interface QueueTotals {
   readonly delayed: number;
   readonly consumers: number;
   readonly bytes: number;
+  /** Also those of the broker's own queues, which count in no other sum. */
+  readonly lastValues: number;
 }
 
 /** Deleted queues leave the list once it has this many more queues than twice the present ones. */
@@ -27,6 +30,8 @@ const listSlack = 1_024;
 export class Totals {
   readonly #queues: ReadonlyMap<number, Queue>;
   #changed: Queue[] = [];
+  #count = 0;
+  #lastValues = 0;
   #ready = 0;
   #unsettled = 0;
   #returning = 0;
@@ -59,13 +64,14 @@ export class Totals {
     }
     this.#changed = [];
     return {
-      queues: this.#queues.size,
+      queues: this.#count,
       ready: this.#ready,
       unsettled: this.#unsettled,
       returning: this.#returning,
       delayed: this.#delayed,
       consumers: this.#consumers,
       bytes: this.#bytes,
+      lastValues: this.#lastValues,
     };
   }
 
@@ -74,6 +80,7 @@ export class Totals {
     this.read();
     for (const queue of this.#queues.values()) this.exclude(queue);
     const left = [this.#ready, this.#unsettled, this.#returning, this.#delayed, this.#consumers, this.#bytes];
+    left.push(this.#count, this.#lastValues);
     if (left.some((sum) => sum !== 0)) throw new Error(`the totals differ from the queues by ${left.join(', ')}`);
     // The next changes are noticed only in queues that are in the sums.
     this.read();
@@ -84,6 +91,9 @@ export class Totals {
   }
 
   #add(queue: Queue, sign: 1 | -1): void {
+    this.#lastValues += sign * (queue.lastValues?.size ?? 0);
+    if (isOwnQueue(queue.name)) return;
+    this.#count += sign;
     this.#ready += sign * (queue.ready + queue.reserved);
     this.#unsettled += sign * (queue.unsettled - queue.reserved);
     this.#returning += sign * queue.returning;

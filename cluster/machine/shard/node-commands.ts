@@ -79,7 +79,11 @@ function consume(command: NodeCommand): ResultCode {
   const isReceiver = (flags & ConsumeFlag.receives) !== 0 && store.bounds.hasWorkFeatures;
   const leaseMilliseconds = isReceiver ? readLeaseMilliseconds(payload, at) : 0;
   if (isReceiver && !mayReceive(queue, unsettledMax, leaseMilliseconds)) return ResultCode.refused;
-  store.consumers.attach(store.consumers.owner(header.id, header.incarnation, sink), queue, {
+  const isLasting = (flags & ConsumeFlag.lasting) !== 0 && store.bounds.hasLastingConsumers === true;
+  if (isLasting && (flags !== ConsumeFlag.lasting || queue.terms.hasGroups || queue.isGrouped))
+    return ResultCode.refused;
+  const owner = store.consumers.owner(header.id, header.incarnation, sink);
+  const options = {
     number,
     mode: ConsumerMode.active,
     priority,
@@ -89,7 +93,9 @@ function consume(command: NodeCommand): ResultCode {
     grantedTo: Math.min(grantedTo, Number.MAX_SAFE_INTEGER),
     leaseMilliseconds,
     receiver: isReceiver ? ++store.receivers.last : 0,
-  });
+  };
+  if (isLasting) store.consumers.takeOver(owner, queue, options);
+  else store.consumers.attach(owner, queue, options);
   return ResultCode.ok;
 }
 
@@ -208,7 +214,7 @@ function remove(command: NodeCommand): ResultCode {
   const { flags, queue: uid } = readQueueCommand(command.payload, command.at);
   const queue = command.store.openQueue(uid);
   if (queue === undefined) return ResultCode.noQueue;
-  const waiting = queue.ready + queue.reserved + (queue.delays?.waiting ?? 0);
+  const waiting = queue.ready + queue.reserved + (queue.delays?.waiting ?? 0) + (queue.lastValues?.size ?? 0);
   // Messages being returned count as ready.
   if ((flags & RemoveFlag.ifEmpty) !== 0 && (waiting > 0 || queue.leaving !== null)) return ResultCode.notEmpty;
   if ((flags & RemoveFlag.ifUnused) !== 0 && queue.consumers > 0) return ResultCode.inUse;

@@ -2,9 +2,10 @@
 
 import { lifetimeOf, namedPriority, PublishFlag, publishLayout, ResultCode } from '../commands.ts';
 import { type Extras, readExtras } from '../extras.ts';
-import { viewPublish } from '../message-view.ts';
+import { routingKeyOf, viewPublish } from '../message-view.ts';
 import { dueTime } from '../queue/delays.ts';
 import { type Arrival, enqueueWithExtras } from '../queue/features.ts';
+import { LastValues } from '../queue/last-values.ts';
 import type { Queue } from '../queue/queue.ts';
 import type { QueueStore } from '../queue/store.ts';
 import type { NodeCommand } from './command-types.ts';
@@ -29,6 +30,7 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
   if (flags === 0 || !store.bounds.hasWorkFeatures)
     return enqueueMessage(store, view, at, index, ordinal, bytesBefore, null);
   const extras = readExtras(payload, viewPublish(payload, at).bodyEnd, flags);
+  if (extras.lastValuesMax !== undefined) return setLastValue(command, at, bytesBefore, extras.lastValuesMax);
   if (extras.keptIn > 0) return postpone(command, at, bytesBefore, extras);
   const offer: Offer = { extras, isTaken: false, repeatOf: null };
   const code = enqueueMessage(store, view, at, index, ordinal, bytesBefore, offer);
@@ -37,6 +39,25 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
   command.value = repeatOf?.index ?? index;
   command.extra = repeatOf?.ordinal ?? ordinal;
   return repeatOf === null ? ResultCode.placed : ResultCode.repeated;
+}
+
+/** Makes the message a last value of the first queue that it names. */
+function setLastValue(command: NodeCommand, at: number, bytesBefore: number, valuesMax: number): ResultCode {
+  const { store, index, ordinal, payload, view } = command;
+  if (!store.bounds.keepsLastValues) return ResultCode.refused;
+  const queue = store.openQueue(view.getUint32(at + publishLayout.queues, true));
+  if (queue === undefined) return ResultCode.noQueue;
+  const key = routingKeyOf(viewPublish(payload, at));
+  const bytes = bytesBefore + view.getUint32(at + publishLayout.bodyBytes, true);
+  const values = queue.lastValues ?? new LastValues();
+  if (bytes > 0 && values.size >= valuesMax && !values.has(key)) return ResultCode.rejected;
+  store.touch(queue);
+  store.mix(queue.uid, 0x2c1b3c6d, bytes);
+  if (bytes > 0) store.messages.retain(index, ordinal);
+  const old = bytes > 0 ? values.set({ key, index, ordinal, bytes }) : values.delete(key);
+  if (old !== undefined) store.messages.release(old.index, old.ordinal);
+  queue.lastValues = values.size === 0 ? null : values;
+  return ResultCode.ok;
 }
 
 /** The exchange keeps the message for its delay. */

@@ -45,10 +45,12 @@ import type {
 import type { Letter, LetterPolicy, LetterReason, Letters } from '../messages/letters.ts';
 import type { OutboxView } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
+import { isOwnQueue } from '../own-queues.ts';
 import { PipeTable } from '../pipes.ts';
 import type { StoreBounds } from '../queue/bounds.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
 import type { WaitingMessage } from '../queue/fifo.ts';
+import type { LastValuePage } from '../queue/last-values.ts';
 import type { Consumer, Place, Queue } from '../queue/queue.ts';
 import type { Redrive, RedriveStatus } from '../queue/redrive.ts';
 import { StoreReferences } from '../queue/references.ts';
@@ -198,8 +200,9 @@ export class ShardMachine implements Machine {
     return queue === undefined ? undefined : statusOf(queue, this.#store);
   }
 
+  /** Without the broker's own queues. */
   *queues(): Generator<QueueStatus> {
-    for (const queue of this.#store.queues.values()) yield statusOf(queue, this.#store);
+    for (const queue of this.#store.queues.values()) if (!isOwnQueue(queue.name)) yield statusOf(queue, this.#store);
   }
 
   /** The sums of all queues' numbers. Costs as much as queues have changed since the last call. */
@@ -233,6 +236,11 @@ export class ShardMachine implements Machine {
   waitingPage(uid: number, after: Place, count: number): WaitingPage | null {
     const queue = this.#store.queues.get(uid);
     return queue === undefined ? null : waitingPage(queue, after, count);
+  }
+
+  /** As `LastValues.page`. */
+  lastValues(uid: number, pattern: string, from: string, bytesMax: number): LastValuePage {
+    return this.#store.queues.get(uid)?.lastValues?.page(pattern, from, bytesMax) ?? { values: [], next: null };
   }
 
   /** The earlier parts of a message, in order; empty for a message without parts. */

@@ -262,7 +262,7 @@ export class StreamMachine implements Machine {
       ready += stream.next - stream.first;
       bytes += stream.bytes;
     }
-    return { queues, ready, bytes, unsettled: 0, returning: 0, delayed: 0, departing: 0, consumers: 0 };
+    return { queues, ready, bytes, unsettled: 0, returning: 0, delayed: 0, departing: 0, lastValues: 0, consumers: 0 };
   }
 
   /** The parts of a closed range that its segment must have, by uid. */

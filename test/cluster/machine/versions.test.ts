@@ -234,7 +234,7 @@ describe('a closed version', () => {
     { ...thirteenth, picks: true, sparesKept: true },
     sixteenth,
     seventeenth,
-    ...Array(2).fill({ ...seventeenth, joinsRows: true, sparesParts: true }),
+    ...Array(3).fill({ ...seventeenth, joinsRows: true, sparesParts: true }),
   ];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
@@ -247,7 +247,7 @@ describe('a closed version', () => {
     ...[sixthMetadata, seventhMetadata, eighthMetadata, ninthMetadata, tenthMetadata],
     ...Array(3).fill({ ...tenthMetadata, hasProcesses: true }),
     ...Array(4).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true }),
-    ...Array(2).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true, awaitsSweep: true }),
+    ...Array(3).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true, awaitsSweep: true }),
   ];
   /** The first version that lists its features (`since`). */
   const firstGated = 5;

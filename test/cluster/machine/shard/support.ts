@@ -16,7 +16,7 @@ import {
   settleFailed,
   settleRest,
 } from '../../../../cluster/machine/commands.ts';
-import type { Extras } from '../../../../cluster/machine/extras.ts';
+import { type Extras, noExtras } from '../../../../cluster/machine/extras.ts';
 import type { NewLease, PipeId, PipeSink } from '../../../../cluster/machine/machine.ts';
 import type { Arguments, ShardChange } from '../../../../cluster/machine/metadata-types.ts';
 import { type StoreBounds, storeBounds } from '../../../../cluster/machine/queue/bounds.ts';
@@ -55,6 +55,7 @@ export type Command =
       readonly grantedTo: number;
       readonly priority: number;
       readonly exclusive: boolean;
+      readonly isLasting?: boolean;
       /** How long a receiver's messages are leased. */
       readonly leaseMilliseconds?: number;
     }
@@ -99,6 +100,13 @@ export type FurtherCommand =
       readonly isKept?: boolean;
     }
   | { readonly kind: 'refused'; readonly target: number; readonly row: number }
+  | {
+      readonly kind: 'value';
+      readonly queue: number;
+      readonly key: string;
+      readonly bytes: number;
+      readonly valuesMax: number;
+    }
   | { readonly kind: 'redrive'; readonly request: RedriveRequest }
   | {
       readonly kind: 'pick';
@@ -148,6 +156,12 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
       const { source, after, row, queues, bytes, parts, isKept = false } = command;
       const message = newMessage(Buffer.alloc(bytes), { flags: parts ? PublishFlag.parts : 0 });
       builder.addTransfer({ ...message, source, after, number: row, isKept, queues });
+      return;
+    }
+    case 'value': {
+      const key = Buffer.from([0, Buffer.byteLength(command.key), ...Buffer.from(command.key)]);
+      const extras = { ...noExtras, lastValuesMax: command.valuesMax };
+      builder.addPublish([command.queue], newMessage(Buffer.alloc(command.bytes), { key, extras }));
       return;
     }
     case 'suspect':
@@ -211,7 +225,8 @@ function addCommand(builder: BatchBuilder, command: Command | FurtherCommand): v
         unsettledMax: command.unsettledMax,
         grantedTo: command.grantedTo,
         priority: command.priority,
-        flags: receives | (command.exclusive ? ConsumeFlag.exclusive : 0),
+        flags:
+          receives | (command.exclusive ? ConsumeFlag.exclusive : 0) | (command.isLasting ? ConsumeFlag.lasting : 0),
         tag: `tag-${command.consumer}`,
         ...(leaseMilliseconds === undefined ? {} : { leaseMilliseconds }),
       });

@@ -1,0 +1,148 @@
+// The latest message of each routing key, which a queue keeps beside its other messages and gives to no consumer. Since machine version 21. PURE.
+//
+// State owned: a row for each key, in the order of arrival; the same keys in ascending order, for searches.
+//
+// Invariant: rows never change, so a list of them is an image.
+
+import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
+import type { Image, Sections } from '../images.ts';
+import type { PipeId } from '../machine.ts';
+import type { LiveCounts } from '../messages/live.ts';
+import { SortedKeys } from './sorted-keys.ts';
+
+export interface LastValue {
+  readonly key: string;
+  readonly index: number;
+  readonly ordinal: number;
+  /** Bytes of the body. */
+  readonly bytes: number;
+}
+
+/** Asks a replica for a page. */
+export interface LastValueSearch {
+  readonly group: number;
+  readonly uid: number;
+  readonly pattern: string;
+  readonly from: string;
+  readonly bytesMax: number;
+  /** A batch of the asking node: a replica that has applied it is recent enough. */
+  readonly after: PipeId & { readonly sequence: number };
+}
+
+export interface LastValuePage {
+  readonly values: readonly LastValue[];
+  /** The key at which the next page begins; null: there is none. */
+  readonly next: string | null;
+}
+
+/** Keys that one page looks at, whether they match or not. */
+const keysPerPageMax = 1_024;
+
+export class LastValues {
+  readonly #rows = new Map<string, LastValue>();
+  readonly #keys = new SortedKeys();
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  has(key: string): boolean {
+    return this.#rows.has(key);
+  }
+
+  /** Returns the row that is replaced. */
+  set(row: LastValue): LastValue | undefined {
+    const old = this.#rows.get(row.key);
+    if (old === undefined) this.#keys.add(row.key);
+    else this.#rows.delete(row.key);
+    this.#rows.set(row.key, row);
+    return old;
+  }
+
+  delete(key: string): LastValue | undefined {
+    const old = this.#rows.get(key);
+    if (this.#rows.delete(key)) this.#keys.delete(key);
+    return old;
+  }
+
+  /** In the order of the log. */
+  rows(): Iterable<LastValue> {
+    return this.#rows.values();
+  }
+
+  /**
+   * Returns the values from the key `from` on that match a pattern of a topic exchange, until they have `bytesMax`. `#` counts only as the pattern's last
+   * word.
+   */
+  page(pattern: string, from: string, bytesMax: number): LastValuePage {
+    const words = pattern.split('.');
+    const values: LastValue[] = [];
+    let bytes = 0;
+    let key = this.#keys.ceiling(from);
+    for (let left = keysPerPageMax; key !== null && left > 0 && bytes < bytesMax; left--) {
+      const candidate = candidateFrom(key, words);
+      if (candidate === key) {
+        values.push(this.#rows.get(key)!);
+        bytes += values.at(-1)!.bytes;
+      }
+      key = candidate === null ? null : this.#keys.ceiling(candidate === key ? `${key}\0` : candidate);
+    }
+    return { values, next: key };
+  }
+
+  capture(sections: Sections): void {
+    sections.bytes.u32(this.size);
+    sections.add(this.#image(true));
+  }
+
+  captureReferences(sections: Sections): void {
+    sections.add(this.#image(false));
+  }
+
+  #image(hasKeys: boolean): Image {
+    const rows = [...this.#rows.values()];
+    let at = 0;
+    const write = (writer: ByteWriter, bytesMax: number) => {
+      for (; at < rows.length && writer.length < bytesMax; at++) {
+        const { key, index, ordinal, bytes } = rows[at]!;
+        writer.reference(index, ordinal, bytes);
+        if (hasKeys) writer.text(key);
+      }
+      return at === rows.length;
+    };
+    return { write };
+  }
+
+  /** Restores into an empty object, and counts each message as live. */
+  *restore(reader: ByteReader, live: LiveCounts): Steps {
+    for (let left = reader.u32(); left > 0; left--) {
+      if (reader.isTired) yield;
+      reader.reference();
+      const { index, ordinal, bytes } = reader;
+      this.set({ key: reader.text(), index, ordinal, bytes });
+      live.add(index);
+    }
+  }
+}
+
+/**
+ * Returns `key` if it matches. Otherwise a greater text before which no further key matches, or null if none does at all. So a search skips the keys
+ * below a word that does not match: in the order of texts `/` follows `.`.
+ */
+function candidateFrom(key: string, pattern: readonly string[]): string | null {
+  let start = 0;
+  for (const [at, wanted] of pattern.entries()) {
+    if (wanted === '#' && at === pattern.length - 1) return key;
+    if (start > key.length) return `${key}\0`;
+    const dot = key.indexOf('.', start);
+    const end = dot < 0 ? key.length : dot;
+    if (wanted !== '*' && wanted !== key.slice(start, end)) {
+      const first = key.slice(0, start) + wanted;
+      if (key < first) return first;
+      if (key < `${first}.`) return `${first}.`;
+      return start === 0 ? null : `${key.slice(0, start - 1)}/`;
+    }
+    start = end + 1;
+  }
+  return start > key.length ? key : `${key.slice(0, start - 1)}/`;
+}

@@ -1,0 +1,50 @@
+// A set of texts in ascending order, in short arrays, so that a change moves few of them. PURE.
+
+/** A longer array is split in halves. */
+const chunkLengthMax = 512;
+
+export class SortedKeys {
+  /** No chunk is empty. */
+  readonly #chunks: string[][] = [];
+
+  /** The key must not be in the set. */
+  add(key: string): void {
+    const at = Math.min(this.#chunkFor(key), this.#chunks.length - 1);
+    const chunk = this.#chunks[at];
+    if (chunk === undefined) return void this.#chunks.push([key]);
+    chunk.splice(placeIn(chunk, key), 0, key);
+    if (chunk.length > chunkLengthMax) this.#chunks.splice(at + 1, 0, chunk.splice(chunkLengthMax / 2));
+  }
+
+  /** The key must be in the set. */
+  delete(key: string): void {
+    const at = this.#chunkFor(key);
+    const chunk = this.#chunks[at]!;
+    chunk.splice(placeIn(chunk, key), 1);
+    if (chunk.length === 0) this.#chunks.splice(at, 1);
+  }
+
+  /** Returns the first key that is not less than `text`, or null. */
+  ceiling(text: string): string | null {
+    const chunk = this.#chunks[this.#chunkFor(text)];
+    return chunk === undefined ? null : chunk[placeIn(chunk, text)]!;
+  }
+
+  #chunkFor(text: string): number {
+    return countWhile(this.#chunks, (chunk) => chunk[chunk.length - 1]! < text);
+  }
+}
+
+const placeIn = (chunk: readonly string[], text: string): number => countWhile(chunk, (key) => key < text);
+
+/** Binary search: the items for which `isBefore` holds must come first. */
+function countWhile<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
+  let low = 0;
+  let high = items.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(items[middle]!)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
