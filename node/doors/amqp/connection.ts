@@ -15,7 +15,7 @@ import { readU32 } from '../../message/bytes.ts';
 import { tooDeep } from '../../message/table.ts';
 import type { Counters } from '../../observe/statistics/connections.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
-import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
+import type { ClientLife, ConnectionFacts, Output, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { Channel } from './channel.ts';
 import type { ChannelHost } from './channel-host.ts';
 import { type Mechanism, mechanismsFor, readCredentials } from './credentials.ts';
@@ -119,8 +119,8 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     this.#reader = new FrameReader(options.handshakeFrameMax - frameOverheadBytes, this);
   }
 
-  get output(): FrameWriter {
-    return this.writer;
+  get output(): Output {
+    return this.writer.output;
   }
   get life(): ClientLife {
     return lifeOf(this.#stage);
@@ -530,7 +530,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     if (this.#stage === 'header') return null;
     const writer = new FrameWriter(() => {});
     writer.method(0, closeMethod(error, 0));
-    return Buffer.concat(writer.take());
+    return Buffer.concat(writer.output.take());
   }
 
   /** Answers the client once its messages are back in their queues and its exclusive queues are deleted, because the client may check that next. */

@@ -209,7 +209,7 @@ export class Consumers {
 
   /** False while the socket's buffer is full. */
   get canDeliver(): boolean {
-    return this.#channel.isOpen && this.#host.writer.hasRoom && !this.#host.mustDeliveriesWait;
+    return this.#channel.isOpen && this.#host.writer.output.hasRoom && !this.#host.mustDeliveriesWait;
   }
 
   /** The socket or the window has room again. */

@@ -1,12 +1,12 @@
-// Encodes outgoing frames directly into buffers, which the session writes to the socket once per turn.
+// Encodes outgoing frames directly into the connection's output.
 //
-// PURE. State: the buffers filled since the last `take`, and counts of their bytes. A full buffer is set aside, never copied into a larger one. Bytes
-// that `take` returned belong to the socket and are not changed. Large pieces of stored bodies, which never change, are inserted without a copy.
+// PURE. Large pieces of stored bodies, which never change, are inserted without a copy.
 // Invariants: no body frame is larger than `frameBytesMax` (a content header cannot be split; its publisher's limit bounds it). No other frame of the
 // same channel comes between the frames of one message.
 
 import type { StoredMessage } from '../../broker/api.ts';
 import { copyBytes, writeU32, writeU64 } from '../../message/bytes.ts';
+import { OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
 import {
   basicClass,
   contentHeaderFixedBytes,
@@ -20,63 +20,20 @@ import {
 } from './frames.ts';
 import { encodeMethod, type Method, methodId } from './methods.ts';
 
-const empty: Buffer = Buffer.alloc(0);
-const bufferBytesMin = 512;
-const bufferBytesMax = 64 * 1024;
-/** Body frames of at least this size refer to the stored bytes instead of copying them. */
-const referencedBytesMin = 16 * 1024;
-
 export class FrameWriter {
   /** The negotiated frame size, including the overhead. */
   frameBytesMax = frameBytesMin;
-  /** Bytes since the last `take`. */
-  bytes = 0;
-  /** Bytes of deliveries since the last `take`: the client did not request these one by one. */
-  deliveryBytes = 0;
-  /** Bytes that the socket still takes before deliveries pause; set by the session. */
-  room = Number.POSITIVE_INFINITY;
-  readonly #onFirst: () => void;
-  #full: Buffer[] = [];
-  #buffer: Buffer = empty;
-  /** Written and not taken: #buffer[#start, #end). */
-  #start = 0;
-  #end = 0;
-  #nextBufferBytes = bufferBytesMin;
+  readonly output: OutputBuffer;
 
-  /** `onFirst` is called at the first write after a `take`. */
+  /** `onFirst` is called at the first write after the output was taken. */
   constructor(onFirst: () => void) {
-    this.#onFirst = onFirst;
-  }
-
-  get hasRoom(): boolean {
-    return this.bytes < this.room;
-  }
-
-  /** Returns everything written since the last call, in order. */
-  take(): Buffer[] {
-    const buffers = this.#full;
-    if (this.#end > this.#start) buffers.push(this.#buffer.subarray(this.#start, this.#end));
-    // Assumes that the next turn writes as much as this one: continues in the same buffer if that fits.
-    this.#nextBufferBytes = Math.min(bufferBytesMax, Math.max(bufferBytesMin, nextPowerOfTwo(4 * this.bytes)));
-    this.#start = this.#end;
-    if (this.#buffer.length - this.#end < this.bytes) this.release();
-    this.#full = [];
-    this.bytes = 0;
-    this.deliveryBytes = 0;
-    return buffers;
-  }
-
-  /** Frees the unused rest of the buffer, for an idle connection. */
-  release(): void {
-    if (this.#end > this.#start) return;
-    this.#buffer = empty;
-    this.#start = this.#end = 0;
+    this.output = new OutputBuffer(onFirst);
   }
 
   method(channel: number, method: Method): void {
     const payload = encodeMethod(method);
-    let at = this.#reserve(payload.length + frameOverheadBytes);
-    const buffer = this.#buffer;
+    let at = this.output.reserve(payload.length + frameOverheadBytes);
+    const { buffer } = this.output;
     at = writeFrameHead(buffer, at, FrameType.method, channel, payload.length);
     buffer[copyBytes(buffer, at, payload, 0, payload.length)] = frameEnd;
   }
@@ -87,14 +44,14 @@ export class FrameWriter {
 
   /** Writes whole frames, or bytes that are not frames. */
   raw(bytes: Buffer): void {
-    const at = this.#reserve(bytes.length);
-    copyBytes(this.#buffer, at, bytes, 0, bytes.length);
+    const at = this.output.reserve(bytes.length);
+    copyBytes(this.output.buffer, at, bytes, 0, bytes.length);
   }
 
   /** Writes a publisher confirm: basic.ack or, with `negative`, basic.nack (requeue=false). */
   confirm(channel: number, tag: number, multiple: boolean, negative: boolean): void {
-    let at = this.#reserve(13 + frameOverheadBytes);
-    const buffer = this.#buffer;
+    let at = this.output.reserve(13 + frameOverheadBytes);
+    const { buffer } = this.output;
     at = writeFrameHead(buffer, at, FrameType.method, channel, 13);
     at = writeU32(buffer, negative ? methodId.basicNack : methodId.basicAck, at);
     at = writeU64(buffer, tag, at);
@@ -111,12 +68,12 @@ export class FrameWriter {
     message: StoredMessage,
     properties: Buffer | null,
   ): void {
-    const before = this.bytes;
+    const before = this.output.bytes;
     const { payload, keyStart, propertiesStart } = message;
     const keyBytes = propertiesStart - keyStart;
     const methodBytes = 4 + consumerTag.length + 9 + keyBytes;
-    let at = this.#reserve(methodBytes + frameOverheadBytes);
-    const buffer = this.#buffer;
+    let at = this.output.reserve(methodBytes + frameOverheadBytes);
+    const { buffer } = this.output;
     at = writeFrameHead(buffer, at, FrameType.method, channel, methodBytes);
     at = writeU32(buffer, methodId.basicDeliver, at);
     at = copyBytes(buffer, at, consumerTag, 0, consumerTag.length);
@@ -125,7 +82,7 @@ export class FrameWriter {
     at = copyBytes(buffer, at, payload, keyStart, propertiesStart);
     buffer[at] = frameEnd;
     this.#storedContent(channel, message, properties);
-    this.deliveryBytes += this.bytes - before;
+    this.output.deliveryBytes += this.output.bytes - before;
   }
 
   /** Writes basic.get-ok and its content. */
@@ -139,8 +96,8 @@ export class FrameWriter {
   ): void {
     const { payload, keyStart, propertiesStart } = message;
     const methodBytes = 17 + propertiesStart - keyStart;
-    let at = this.#reserve(methodBytes + frameOverheadBytes);
-    const buffer = this.#buffer;
+    let at = this.output.reserve(methodBytes + frameOverheadBytes);
+    const { buffer } = this.output;
     at = writeFrameHead(buffer, at, FrameType.method, channel, methodBytes);
     at = writeU32(buffer, methodId.basicGetOk, at);
     at = writeU64(buffer, deliveryTag, at);
@@ -153,8 +110,8 @@ export class FrameWriter {
   /** Writes basic.return (312) and its content. `key`: exchange and routing key as short strings. */
   returned(channel: number, key: Buffer, properties: Buffer, body: readonly Buffer[], bodyBytes: number): void {
     const methodBytes = 4 + 2 + noRoute.length + key.length;
-    let at = this.#reserve(methodBytes + frameOverheadBytes);
-    const buffer = this.#buffer;
+    let at = this.output.reserve(methodBytes + frameOverheadBytes);
+    const { buffer } = this.output;
     at = writeFrameHead(buffer, at, FrameType.method, channel, methodBytes);
     at = writeU32(buffer, methodId.basicReturn, at);
     buffer[at++] = 312 >>> 8;
@@ -183,20 +140,18 @@ export class FrameWriter {
     for (let at = start; at < end; at += payloadBytesMax) {
       const length = Math.min(end - at, payloadBytesMax);
       // Reserve first: this may start a new buffer.
-      const headAt = this.#reserve(frameHeadBytes);
-      writeFrameHead(this.#buffer, headAt, FrameType.body, channel, length);
-      this.#full.push(this.#buffer.subarray(this.#start, this.#end), source.subarray(at, at + length));
-      this.#start = this.#end;
-      this.bytes += length;
-      const endAt = this.#reserve(1);
-      this.#buffer[endAt] = frameEnd;
+      const headAt = this.output.reserve(frameHeadBytes);
+      writeFrameHead(this.output.buffer, headAt, FrameType.body, channel, length);
+      this.output.refer(source.subarray(at, at + length));
+      const endAt = this.output.reserve(1);
+      this.output.buffer[endAt] = frameEnd;
     }
   }
 
   #contentHeader(channel: number, source: Buffer, start: number, end: number, bodyBytes: number): void {
     const payloadBytes = contentHeaderFixedBytes + end - start;
-    let at = this.#reserve(payloadBytes + frameOverheadBytes);
-    const buffer = this.#buffer;
+    let at = this.output.reserve(payloadBytes + frameOverheadBytes);
+    const { buffer } = this.output;
     at = writeFrameHead(buffer, at, FrameType.header, channel, payloadBytes);
     at = writeU32(buffer, basicClass << 16, at);
     at = writeU64(buffer, bodyBytes, at);
@@ -207,34 +162,13 @@ export class FrameWriter {
     const payloadBytesMax = this.frameBytesMax - frameOverheadBytes;
     while (start < end) {
       const length = Math.min(end - start, payloadBytesMax);
-      let at = this.#reserve(length + frameOverheadBytes);
-      const buffer = this.#buffer;
+      let at = this.output.reserve(length + frameOverheadBytes);
+      const { buffer } = this.output;
       at = writeFrameHead(buffer, at, FrameType.body, channel, length);
       buffer[copyBytes(buffer, at, source, start, start + length)] = frameEnd;
       start += length;
     }
   }
-
-  /** Reserves `length` contiguous bytes and counts them as written; returns their offset in `#buffer`. */
-  #reserve(length: number): number {
-    if (this.bytes === 0) this.#onFirst();
-    this.bytes += length;
-    const at = this.#end;
-    if (at + length <= this.#buffer.length) {
-      this.#end = at + length;
-      return at;
-    }
-    if (at > this.#start) this.#full.push(this.#buffer.subarray(this.#start, at));
-    this.#buffer = Buffer.allocUnsafeSlow(Math.max(length, this.#nextBufferBytes));
-    this.#nextBufferBytes = Math.min(bufferBytesMax, 2 * this.#nextBufferBytes);
-    this.#start = 0;
-    this.#end = length;
-    return 0;
-  }
 }
 
 const noRoute = Buffer.concat([Buffer.from([8]), Buffer.from('NO_ROUTE')]);
-
-function nextPowerOfTwo(value: number): number {
-  return value <= 1 ? 1 : 2 ** (32 - Math.clz32(value - 1));
-}

@@ -15,6 +15,7 @@ import type { Counters } from '../../observe/statistics/connections.ts';
 import type {
   ClientLife,
   ConnectionFacts,
+  HeartbeatTicks,
   ListenerLog,
   ListenerOptions,
   OpenProtocol,
@@ -59,9 +60,8 @@ export interface ClientFacts extends ConnectionFacts, Arrival {
   readonly isHeld: boolean;
 }
 
-/** Ticks per heartbeat interval. A heartbeat is sent at each tick, because a client may disconnect after one interval of silence. */
-const ticksPerInterval = 2;
-const missedIntervalsMax = 2;
+/** Two heartbeats in an interval, because a client may disconnect after one interval of silence. */
+const usualTicks: HeartbeatTicks = { perInterval: 2, silentMax: 4 };
 /** Checks of a socket with waiting bytes, within its send timeout. */
 const looksPerTimeout = 4;
 
@@ -82,6 +82,7 @@ export class ClientSocket implements SocketHost {
   #heartbeat: Timer | null = null;
   #tickMilliseconds = 0;
   #silentTicks = 0;
+  #silentTicksMax = 0;
   #hasReceived = false;
   #hasSent = false;
   #tickProgress = 0;
@@ -325,9 +326,10 @@ export class ClientSocket implements SocketHost {
     if (this.#connection.life !== 'closed') this.destroy();
   }
 
-  startHeartbeats(seconds: number): void {
+  startHeartbeats(seconds: number, { perInterval, silentMax } = usualTicks): void {
     if (seconds === 0) return;
-    this.#tickMilliseconds = (seconds * 1000) / ticksPerInterval;
+    this.#tickMilliseconds = (seconds * 1000) / perInterval;
+    this.#silentTicksMax = silentMax;
     this.#scheduleTick();
   }
 
@@ -338,7 +340,7 @@ export class ClientSocket implements SocketHost {
   #tick(): void {
     this.#silentTicks = this.#hasReceived || this.#isUnread() ? 0 : this.#silentTicks + 1;
     this.#hasReceived = false;
-    if (this.#silentTicks >= ticksPerInterval * missedIntervalsMax) {
+    if (this.#silentTicks >= this.#silentTicksMax) {
       this.#host.log.warn({ remoteAddress: this.remoteAddress }, 'missed heartbeats from client');
       this.destroy();
       return;
@@ -399,6 +401,7 @@ export class ClientSocket implements SocketHost {
         return;
       case 'closing':
         this.#cancelDeadline();
+        if (!this.#socketOpen) return;
         this.#deadline = this.after(this.#host.options.closeMilliseconds, () => this.#closeTimedOut());
         if (this.#paused.size > 0) this.#socket.resume();
         return;

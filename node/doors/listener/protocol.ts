@@ -119,6 +119,12 @@ export interface ProtocolConnection {
   lastWords(error: BrokerError): Buffer | null;
 }
 
+/** `ProtocolConnection.heartbeat` is called at each tick. A client is disconnected after `silentMax` ticks without a byte. */
+export interface HeartbeatTicks {
+  readonly perInterval: number;
+  readonly silentMax: number;
+}
+
 /** What a protocol needs of its socket. */
 export interface SocketHost {
   /** The broker for this connection, behind the bulkhead. */
@@ -144,8 +150,8 @@ export interface SocketHost {
   setPaused(reason: PauseReason, paused: boolean): void;
   /** Pauses reading the socket for this time. */
   rest(milliseconds: number): void;
-  /** Starts to send heartbeats. 0: none. */
-  startHeartbeats(seconds: number): void;
+  /** Starts to send heartbeats, and to disconnect a silent client. 0: never. By default two ticks in an interval, and two intervals of silence. */
+  startHeartbeats(seconds: number, ticks?: HeartbeatTicks): void;
   /** The client waits for this node to check its login: the time does not count towards its handshake timeout. */
   pauseHandshake(): void;
   resumeHandshake(): void;

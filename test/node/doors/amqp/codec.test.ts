@@ -374,7 +374,7 @@ describe('the writer', () => {
       return Buffer.concat([hex('01 0001 000000'), Buffer.from([payload.length]), payload, hex('ce')]);
     };
     const check = (method: Method, withContent: boolean) =>
-      expect(Buffer.concat(writer.take())).toEqual(
+      expect(Buffer.concat(writer.output.take())).toEqual(
         withContent ? Buffer.concat([frame(method), content]) : frame(method),
       );
     const deliveryTag = 2 ** 33 + 5;
@@ -389,7 +389,7 @@ describe('the writer', () => {
     check({ kind: 'basic.ack', deliveryTag, multiple: true }, false);
     writer.confirm(1, deliveryTag, true, true);
     check({ kind: 'basic.nack', deliveryTag, multiple: true, requeue: false }, false);
-    expect(writer.bytes).toBe(0);
+    expect(writer.output.bytes).toBe(0);
   });
 
   it('never changes bytes that were taken', () => {
@@ -400,10 +400,10 @@ describe('the writer', () => {
         for (const size of sizes) {
           const message = storedMessage(publication, hex('0000'), [Buffer.alloc(size, size)]);
           writer.deliver(1, encodeShortString('tag'), size, false, message, null);
-          if (size % 7 === 0) writer.release();
+          if (size % 7 === 0) writer.output.release();
         }
-        const expected = writer.bytes;
-        const buffers = writer.take();
+        const expected = writer.output.bytes;
+        const buffers = writer.output.take();
         expect(buffers.reduce((sum, buffer) => sum + buffer.length, 0)).toBe(expected);
         for (const buffer of buffers) taken.push([buffer, Buffer.from(buffer)]);
       }),

@@ -236,7 +236,7 @@ describe('the fourteen properties', () => {
           route: null,
         };
         writer.deliver(1, encodeShortString('c'), 1, false, storedMessage(publication, bytes, []), null);
-        if (!Buffer.concat(writer.take()).includes(bytes)) expect.fail('they leave otherwise');
+        if (!Buffer.concat(writer.output.take()).includes(bytes)) expect.fail('they leave otherwise');
       }),
       { numRuns: 3_000 },
     );

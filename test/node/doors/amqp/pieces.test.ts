@@ -24,7 +24,7 @@ test.each([
     before,
   };
   writer.deliver(1, Buffer.from([1, 0x63]), 1, false, message, null);
-  const bytes = Buffer.concat(writer.take());
+  const bytes = Buffer.concat(writer.output.take());
   const bodies: Buffer[] = [];
   let announced = -1;
   for (let at = 0; at < bytes.length; ) {
@@ -55,8 +55,8 @@ test('large pieces lie between the writer’s own buffers, which end anywhere, a
       return { payload, keyStart: 0, propertiesStart: 3, bodyStart: 5, bodyEnd: payload.length, before };
     });
     for (const message of messages) writer.deliver(1, Buffer.from([1, 0x63]), 1, false, message, null);
-    const written = writer.bytes;
-    const bytes = Buffer.concat(writer.take());
+    const written = writer.output.bytes;
+    const bytes = Buffer.concat(writer.output.take());
     expect(bytes.length, `seed ${testSeed}, round ${round}`).toBe(written);
     const bodies: Buffer[] = [];
     for (let at = 0; at < bytes.length; ) {
