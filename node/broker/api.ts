@@ -15,6 +15,7 @@ import type { Outcome, Reply } from '../base/outcome.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
+import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';
 
 export type {
@@ -79,6 +80,8 @@ export interface SessionInfo {
   readonly remoteAddress: string;
   /** The client's properties as it sent them, for management tools and logs. */
   readonly clientProperties: Arguments;
+  /** What `{client_id}` in topic permissions stands for, as a word of a routing key. */
+  readonly clientId?: string;
 }
 
 export interface SessionEvents {
@@ -103,9 +106,13 @@ export interface BrokerSession {
   readonly isBusy: boolean;
   /** A disk alarm holds a publish, which is dropped if the session closes. A door puts off its client's requests, closing too, until `resume`. */
   readonly isStoppedByAlarm: boolean;
+  /** False after `close`, and after this node's sessions have ended: then nothing may be published. */
+  readonly isOpen: boolean;
   /** Streams as the topics of Kafka's clients. */
   readonly topics: BrokerTopics;
   openChannel(events: ChannelEvents): BrokerChannel;
+  /** Once a session. Fails until the upgrade to this release is finished. */
+  openSubscriber(events: SubscriberEvents): Outcome<BrokerSubscriber>;
   /**
    * Leases messages for a time, and not to this session: replies with the first ready ones, at most `count`, or with none after the wait. Returns a
    * function that gives up, for a client that hung up: then no reply follows, and its messages return as if never delivered.
@@ -289,6 +296,11 @@ export interface ConsumeRequest {
   /** The consumer's limit of unsettled messages; 0: no limit. */
   readonly prefetch: number;
   readonly arguments: Arguments;
+  /**
+   * The consumer's unsettled messages do not return when it ends, also with its node. The queue's next lasting consumer gets them first, redelivered and
+   * with the same lease ordinals; if the earlier one still exists, it is cancelled. Takes a subscriber's session, acknowledgements and a prefetch.
+   */
+  readonly isLasting?: boolean;
 }
 export interface Consuming {
   readonly consumer: number;

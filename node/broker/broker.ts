@@ -35,6 +35,9 @@ import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } 
 import { PublishRates } from './publish/rates.ts';
 import { Tickets } from './publish/tickets.ts';
 import { ClientSession } from './session.ts';
+import { Broadcasts, Hub } from './subscriptions/broadcasts.ts';
+import { Claims } from './subscriptions/claims.ts';
+import { answerLastValues } from './subscriptions/retained.ts';
 import { Tallies } from './tallies.ts';
 import { ProducerIds } from './topics/producer-ids.ts';
 import { TopicTable } from './topics/table.ts';
@@ -62,6 +65,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly removals: Removals;
   readonly tickets: Tickets;
   readonly receivers = new Receivers(this);
+  readonly broadcasts = new Broadcasts(this);
+  readonly claims = new Claims(this);
   readonly reserves: Reserves;
   readonly tallies = new Tallies();
   readonly counts: ConnectionCounts;
@@ -105,6 +110,14 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.producerIds = new ProducerIds(cluster);
     this.consumerGroups = new ClusterGroupStore(cluster, () => clock.wall());
     cluster.setFeed(this);
+  }
+
+  /** Answers the questions of other nodes from now on. */
+  answerOthers(): void {
+    this.counts.answerOthers();
+    this.rates.answerOthers();
+    this.claims.answerOthers();
+    answerLastValues(this.cluster);
   }
 
   // -- BrokerApi ----------------------------------------------------------------------------------------------------------------
@@ -183,8 +196,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
       this.#noteSession(info, error);
       return { ok: false, error };
     }
-    const id = { node: this.cluster.node, incarnation: this.cluster.incarnation, connection: this.#nextConnection++ };
-    const session = new ClientSession(this, id, vhost.uid, info, events);
+    const session = new ClientSession(this, this.newConnectionId(), vhost.uid, info, events);
     const { user, grant, isImporting } = info.principal;
     const refused = session.rights.vhostRefusal() ?? (isImporting ? null : this.counts.refusal(user, info.vhost));
     this.#noteSession(info, refused);
@@ -300,6 +312,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.#lingering.clear();
     const error = new BrokerError('connection-forced', 'this node was away for too long; its sessions were ended');
     this.consumers.clear();
+    this.broadcasts.clear();
     this.receivers.clear();
     this.reserves.clear();
     this.tickets.clear();
@@ -312,7 +325,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   /** Consumers that clients know of; excludes those made for `get`. */
   get consumerCount(): number {
     let count = this.streamReaders.size;
-    for (const { getter, cancelling } of this.consumers.values()) if (!getter && !cancelling) count++;
+    for (const { getter, cancelling, channel } of this.consumers.values())
+      if (!getter && !cancelling && !(channel instanceof Hub)) count++;
     return count;
   }
 
@@ -326,6 +340,9 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   newConsumerNumber(): number {
     return this.#nextConsumer++;
+  }
+  newConnectionId(): ConnectionId {
+    return { node: this.cluster.node, incarnation: this.cluster.incarnation, connection: this.#nextConnection++ };
   }
   channelDirty(channel: ChannelContext): void {
     this.#dirty.add(channel);

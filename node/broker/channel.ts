@@ -41,7 +41,7 @@ import type {
   Traits,
 } from './api.ts';
 import { noted } from './auditing.ts';
-import { dropConsumer, hasRoomToSpare, returnUndelivered } from './consume/consumer.ts';
+import { autoSettle, dropConsumer, hasRoomToSpare, newConsumer, returnUndelivered } from './consume/consumer.ts';
 import { consumerTerms, queueTimeout } from './consume/consumer-arguments.ts';
 import { DeadLetters } from './consume/dead-letters.ts';
 import type { Deliveries } from './consume/deliveries.ts';
@@ -256,14 +256,19 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { publication, traits } = request;
     const tally = this.route(publication, request.properties, traits);
     if (tally instanceof BrokerError) return tally;
-    const stop = this.session.stopByAlarm(tally.route.shards, request.bodyBytes);
+    const { route } = tally;
+    const { broadcasts } = route;
+    const groups = broadcasts === undefined || route.shards.length > 0 ? route.shards : broadcasts;
+    const stop = this.session.stopByAlarm(groups, request.bodyBytes);
     if (stop !== null) return stop === 'held' ? this.#hold(request, confirmTag) : stop;
     if (tally.publishes++ === 0) tallies.listRoute(tally);
-    const shards = targetsOf(cluster.metadata, this.session.vhost, publication, traits, tally.route);
+    const shards = targetsOf(cluster.metadata, this.session.vhost, publication, traits, route);
+    if (broadcasts !== undefined && !isPostponed(shards))
+      this.session.broadcast(broadcasts, newMessage(request, cluster.metadata.machineVersion, 0));
     if (shards.length === 0) {
       // The door confirms the publish by itself.
       if (confirmTag > 0) tallies.confirmed++;
-      this.countUnroutable(publication);
+      if (broadcasts === undefined || publication.mandatory) this.countUnroutable(publication);
       return 'unroutable';
     }
     const target = shards.length === 1 ? this.#confirms.one : this.#confirms.several(confirmTag, shards.length);
@@ -422,14 +427,17 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const queue = topology.queueFor(this.session, 'receive messages', request.queue);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
     if (isStream(this.broker.cluster.metadata, queue.shard)) {
+      if (request.isLasting) return reply({ ok: false, error: this.#consumeError(ResultCode.refused, queue) });
       this.#readers ??= new StreamReaders(this.session, this.#events);
       return this.#readers.consume(queue, request, this.#windows.limit, reply);
     }
     const terms = consumerTerms(this.broker, queue, request.arguments);
     if (terms instanceof BrokerError) return reply({ ok: false, error: terms });
     const { priority, timeoutMilliseconds } = terms;
-    const consumer = this.#newConsumer(queue, request.noAck, request.noAck ? 0 : request.prefetch, false);
-    const flags = (request.noAck ? ConsumeFlag.noAck : 0) | (request.exclusive ? ConsumeFlag.exclusive : 0);
+    const { noAck, prefetch, exclusive, isLasting } = request;
+    const consumer = this.#newConsumer(queue, noAck, noAck ? 0 : prefetch, isLasting ? 'lasting' : 'usual');
+    const flags =
+      (noAck ? ConsumeFlag.noAck : 0) | (exclusive ? ConsumeFlag.exclusive : 0) | (isLasting ? ConsumeFlag.lasting : 0);
     const { number, unsettledMax, grantedTo } = consumer;
     this.broker.cluster
       .pipe(queue.shard)
@@ -471,7 +479,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (code === ResultCode.exclusive)
       return new BrokerError('access-refused', `queue '${queue.name}' in vhost '${queue.vhost}' in exclusive use`);
     if (code === ResultCode.noQueue) return topology.noQueue(queue.vhost, queue.name);
-    return topology.unavailable(queue);
+    if (code !== ResultCode.refused) return topology.unavailable(queue);
+    const text = `queue '${queue.name}' in vhost '${queue.vhost}' is a stream or has ordered groups, and cannot keep a session`;
+    return new BrokerError('precondition-failed', text);
   }
 
   cancel(number: number, reply: Reply<void>): void {
@@ -481,6 +491,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       return reply({ ok: true, value: undefined });
     }
     consumer.cancelling = true;
+    if (consumer.isLasting) {
+      this.#consumers.delete(consumer);
+      return dropConsumer(this.broker, consumer, () => reply({ ok: true, value: undefined }));
+    }
     returnUndelivered(this.broker, consumer);
     this.broker.cluster.pipe(consumer.shard).cancel(this.session, number, 0, () => {
       consumer.cancelled = true;
@@ -526,7 +540,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (getter === undefined) {
       const refused = streamRefusal(this.broker.cluster.metadata, queue, 'basic.get');
       if (refused !== null) return reply({ ok: false, error: refused });
-      getter = this.#newConsumer(queue, false, 0, true);
+      getter = this.#newConsumer(queue, false, 0, 'getter');
       this.#getters.set(queue.uid, getter);
     }
     const { number } = getter;
@@ -604,9 +618,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (consumer === undefined) return this.#readers?.settle(number, first, count);
     const returns = settlement === 'requeue' || settlement === 'reject';
     // The message comes back before those that its worker has not seen.
-    if (returns) this.broker.reserves.release(consumer);
+    if (returns && !consumer.isLasting) this.broker.reserves.release(consumer);
     this.settleHeld(settlement, number, first, count);
-    if (!returns && this.#mayReserve) this.broker.reserves.settled(consumer, count);
+    if (!returns && this.#mayReserve && !consumer.isLasting) this.broker.reserves.settled(consumer, count);
     this.endSettled(number);
   }
 
@@ -713,7 +727,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { broker } = this;
     const { shard, number, getter, unseen, prefetch, outstanding } = consumer;
     consumer.cancelling = true;
-    if (returnUndelivered(broker, consumer)) return dropConsumer(broker, consumer, done);
+    if (consumer.isLasting || returnUndelivered(broker, consumer)) return dropConsumer(broker, consumer, done);
     const drop = () => {
       if (!broker.consumers.has(number)) return done();
       this.#delivering.release(consumer, unwritten);
@@ -745,7 +759,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       return;
     }
     const { limit } = this.#windows;
-    const isReserved = consumer.prefetch > 0 && limit === 0 && this.broker.reserves.keep(consumer, lease);
+    const isReserved =
+      consumer.prefetch > 0 && limit === 0 && !consumer.isLasting && this.broker.reserves.keep(consumer, lease);
     if (isReserved) this.#delivering.reserved(consumer, lease);
     else this.#delivering.leased(consumer, lease);
     this.broker.channelDirty(this);
@@ -774,18 +789,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#delivering.pump();
     this.#readers?.pump();
     for (const consumer of this.#consumers) {
-      if (consumer.autoSettleCount > 0) this.#autoSettle(consumer);
+      autoSettle(this.broker, consumer);
       this.#windows.grant(consumer);
     }
     this.#windows.watch();
-  }
-
-  /** Settles messages written to a consumer without acknowledgements. */
-  #autoSettle(consumer: Consumer): void {
-    const { shard, number, autoSettleFirst, autoSettleCount, unsettledMax } = consumer;
-    const pipe = this.broker.cluster.pipe(shard);
-    pipe.settle(SettleOperation.accept, 0, number, autoSettleFirst, autoSettleCount, unsettledMax === 0);
-    consumer.autoSettleCount = 0;
   }
 
   /** The shard of a consumer of this channel; undefined: its queue was deleted. */
@@ -793,39 +800,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     return this.broker.consumers.get(number)?.shard;
   }
 
-  #newConsumer(queue: QueueRecord, noAck: boolean, prefetch: number, getter: boolean): Consumer {
-    const { unsettledMax, grantedTo } = this.#windows.first(noAck, prefetch);
-    const consumer: Consumer = {
-      number: this.broker.newConsumerNumber(),
-      shard: queue.shard,
-      queue: queue.uid,
-      autoDelete: queue.autoDelete,
-      tellsFailures: queue.arguments['x-queue-type'] === 'quorum',
-      channel: this,
-      noAck,
-      prefetch,
-      unsettledMax,
-      reserveMax: 0,
-      reserve: null,
-      getter,
-      tally: this.broker.tallies.newConsumer(queue.uid, noAck),
-      nextLease: 0,
-      grantedTo: getter ? Number.MAX_SAFE_INTEGER : grantedTo,
-      deliveredTo: 0,
-      lined: 0,
-      outstanding: 0,
-      accepted: 0,
-      acceptedIn: 0,
-      polling: false,
-      unseen: 0,
-      autoSettleFirst: 0,
-      autoSettleCount: 0,
-      attached: false,
-      cancelling: false,
-      cancelled: false,
-    };
+  #newConsumer(queue: QueueRecord, noAck: boolean, prefetch: number, kind: 'usual' | 'getter' | 'lasting'): Consumer {
+    const terms = { noAck, prefetch, getter: kind === 'getter', isLasting: kind === 'lasting' };
+    const consumer = newConsumer(this.broker, this, queue, { ...terms, ...this.#windows.first(noAck, prefetch) });
     this.#consumers.add(consumer);
-    this.broker.consumers.set(consumer.number, consumer);
     return consumer;
   }
 

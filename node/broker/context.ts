@@ -1,7 +1,17 @@
 // The interfaces between the parts of the broker: a channel's view of its session, a session's view of the broker. Types only, so that no file has to
 // import its owner.
 
-import type { Clock, Cluster, ConnectionId, NewLease, Pipe, QueueRecord, Random } from '../../cluster/index.ts';
+import type {
+  Clock,
+  Cluster,
+  ConnectionId,
+  NewLease,
+  NewMessage,
+  Pipe,
+  QueueRecord,
+  Random,
+  Route,
+} from '../../cluster/index.ts';
 import type { SettingsUserOptions } from '../access/logins.ts';
 import type { BrokerError } from '../base/errors.ts';
 import type { BatchLimits } from '../message/kafka-batch/batch.ts';
@@ -59,6 +69,12 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly removalMilliseconds: number;
   /** Longest wait of a declaration while a client of another node owns an exclusive queue of that name. */
   readonly lockedMilliseconds: number;
+  /** Messages that wait for the subscribers of one virtual host, beyond which transient ones are dropped. */
+  readonly broadcastBacklogMax: number;
+  /** Retained messages of one virtual host. */
+  readonly retainedMax: number;
+  /** Longest wait of a session for the end of another one with its name. */
+  readonly takeoverMilliseconds: number;
 }
 
 /** Leases messages for a time, for clients without a connection. `receivers.ts` implements it. */
@@ -119,6 +135,8 @@ export interface BrokerContext {
   /** Bounded by `alarmBytesMax`. */
   bytesHeldByAlarms: number;
   newConsumerNumber(): number;
+  /** Names an owner of exclusive queues. */
+  newConnectionId(): ConnectionId;
   /** Asks for a flush at the end of this turn: the channel has deliveries or confirms to send. */
   channelDirty(channel: ChannelContext): void;
   /** `lingers`: the session has publishes that wait for the metadata. */
@@ -134,6 +152,7 @@ export interface SessionContext {
   readonly vhostUid: number;
   readonly rights: Rights;
   readonly gate: Gate;
+  readonly isOpen: boolean;
   /** Set by the first exclusive queue. */
   ownsQueues: boolean;
   /** Holds an operation that needs the metadata, while the gate is shut. */
@@ -146,6 +165,8 @@ export interface SessionContext {
   spend(messages: number, bytes: number): BrokerError | null;
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
+  /** Sends the copies of a message that no confirm waits for. */
+  broadcast(targets: Route['shards'], message: NewMessage): void;
   /**
    * Call it before `bytes` are published to these groups; null: go on. `held`: a disk alarm has shut the gate, and the publish must wait there. A pause after the publish would not stop
    * connections that publish once. Requests cannot wait, and get an error.
@@ -158,7 +179,8 @@ export interface SessionContext {
 
 /** A channel, as the broker and its consumers see it. */
 export interface ChannelContext {
-  readonly session: SessionContext;
+  /** The source of the channel's commands in pipes. */
+  readonly session: object;
   pump(): void;
   /** `lease` is valid until the call returns. */
   leased(consumer: Consumer, lease: NewLease): void;
@@ -191,6 +213,8 @@ export interface Consumer {
   /** The messages that came beyond `unsettledMax`, and the consumer's pace; null: it has shown none yet. */
   reserve: Reserve | null;
   readonly getter: boolean;
+  /** As `ConsumeRequest.isLasting`. The node returns none of its leases: it cannot know which of them an earlier connection has sent. */
+  readonly isLasting: boolean;
   readonly tally: ConsumerTally;
   /** Lowest lease ordinal that has not arrived yet. */
   nextLease: number;
@@ -222,6 +246,7 @@ export interface Consumer {
 
 /** A channel, as the transaction that it commits sees it. */
 export interface CommitContext extends ChannelContext {
+  readonly session: SessionContext;
   readonly broker: BrokerContext;
   readonly isClosed: boolean;
   route(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError;

@@ -23,6 +23,7 @@ import type {
   Settlement,
   StoredMessage,
 } from './api.ts';
+import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics } from './topics/api.ts';
 
 type Method = (...values: unknown[]) => unknown;
@@ -60,12 +61,27 @@ export class GuardedBroker {
     const guardTopics = () => (topics ??= this.#guard(inner.topics));
     const session = this.#guard(inner, {
       openChannel: (told) => this.#guardChannel(inner.openChannel(new GuardedEvents(told, compartment))),
+      openSubscriber: (told) => this.#openSubscriber(inner, told),
       get topics() {
         return guardTopics();
       },
     });
     this.#sessions.push(session);
     return { ok: true, value: session };
+  }
+
+  #openSubscriber(session: BrokerSession, events: SubscriberEvents): Outcome<BrokerSubscriber> {
+    const compartment = this.#compartment;
+    const broadcast: SubscriberEvents['broadcast'] = (message, patterns) => {
+      try {
+        return !compartment.hasFailed && events.broadcast(message, patterns);
+      } catch (error) {
+        compartment.fail(error);
+        return false;
+      }
+    };
+    const opened = session.openSubscriber({ broadcast });
+    return opened.ok ? { ok: true, value: this.#guard(opened.value) } : opened;
   }
 
   #guardChannel(inner: BrokerChannel): BrokerChannel {

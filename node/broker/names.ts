@@ -1,6 +1,6 @@
 // Names and types that all doors share with the broker. PURE.
 
-import type { ExchangeType } from '../../cluster/index.ts';
+import type { broadcastExchange, ExchangeType } from '../../cluster/index.ts';
 
 /** Removes line breaks from names of queues and exchanges, as RabbitMQ does: logs and tools show one name per line. */
 export const withoutLineBreaks = (name: string): string =>
@@ -22,5 +22,8 @@ export const isExchangeType = (type: string): type is ExchangeType => Object.has
 /** Clients may not declare queues whose names begin with `amq.`. */
 export const groupSlotPrefix = 'amq.kafka.groups-';
 
-/** True for a stream of the broker's own, which lists of queues leave out. */
+/** True for a stream that keeps consumer groups. */
 export const keepsGroups = ({ name }: { readonly name: string }): boolean => name.startsWith(groupSlotPrefix);
+
+/** The exchange of protocols with publish and subscribe. The compiler compares its name with the cluster's. */
+export const subscribersExchange: typeof broadcastExchange = 'amq.topic';

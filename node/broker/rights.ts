@@ -28,25 +28,33 @@ export class Rights {
   #principal: Principal;
   readonly #vhost: string;
   readonly #onRefusal: OnRefusal;
+  readonly #clientId: string | undefined;
   /** The user's uid. Null: everything is allowed. */
   #uid: number | null;
   /** The session began before the cluster had users. */
   readonly #isEarly: boolean;
   #version = -1;
   #permission: PermissionRecord | undefined;
-  /** The permission at the start of the session, or at the last call of `followPermission`. */
-  #followed: PermissionRecord | undefined;
+  /** The permission and the topic permissions at the start of the session, or at the last call of `followPermission`. */
+  #followed: readonly unknown[];
   #hasTopicRules = false;
   readonly #decisions = new Memo<string, boolean>(decisionsMax);
 
-  constructor(access: () => AccessView, principal: Principal, vhost: string, onRefusal: OnRefusal = () => {}) {
+  constructor(
+    access: () => AccessView,
+    principal: Principal,
+    vhost: string,
+    onRefusal: OnRefusal = () => {},
+    clientId?: string,
+  ) {
+    this.#clientId = clientId;
     this.#onRefusal = onRefusal;
     this.#access = access;
     this.#principal = principal;
     this.#vhost = vhost;
     this.#uid = principal.uid;
     this.#isEarly = principal.uid === null && !access().hadUsers;
-    this.#followed = this.#current();
+    this.#followed = this.#records();
   }
 
   /** Null: the user's permissions are those of the cluster. */
@@ -87,8 +95,12 @@ export class Rights {
   followPermission(): boolean {
     if (this.areUnlimited || this.#grant !== null) return false;
     const known = this.#followed;
-    this.#followed = this.#current();
-    return this.#followed !== known;
+    this.#followed = this.#records();
+    return this.#followed.length !== known.length || this.#followed.some((record, at) => record !== known[at]);
+  }
+
+  #records(): readonly unknown[] {
+    return [this.#current(), ...this.#access().topicPermissionsOf(this.#principal.user, this.#vhost)];
   }
 
   /** Returns the reason why the user may not open this session, or null. */
@@ -152,9 +164,16 @@ export class Rights {
       .topicPermissionsOf(user, this.#vhost)
       .find((record) => record.exchange === exchange);
     if (rule === undefined) return true;
-    const values: Readonly<Record<string, string>> = { username: user, vhost: this.#vhost };
-    const pattern = rule[right].replace(/\{(username|vhost)\}/g, (_, name: string) => escaped(values[name]!));
-    return this.#decide(`${right}\0${exchange}\0${routingKey}`, () => isAllowed(pattern, routingKey));
+    return this.#decide(`${right}\0${exchange}\0${routingKey}`, () => isAllowed(this.#expand(rule[right]), routingKey));
+  }
+
+  #expand(pattern: string): string {
+    return pattern.replace(/\{(username|vhost|client_id)\}/g, (variable, name: string) => {
+      if (name !== 'client_id') return escaped(name === 'vhost' ? this.#vhost : this.#principal.user);
+      if (this.#clientId === undefined) return variable;
+      // A client chooses its id, and one such as `#` would allow it to subscribe to the topics of all others.
+      return /^[^.*#]+$/.test(this.#clientId) ? escaped(this.#clientId) : matchesNothing;
+    });
   }
 
   #decide(key: string, decide: () => boolean): boolean {
@@ -177,6 +196,8 @@ export class Rights {
 
 const shown = (resource: Resource, name: string): string =>
   resource === 'exchange' && name === '' ? defaultExchange : name;
+
+const matchesNothing = '[^\\s\\S]';
 
 /** The text as a pattern that means just this text. */
 const escaped = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');

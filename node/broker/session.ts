@@ -3,7 +3,15 @@
 // State owned: the channels, the pipes that were too full, operations that wait for the metadata or for room (`gate.ts`). Invariant: a closed session sends
 // nothing except its end.
 
-import type { ConnectionId, Pipe, Timer } from '../../cluster/index.ts';
+import {
+  type ConnectionId,
+  isInForce,
+  type NewMessage,
+  notYetInForce,
+  type Pipe,
+  type Route,
+  type Timer,
+} from '../../cluster/index.ts';
 import { refusalOf } from '../access/audit-entry.ts';
 import { BrokerError } from '../base/errors.ts';
 import type {
@@ -14,6 +22,7 @@ import type {
   LeaseName,
   LeaseOutcome,
   LeaseSettlement,
+  Outcome,
   Principal,
   ReadRecords,
   ReadRequest,
@@ -31,6 +40,8 @@ import { Gate, type Held } from './gate.ts';
 import type { RateShare } from './publish/rates.ts';
 import { type OnRefusal, Rights } from './rights.ts';
 import { readRecords } from './streams/reading.ts';
+import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
+import { SessionSubscriber, type Subscribers } from './subscriptions/subscriber.ts';
 import type { BrokerTopics } from './topics/api.ts';
 import { SessionTopics } from './topics/topics.ts';
 import { alarmed } from './unavailable.ts';
@@ -41,7 +52,7 @@ const expiryMillisecondsMax = 86_400_000;
 const restMillisecondsMax = 1_000;
 
 export class ClientSession implements BrokerSession, SessionContext {
-  readonly broker: BrokerContext;
+  readonly broker: BrokerContext & Subscribers;
   readonly id: ConnectionId;
   readonly vhostUid: number;
   info: SessionInfo;
@@ -56,6 +67,9 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #receives = new Set<{ readonly queue: string; giveUp(): void; refuse(error: BrokerError): void }>();
   /** Pipes that this connection published to and that were too full. */
   readonly #congested = new Set<Pipe>();
+  /** Pipes that were too full for this connection's copies of broadcasts. */
+  #congestedByCopies: Set<Pipe> | null = null;
+  #subscriber: SessionSubscriber | null = null;
   /** The group whose disk alarm keeps the gate shut, and the bytes of the messages that wait there. */
   #stopped: { readonly group: number; readonly bytes: number } | null = null;
   /** Made for the first request of a client of Kafka. */
@@ -69,7 +83,13 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** Ends the session with the token of its user. */
   #expiry: Timer | null = null;
 
-  constructor(broker: BrokerContext, id: ConnectionId, vhostUid: number, info: SessionInfo, events: SessionEvents) {
+  constructor(
+    broker: BrokerContext & Subscribers,
+    id: ConnectionId,
+    vhostUid: number,
+    info: SessionInfo,
+    events: SessionEvents,
+  ) {
     this.broker = broker;
     this.id = id;
     this.vhostUid = vhostUid;
@@ -80,7 +100,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       // Requests by HTTP share sessions, which know no address: the request notes its refusal.
       if (info.protocol !== 'HTTP') note(this, refusalOf(...refusal));
     };
-    this.rights = new Rights(() => broker.cluster.metadata.access, info.principal, info.vhost, refused);
+    this.rights = new Rights(() => broker.cluster.metadata.access, info.principal, info.vhost, refused, info.clientId);
     this.#shares = broker.rates.sharesOf(info.principal.user, info.vhost);
   }
 
@@ -128,6 +148,21 @@ export class ClientSession implements BrokerSession, SessionContext {
     return channel;
   }
 
+  openSubscriber(events: SubscriberEvents): Outcome<BrokerSubscriber> {
+    const { metadata } = this.broker.cluster;
+    if (!isInForce('subscriptions', metadata.machineVersion))
+      return {
+        ok: false,
+        error: new BrokerError('unavailable', notYetInForce('subscriptions', this.info.protocol, metadata)),
+      };
+    this.#subscriber = new SessionSubscriber(this, this.broker, events, (error) => this.events.shutdown(error));
+    return { ok: true, value: this.#subscriber };
+  }
+
+  get isOpen(): boolean {
+    return !this.#closed;
+  }
+
   receive(request: ReceiveRequest, reply: Reply<readonly LeasedMessage[]>): () => void {
     return this.#open(request.queue, reply, (answer) => receive(this, request, answer));
   }
@@ -160,6 +195,7 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   /** The user's permissions have changed: ends consumers and requests that may no longer get messages. */
   followPermission(): void {
+    this.#subscriber?.followPermission();
     for (const channel of this.#channels) channel.followPermission();
     for (const open of [...this.#receives]) {
       const refused = this.rights.refusal('receive messages', 'queue', open.queue);
@@ -183,6 +219,16 @@ export class ClientSession implements BrokerSession, SessionContext {
     const isCongested = pipe.isCongestedFor(this);
     if (isCongested) this.#congested.add(pipe);
     if (!this.#paused && (isCongested || this.broker.cluster.alarm !== null)) this.#pause();
+  }
+
+  broadcast(targets: Route['shards'], message: NewMessage): void {
+    for (let i = 0; i < targets.length; i++) {
+      const { shard, queues } = targets[i]!;
+      const pipe = this.broker.cluster.pipe(shard);
+      if (!pipe.broadcast(this, queues, message)) continue;
+      (this.#congestedByCopies ??= new Set()).add(pipe);
+      if (!this.#paused) this.#pause();
+    }
   }
 
   stopByAlarm(groups: readonly { readonly shard: number }[], bytes: number): BrokerError | 'held' | null {
@@ -294,7 +340,9 @@ export class ClientSession implements BrokerSession, SessionContext {
     if (!this.#paused || this.#rest !== null || !this.gate.isEmpty) return;
     if (this.isStoppedByAlarm || this.broker.cluster.alarm !== null) return;
     for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
+    for (const pipe of this.#congestedByCopies ?? []) if (pipe.isCongestedFor(this) && !pipe.dropsBroadcasts) return;
     this.#congested.clear();
+    this.#congestedByCopies = null;
     this.#paused = false;
     this.events.unblocked();
     this.events.resume();
@@ -346,6 +394,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       this.channelClosed(channel);
     }
     this.broker.sessionClosed(this, false);
+    this.#subscriber?.release();
   }
 
   close(done: () => void = () => {}): void {
@@ -355,9 +404,12 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.#rest?.cancel();
     for (const open of this.#receives) open.giveUp();
     this.#receives.clear();
+    this.#subscriber?.close();
     let pending = 1;
     const oneIsDone = () => {
-      if (--pending === 0) done();
+      if (--pending > 0) return;
+      done();
+      this.#subscriber?.release();
     };
     for (const channel of [...this.#channels]) {
       pending++;

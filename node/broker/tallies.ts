@@ -112,6 +112,8 @@ export class Tallies {
   returned = 0;
   /** Messages dropped because they had no queue. */
   dropped = 0;
+  /** Broadcasts that this process, or one of its subscribers, was too slow for. */
+  broadcastsDropped = 0;
   /** Copies of messages that went to queues. */
   routed = 0;
   publishes = 0;

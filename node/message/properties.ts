@@ -9,6 +9,7 @@
 import type { Arguments } from '../../cluster/index.ts';
 import { ByteReader } from './bytes.ts';
 import { encodeShortString, readTable, skipTable, skipValue } from './table.ts';
+import type { StoredMessage } from './types.ts';
 
 /** The pseudo-queue that a client consumes replies from, and sends as reply-to. */
 export const directReplyTo = 'amq.rabbitmq.reply-to';
@@ -221,12 +222,20 @@ export function withoutExpiration(properties: Buffer): { readonly expiration: st
 }
 
 /** Returns the offset of the headers table: after content-type and content-encoding. */
-export function headersOffset(properties: Buffer): number {
-  const flags = properties.readUInt16BE(0);
-  let at = 2;
+export function headersOffset(properties: Buffer, start = 0): number {
+  const flags = properties[start]! << 8;
+  let at = start + 2;
   if ((flags & 0x8000) !== 0) at += 1 + properties[at]!;
   if ((flags & 0x4000) !== 0) at += 1 + properties[at]!;
   return at;
+}
+
+/** True if the publisher has set the delivery mode 1, and so accepts a loss. */
+export function isTransient({ payload, propertiesStart }: StoredMessage): boolean {
+  const flags = payload[propertiesStart]! << 8;
+  if ((flags & (1 << flag.deliveryMode)) === 0) return false;
+  const at = headersOffset(payload, propertiesStart);
+  return payload[(flags & (1 << flag.headers)) === 0 ? at : at + 4 + payload.readUInt32BE(at)] === 1;
 }
 
 /** Returns the fields of a valid table body, except those with these names (as short strings). */

@@ -286,12 +286,14 @@ class Parts implements NodeParts {
       consumerTimeoutMilliseconds: settings['consumer.timeout.milliseconds'],
       removalMilliseconds: settings['declare.removal.milliseconds'],
       lockedMilliseconds: settings['declare.locked.milliseconds'],
+      broadcastBacklogMax: settings['broadcast.backlog.max'],
+      retainedMax: settings['retained.messages.max'],
+      takeoverMilliseconds: settings['takeover.milliseconds'],
     };
     const audit = openAudit(settings, join(folder.path, 'audit'), config.name, log);
     this.#audit = audit;
     const broker = new Broker(cluster, ports, { ...brokerOptions, note: audit?.note }, accounts);
-    broker.counts.answerOthers();
-    broker.rates.answerOthers();
+    broker.answerOthers();
     this.#broker = broker;
     const { clock, random } = ports;
     await this.#doors.openForConnections({ host: config.address.host, broker, bulkhead, clock, random, log });

@@ -461,6 +461,9 @@ export class World implements FaultTarget, ClientWorld {
       consumerTimeoutMilliseconds: 0,
       removalMilliseconds: 10_000,
       lockedMilliseconds: 500,
+      broadcastBacklogMax: 100_000,
+      retainedMax: 100_000,
+      takeoverMilliseconds: 2_000,
     });
     const log = { debug: () => {}, info: () => {}, warn: () => {} };
     process.amqp = createAmqpServer({}, { ...ports, broker, bulkhead, log });

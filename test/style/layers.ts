@@ -18,7 +18,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'dev-cluster cli',
   ],
   'node/access': ['tokens'],
-  'node/broker': ['topology', 'publish', 'consume streams', 'topics', 'consumer-groups search', 'admin'],
+  'node/broker': ['topology', 'publish', 'consume streams', 'topics', 'consumer-groups search subscriptions', 'admin'],
   'node/cli': ['migrate', 'commands'],
   'node/client': ['src'],
   'node/config': ['rabbitmq'],

@@ -1,7 +1,68 @@
-// What consumers have in common with getters: room for more, and their end.
+// What consumers have in common with getters: their beginning, room for more, and their end.
 
-import { CancelFlag, isInForce, restOrdinals, SettleOperation, settleRest } from '../../../cluster/index.ts';
-import type { BrokerContext, Consumer } from '../context.ts';
+import {
+  CancelFlag,
+  isInForce,
+  type QueueRecord,
+  restOrdinals,
+  SettleOperation,
+  settleRest,
+} from '../../../cluster/index.ts';
+import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
+
+type Terms = Pick<Consumer, 'noAck' | 'prefetch' | 'unsettledMax' | 'grantedTo'> &
+  Partial<Pick<Consumer, 'getter' | 'isLasting'>>;
+
+/** Makes a consumer of this node. The caller tells the machine. */
+export function newConsumer(
+  broker: BrokerContext,
+  channel: ChannelContext,
+  queue: QueueRecord,
+  terms: Terms,
+): Consumer {
+  const { noAck, prefetch, unsettledMax, grantedTo, getter = false, isLasting = false } = terms;
+  const consumer: Consumer = {
+    number: broker.newConsumerNumber(),
+    shard: queue.shard,
+    queue: queue.uid,
+    autoDelete: queue.autoDelete,
+    tellsFailures: queue.arguments['x-queue-type'] === 'quorum',
+    channel,
+    noAck,
+    prefetch,
+    unsettledMax,
+    reserveMax: 0,
+    reserve: null,
+    getter,
+    isLasting,
+    tally: broker.tallies.newConsumer(queue.uid, noAck),
+    nextLease: 0,
+    // The ordinals of a lasting consumer continue those of its predecessor.
+    grantedTo: getter || isLasting ? Number.MAX_SAFE_INTEGER : grantedTo,
+    deliveredTo: 0,
+    lined: 0,
+    outstanding: 0,
+    accepted: 0,
+    acceptedIn: 0,
+    polling: false,
+    unseen: 0,
+    autoSettleFirst: 0,
+    autoSettleCount: 0,
+    attached: false,
+    cancelling: false,
+    cancelled: false,
+  };
+  broker.consumers.set(consumer.number, consumer);
+  return consumer;
+}
+
+/** Settles the messages that were written to a consumer without acknowledgements. */
+export function autoSettle({ cluster }: Pick<BrokerContext, 'cluster'>, consumer: Consumer): void {
+  const { shard, number, autoSettleFirst, autoSettleCount, unsettledMax } = consumer;
+  if (autoSettleCount === 0) return;
+  cluster.pipe(shard).settle(SettleOperation.accept, 0, number, autoSettleFirst, autoSettleCount, unsettledMax === 0);
+  consumer.autoSettleCount = 0;
+}
 
 /**
  * Records that a consumer has accepted `count` messages. Returns true if at least half of the consumer's limit is still free, so that the
@@ -53,7 +114,7 @@ export function returnUndelivered(broker: BrokerContext, consumer: Consumer): bo
   return true;
 }
 
-/** Ends a consumer in the machine, which returns its messages. */
+/** Ends a consumer in the machine, which returns its messages, or keeps those of a lasting one. */
 export function dropConsumer(broker: BrokerContext, consumer: Consumer, then: (() => void) | null = null): void {
   broker.consumers.delete(consumer.number);
   const { shard, number, channel } = consumer;

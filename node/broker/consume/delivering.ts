@@ -39,6 +39,8 @@ interface Read {
 /** Limit for one turn of the event loop, however often deliveries resume in it: a socket's buffer takes small messages by the ten thousands. */
 const deliveriesPerTurnMax = 2_048;
 
+type DeliveryEvents = Pick<ChannelEvents, 'deliver' | 'canDeliver' | 'room'>;
+
 /** Leases [first, first + count). */
 interface Range {
   readonly first: number;
@@ -47,7 +49,8 @@ interface Range {
 
 export class Delivering {
   readonly #broker: BrokerContext;
-  readonly #events: ChannelEvents;
+  readonly #events: DeliveryEvents;
+  readonly #perTurnMax: number;
   /** Called when `pump` may continue: a read is done, or the next turn has come. */
   readonly #goOn: () => void;
   readonly #deliveries = new Deliveries<Consumer>();
@@ -65,7 +68,8 @@ export class Delivering {
   /** Milliseconds spent on deliveries. */
   worked = 0;
 
-  constructor(broker: BrokerContext, events: ChannelEvents, goOn: () => void) {
+  constructor(broker: BrokerContext, events: DeliveryEvents, goOn: () => void, perTurnMax = deliveriesPerTurnMax) {
+    this.#perTurnMax = perTurnMax;
     this.#broker = broker;
     this.#events = events;
     this.#goOn = goOn;
@@ -107,7 +111,7 @@ export class Delivering {
   #deliverWaiting(): void {
     const deliveries = this.#deliveries;
     const events = this.#events;
-    for (let left = deliveriesPerTurnMax; deliveries.length > 0 && events.canDeliver; left--) {
+    for (let left = this.#perTurnMax; deliveries.length > 0 && events.canDeliver; left--) {
       if (left === 0) return this.#continueNextTurn();
       const consumer = deliveries.consumer;
       if (consumer.cancelling) {

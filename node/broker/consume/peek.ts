@@ -66,9 +66,7 @@ export async function askReplicas(
 ): Promise<object | null> {
   const { shard, uid, home } = queue;
   const body = { group: shard, uid, ...wanted };
-  const placement = cluster.status().placements.find(({ group }) => group === shard);
-  const leader = home?.node ?? placement?.leader ?? 0;
-  for (const nodes of [[leader], placement?.voters ?? []]) {
+  for (const nodes of home === null ? [[cluster.leaderOf(shard)], cluster.metadata.replicas(shard)] : [[home.node]]) {
     const asked = nodes.filter((node) => node !== 0);
     if (asked.length === 0) continue;
     const { answers } = await cluster.ask(name, body, { milliseconds: answerMilliseconds, nodes: asked });

@@ -11,7 +11,7 @@ import type { CommitContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import type { RouteTally } from '../tallies.ts';
 import { shardUnavailable } from '../unavailable.ts';
-import { newMessage, targetsOf } from './publishing.ts';
+import { isPostponed, newMessage, type Targets, targetsOf } from './publishing.ts';
 import { carriedRoutes, commitWhole, fitsEntry, homeOf, type RoutedPublish } from './whole-commits.ts';
 
 /** The part of a transaction that concerns one shard. */
@@ -26,10 +26,17 @@ export function commit(
   events: ChannelEvents,
   publishes: readonly PublishRequest[],
   settlements: readonly HeldSettlement[],
-  reply: Reply<void>,
+  done: Reply<void>,
   hold: () => void,
 ): void {
   const { cluster } = channel.broker;
+  const copies: { readonly held: PublishRequest; readonly targets: Targets }[] = [];
+  const reply: Reply<void> = (outcome) => {
+    const { machineVersion } = cluster.metadata;
+    if (outcome.ok)
+      for (const { held, targets } of copies) channel.session.broadcast(targets, newMessage(held, machineVersion, 0));
+    done(outcome);
+  };
   const shares = new Map<number, Share>();
   const unroutable: PublishRequest[] = [];
   const tallies: RouteTally[] = [];
@@ -42,6 +49,8 @@ export function commit(
     if (stop !== null) return stop === 'held' ? hold() : reply({ ok: false, error: stop });
     tallies.push(tally);
     const shards = targetsOf(cluster.metadata, channel.session.vhost, held.publication, held.traits, tally.route);
+    const { broadcasts } = tally.route;
+    if (broadcasts !== undefined && !isPostponed(shards)) copies.push({ held, targets: broadcasts });
     if (shards.length === 0) unroutable.push(held);
     else routed.push({ held, shards });
     for (const { shard, queues } of shards) shareOf(shares, shard).publishes.push({ held, queues });

@@ -4,7 +4,7 @@
 
 import type { QueueRecord } from '../../../cluster/index.ts';
 import type { Administration } from '../../broker/admin/administration.ts';
-import { keepsGroups } from '../../broker/names.ts';
+import { isHidden } from '../../broker/hidden-queues.ts';
 import {
   firstVhost,
   notesArgument,
@@ -78,7 +78,7 @@ export class Queues {
 
   *list(vhost: string, prefix: string): Generator<SqsQueue> {
     for (const record of this.#admin.metadata.queues())
-      if (record.vhost === vhost && record.exclusive === null && record.name.startsWith(prefix) && !keepsGroups(record))
+      if (record.vhost === vhost && record.exclusive === null && record.name.startsWith(prefix) && !isHidden(record))
         yield this.describe(record);
   }
 

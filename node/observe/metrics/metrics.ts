@@ -37,6 +37,12 @@ export function renderMetrics(
     [[{}, measures.internalErrors]],
   );
   if (clients !== null) writeClients(out, clients);
+  if (clients !== null && cluster !== null)
+    out.counter(
+      'warren_broadcasts_dropped_total',
+      'Copies of messages for subscribers without a queue, such as clean MQTT sessions, that were dropped because a subscriber or a process was too slow.',
+      [[{}, clients.tallies.broadcastsDropped + cluster.broadcastsDropped]],
+    );
   if (measures.statistics) {
     writeFindings(out, measures.statistics);
     writeLags(out, measures.statistics);
@@ -260,6 +266,7 @@ function writeQueues(out: Exposition, { queues }: ClusterPart): void {
     'Dead letters and moved messages that have not reached their target queue yet.',
     ({ departing }) => departing,
   );
+  each('warren_messages_retained', 'Retained messages that the group keeps.', ({ lastValues }) => lastValues);
   each('warren_messages_bytes', 'Size of the messages in the queues of the group.', ({ bytes }) => bytes);
   each('warren_queue_consumers', 'Consumers of the queues of the group, on all nodes.', ({ consumers }) => consumers);
 }

@@ -38,6 +38,9 @@ const options = {
   consumerTimeoutMilliseconds: 0,
   removalMilliseconds: 10_000,
   lockedMilliseconds: 500,
+  broadcastBacklogMax: 100_000,
+  retainedMax: 100_000,
+  takeoverMilliseconds: 2_000,
 };
 
 const publication = (exchange: string, routingKey: string, mandatory = false): Publication => ({

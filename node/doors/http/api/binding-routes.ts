@@ -4,7 +4,7 @@ import type { BindingRecord, QueueRecord } from '../../../../cluster/index.ts';
 import { only, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect } from '../../../base/turns.ts';
-import { keepsGroups } from '../../../broker/names.ts';
+import { isHidden } from '../../../broker/hidden-queues.ts';
 import { Binding } from '../../../http-answers/index.ts';
 import { type ListQuery, list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
@@ -37,13 +37,13 @@ export function bindingRoutes(context: Context): Route[] {
   const { admin, options, turns } = context;
   const { metadata } = admin;
   function* bindingsOf(isWanted: (vhost: string) => boolean): Generator<BindingRecord> {
-    for (const queue of metadata.queues()) if (isWanted(queue.vhost) && !keepsGroups(queue)) yield implied(queue);
+    for (const queue of metadata.queues()) if (isWanted(queue.vhost) && !isHidden(queue)) yield implied(queue);
     for (const binding of metadata.bindings()) if (isWanted(binding.vhost)) yield binding;
   }
   function* from(vhost: string, exchange: string): Generator<BindingRecord> {
     const { name } = context.exchange(vhost, exchange);
     if (name !== '') return yield* metadata.bindingsFrom(vhost, name);
-    for (const queue of metadata.queues()) if (queue.vhost === vhost && !keepsGroups(queue)) yield implied(queue);
+    for (const queue of metadata.queues()) if (queue.vhost === vhost && !isHidden(queue)) yield implied(queue);
   }
   const answer = async ({ query }: ApiRequest<ListQuery>, bindings: Iterable<BindingRecord>) =>
     ok(await list(bindings, bindingKind, query, options, turns));

@@ -5,7 +5,8 @@ import type { PasswordRules } from '../../../access/password-rules.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { collect, type Turns } from '../../../base/turns.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
-import { keepsGroups, withoutLineBreaks } from '../../../broker/names.ts';
+import { isHidden } from '../../../broker/hidden-queues.ts';
+import { withoutLineBreaks } from '../../../broker/names.ts';
 import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
 import type { FindingLimits } from '../../../observe/statistics/findings.ts';
 import type { BodyLimits } from '../../http-kit/body.ts';
@@ -69,7 +70,7 @@ export class Context {
     const { metadata } = this.admin;
     const version = metadata.topologyVersion;
     if (this.#counts?.version !== version) {
-      const queues = await collect(metadata.queues(), (queue) => !keepsGroups(queue), this.turns);
+      const queues = await collect(metadata.queues(), (queue) => !isHidden(queue), this.turns);
       const named = await collect(metadata.exchanges(), ({ name }) => name !== '', this.turns);
       const streams = await collect(queues, ({ shard }) => isStream(metadata, shard), this.turns);
       const exchanges = named.length + [...metadata.vhosts()].length;

@@ -1,7 +1,7 @@
 // Filters lists of queues by their state: `?only=growing`. Uses the reports that nodes exchange every second, so no queue has to be asked.
 
 import { isStream, type QueueRecord } from '../../../../cluster/index.ts';
-import { keepsGroups } from '../../../broker/names.ts';
+import { isHidden } from '../../../broker/hidden-queues.ts';
 import { type Depth, messagesIn } from '../../../observe/statistics/counts.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
@@ -24,7 +24,7 @@ export async function choose(
   const { metadata } = admin;
   const [, choice] = /^queue,([a-z-]+)$/.exec(only ?? '') ?? [];
   if (choice !== undefined) return choose(context, await choose(context, all, 'queue'), choice);
-  const queues = pick(all, (queue) => !keepsGroups(queue));
+  const queues = pick(all, (queue) => !isHidden(queue));
   if (only === null) return queues;
   if (only === 'stream' || only === 'queue')
     return pick(queues, ({ shard }) => isStream(metadata, shard) === (only === 'stream'));

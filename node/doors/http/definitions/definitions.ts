@@ -12,7 +12,7 @@ import {
 } from '../../../../cluster/index.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
-import { keepsGroups } from '../../../broker/names.ts';
+import { isHidden } from '../../../broker/hidden-queues.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
 import type { BodyLimits } from '../../http-kit/body.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
@@ -151,7 +151,7 @@ async function latest<T>(records: Iterable<T>, keyOfRecord: (record: T) => strin
 }
 
 /** Each cluster makes its own streams for consumer groups, and takes no others. */
-const isExported = (queue: QueueRecord): boolean => queue.home === null && !keepsGroups(queue);
+const isExported = (queue: QueueRecord): boolean => queue.home === null && !isHidden(queue);
 
 /** Yields parameters, also the limits of virtual hosts and the operator policies, which are parameters in RabbitMQ. */
 function* parametersIn(metadata: MetadataView, vhost: string | undefined): Generator<Parameter> {

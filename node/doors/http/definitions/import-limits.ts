@@ -1,7 +1,7 @@
 // Limits that an import must respect: those of the cluster, and the limits on queues of virtual hosts. In RabbitMQ a virtual host may have more queues than
 // its limit, if they are older than the limit. An import of both sets such a limit after it has declared the queues.
 
-import { type MetadataView, type TenantCommand, tenantLimits } from '../../../../cluster/index.ts';
+import { isOwnQueue, type MetadataView, type TenantCommand, tenantLimits } from '../../../../cluster/index.ts';
 import { collect, type Turns } from '../../../base/turns.ts';
 import type { TenantChange } from './import-tenants.ts';
 
@@ -34,7 +34,11 @@ export async function orderLimits(
   if (added.size === 0) return { beforeQueues: changes, afterQueues: [], problems: [] };
 
   const totals = new Map([...added].map(([vhost, names]) => [vhost, names.size]));
-  for (const { vhost } of await collect(metadata.queues(), (queue) => totals.has(queue.vhost), turns))
+  for (const { vhost } of await collect(
+    metadata.queues(),
+    ({ vhost, name }) => totals.has(vhost) && !isOwnQueue(name),
+    turns,
+  ))
     totals.set(vhost, totals.get(vhost)! + 1);
   const isExceeded = (vhost: string, limit: number) => limit >= 0 && (totals.get(vhost) ?? 0) > limit;
   const isLate = ({ command }: TenantChange) =>

@@ -157,7 +157,9 @@ export class FakeConnection implements BrokerSession {
   chunks = 0;
   isBusy = false;
   isStoppedByAlarm = false;
+  readonly isOpen = true;
   readonly topics = {} as never;
+  readonly openSubscriber = {} as never;
 
   constructor(backend: FakeBackend, info: SessionInfo, events: SessionEvents) {
     this.backend = backend;

@@ -1,0 +1,59 @@
+// The broker for protocols of publish and subscribe, such as MQTT. Types only. Their messages go through `amq.topic`, and their patterns are its
+// binding keys.
+//
+//   a subscription that ends with its connection   `subscribe`: a broadcast, which no confirm waits for
+//   a subscription that outlives it                a queue, its bindings, and a lasting consumer (`ConsumeRequest.isLasting`)
+//   the latest message of each key                 `retain`, `readRetained`
+//
+// A subscriber misses no retained message if both sides keep an order. The publisher retains first, and publishes after the reply. The subscriber
+// subscribes or binds first, and reads after the reply.
+//
+// The session ends by `SessionEvents.shutdown` if another one claims its name, if its user may no longer read a subscription, or if its broadcasts end.
+
+import type { Arguments } from '../../../cluster/index.ts';
+import type { BrokerError } from '../../base/errors.ts';
+import type { Outcome, Reply } from '../../base/outcome.ts';
+import type { PublishRequest, StoredMessage } from '../../message/types.ts';
+
+export interface SubscriberEvents {
+  /** A message matches these patterns of the subscriber. Returns false if the door has dropped it, because the client is too slow. */
+  broadcast(message: StoredMessage, patterns: readonly string[]): boolean;
+}
+
+/** A binding of a queue to `amq.topic`. */
+export interface LastingSubscription {
+  readonly pattern: string;
+  readonly arguments: Arguments;
+}
+
+export interface RetainedPage {
+  /** In any order. There may be none, also before the last page. */
+  readonly messages: readonly StoredMessage[];
+  /** Where the next page begins; null: this one is the last. */
+  readonly next: string | null;
+}
+
+export interface BrokerSubscriber {
+  /** Ends every other session of the virtual host that has claimed this name, on any node. `done` follows their ends, or a timeout. Once a session. */
+  claim(name: string, done: () => void): void;
+  /** Messages that are published after the reply, through any node, come by `broadcast`. */
+  subscribe(pattern: string, reply: Reply<void>): void;
+  unsubscribe(pattern: string): void;
+  hasQueue(queue: string): boolean;
+  /**
+   * Returns the subscriptions of the session's queue, or those with one pattern. Fails unless the user may read the queue and each of them; from now on
+   * a withdrawal of these rights ends the session.
+   */
+  subscriptionsOf(queue: string, pattern?: string): Outcome<readonly LastingSubscription[]>;
+  /** Returns why the user may not publish with this routing key, or null. */
+  publishRefusal(routingKey: string): BrokerError | null;
+  /**
+   * Stores the message as the retained one of its routing key, and publishes nothing. An empty body deletes that. The request must never change.
+   * Replies when it is on a majority's disks; `limit-reached`: there is no room for a further key.
+   */
+  retain(request: PublishRequest, reply: Reply<void>): void;
+  /** Makes the next `readRetained` see every message whose `retain` has been answered by now, on any node. */
+  refreshRetained(): void;
+  /** Reads a page of the retained messages that match; `from` is '' for the first one. One call at a time. */
+  readRetained(pattern: string, from: string, reply: Reply<RetainedPage>): void;
+}

@@ -1,0 +1,250 @@
+// The subscriptions of this process that end with their connections. They are in no metadata, so they cost other nodes nothing.
+//
+//   amq.topic ──► a volatile queue for each process and virtual host ──► its one consumer, the hub ──► the hub's patterns ──► subscribers
+//
+// State owned: a hub for each virtual host with subscribers; their patterns.
+//
+// Invariants: a hub never waits for a subscriber. A subscription gets no message that had reached the hub before it began. A hub that ends, other than
+// with its incarnation, deletes its queue: nobody else would ever empty that.
+
+import {
+  broadcastPrefix,
+  type ConnectionId,
+  ConsumeFlag,
+  createMatcher,
+  type NewLease,
+  ResultCode,
+  routingKeyOf,
+  type Timer,
+} from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { isTransient } from '../../message/properties.ts';
+import type { Reply, StoredMessage } from '../api.ts';
+import { autoSettle, newConsumer } from '../consume/consumer.ts';
+import { Delivering } from '../consume/delivering.ts';
+import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
+import { metadataUnavailable } from '../unavailable.ts';
+import type { SubscriberEvents } from './api.ts';
+
+export interface Subscriber {
+  readonly events: SubscriberEvents;
+  /** The hub has ended: no further message comes. */
+  end(error: BrokerError): void;
+}
+
+/** One pattern of one subscriber. */
+interface Subscription {
+  readonly subscriber: Subscriber;
+  readonly routingKey: string;
+  readonly arguments: typeof noArguments;
+  /** The first lease that the subscription may get. */
+  from: number;
+}
+
+const noArguments = {};
+/** A hub without subscribers stays this long: most clients come back, and each new queue drops the cached routes of all nodes. */
+const idleMilliseconds = 10_000;
+/** Copies, and kilobytes of copies, in one turn of the event loop: some milliseconds. Each socket gets one write for all of its copies. */
+const workPerTurnMax = 65_536;
+/** Matching a routing key takes as long as this many copies. */
+const matchWork = 4;
+
+export class Broadcasts {
+  readonly #broker: BrokerContext;
+  /** By the uid of the virtual host. */
+  readonly #hubs = new Map<number, Hub>();
+
+  constructor(broker: BrokerContext) {
+    this.#broker = broker;
+  }
+
+  hubOf(vhost: string, uid: number): Hub {
+    let hub = this.#hubs.get(uid);
+    if (hub === undefined) this.#hubs.set(uid, (hub = new Hub(this.#broker, vhost, () => this.#hubs.delete(uid))));
+    return hub;
+  }
+
+  /** The node's sessions have ended. */
+  clear(): void {
+    for (const hub of [...this.#hubs.values()]) hub.abandon();
+  }
+}
+
+export class Hub implements ChannelContext {
+  readonly session: ConnectionId;
+  readonly room = Number.POSITIVE_INFINITY;
+  readonly #broker: BrokerContext;
+  readonly #vhost: string;
+  readonly #forget: () => void;
+  readonly #delivering: Delivering;
+  readonly #matcher = createMatcher<Subscription>('topic');
+  readonly #subscribers = new Map<Subscriber, Map<string, Subscription>>();
+  #stage: 'new' | 'opening' | 'open' | 'ended' = 'new';
+  /** Calls of `subscribe` that wait for the queue. */
+  #waiting: (() => void)[] = [];
+  #consumer: Consumer | null = null;
+  #idle: Timer | null = null;
+  /** The subscribers of the last routing key. Null: subscriptions have changed. */
+  #matched: { readonly key: string; readonly all: readonly (readonly [Subscriber, string[]])[] } | null = null;
+  /** From this lease on no subscription is too young for a message. */
+  #allFrom = 0;
+  #work = 0;
+  #isResting = false;
+
+  constructor(broker: BrokerContext, vhost: string, forget: () => void) {
+    this.session = broker.newConnectionId();
+    this.#broker = broker;
+    this.#vhost = vhost;
+    this.#forget = forget;
+    this.#delivering = new Delivering(broker, this, () => this.pump(), workPerTurnMax);
+  }
+
+  subscribe(subscriber: Subscriber, pattern: string, reply: Reply<void>): void {
+    this.#idle?.cancel();
+    let own = this.#subscribers.get(subscriber);
+    if (own === undefined) this.#subscribers.set(subscriber, (own = new Map()));
+    if (own.has(pattern)) return reply({ ok: true, value: undefined });
+    const subscription = { subscriber, routingKey: pattern, arguments: noArguments, from: Number.POSITIVE_INFINITY };
+    own.set(pattern, subscription);
+    this.#matcher.add(subscription);
+    const begin = () => {
+      if (this.#stage !== 'open') return reply({ ok: false, error: metadataUnavailable() });
+      subscription.from = this.#allFrom = this.#consumer!.nextLease;
+      this.#matched = null;
+      reply({ ok: true, value: undefined });
+    };
+    // What this process has published before may still be on its way to the queue.
+    if (this.#stage === 'open') return this.#broker.cluster.pipe(this.#consumer!.shard).whenApplied(this, begin);
+    this.#waiting.push(begin);
+    if (this.#stage === 'new') this.#declare();
+  }
+
+  unsubscribe(subscriber: Subscriber, pattern: string): void {
+    const own = this.#subscribers.get(subscriber);
+    const subscription = own?.get(pattern);
+    if (own === undefined || subscription === undefined) return;
+    own.delete(pattern);
+    this.#matcher.remove(subscription);
+    this.#matched = null;
+    if (own.size === 0) this.#subscribers.delete(subscriber);
+    if (this.#subscribers.size === 0) this.#idle = this.#broker.clock.after(idleMilliseconds, () => this.#end());
+  }
+
+  patternsOf(subscriber: Subscriber): string[] {
+    return [...(this.#subscribers.get(subscriber)?.keys() ?? [])];
+  }
+
+  // -- the queue ------------------------------------------------------------------------------------------------------------------
+
+  #declare(): void {
+    this.#stage = 'opening';
+    const { cluster, random, options } = this.#broker;
+    const [vhost, name] = [this.#vhost, broadcastPrefix + random.bytes(16).toString('base64url')];
+    const declaration = { durable: false, autoDelete: false, exclusive: this.session, arguments: {}, near: [] };
+    const home = { node: this.session.node, incarnation: this.session.incarnation };
+    cluster.changeMetadata({ kind: 'declareQueue', vhost, name, home, ...declaration }, (declared) => {
+      const queue = cluster.metadata.queue(vhost, name);
+      if (this.#stage === 'ended' || declared === null || queue === undefined) return this.#end();
+      // The hub must see more than its limit of the backlog to know that it is behind.
+      const credit = {
+        unsettledMax: 2 * options.broadcastBacklogMax + workPerTurnMax,
+        grantedTo: Number.MAX_SAFE_INTEGER,
+      };
+      const consumer = newConsumer(this.#broker, this, queue, { noAck: true, prefetch: 0, ...credit });
+      this.#consumer = consumer;
+      const command = { consumer: consumer.number, queue: queue.uid, priority: 0, flags: ConsumeFlag.noAck, tag: '' };
+      cluster.pipe(queue.shard).consume(this.session, { ...command, ...credit }, (result) => {
+        if (this.#stage === 'ended' || result?.code !== ResultCode.ok) return this.#end();
+        consumer.attached = true;
+        this.#stage = 'open';
+        this.#broker.channelDirty(this);
+        for (const begin of this.#waiting.splice(0)) begin();
+      });
+    });
+  }
+
+  #end(): void {
+    if (this.#stage === 'ended') return;
+    const subscribers = [...this.#subscribers.keys()];
+    this.abandon();
+    const { cluster, consumers } = this.#broker;
+    if (this.#consumer !== null) consumers.delete(this.#consumer.number);
+    if (cluster.incarnation === this.session.incarnation)
+      cluster.changeMetadata({ kind: 'deleteExclusive', owner: this.session }, () => {});
+    for (const begin of this.#waiting.splice(0)) begin();
+    const error = new BrokerError('connection-forced', `the broadcasts of vhost '${this.#vhost}' have ended here`);
+    for (const subscriber of subscribers) subscriber.end(error);
+  }
+
+  /** Ends without a command. */
+  abandon(): void {
+    this.#stage = 'ended';
+    this.#idle?.cancel();
+    this.#subscribers.clear();
+    this.#delivering.close();
+    this.#forget();
+  }
+
+  // -- deliveries -----------------------------------------------------------------------------------------------------------------
+
+  leased(consumer: Consumer, lease: NewLease): void {
+    this.#delivering.leased(consumer, lease);
+    this.#broker.channelDirty(this);
+  }
+  consumerCancelled(): void {
+    this.#end();
+  }
+  /** A consumer without acknowledgements has no reserve. */
+  deliverFirst(): void {}
+  reserveReturned(): void {}
+
+  get canDeliver(): boolean {
+    return this.#work < workPerTurnMax && this.#stage === 'open';
+  }
+
+  pump(): void {
+    if (this.#isResting || this.#stage !== 'open') return;
+    this.#work = 0;
+    this.#delivering.pump();
+    autoSettle(this.#broker, this.#consumer!);
+    if (this.#work < workPerTurnMax) return;
+    this.#isResting = true;
+    this.#broker.clock.nextTurn(() => {
+      this.#isResting = false;
+      this.pump();
+    });
+  }
+
+  deliver(_consumer: number, leaseOrdinal: number, message: StoredMessage): void {
+    const { tallies, options } = this.#broker;
+    const { tally, lined } = this.#consumer!;
+    // The caller counts one delivery.
+    tally.delivered--;
+    this.#work++;
+    if (lined > options.broadcastBacklogMax && isTransient(message)) return void tallies.broadcastsDropped++;
+    const matched = this.#match(routingKeyOf(message), leaseOrdinal);
+    this.#work += matched.length * (1 + ((message.bodyEnd - message.keyStart) >>> 10));
+    for (let i = 0; i < matched.length; i++) {
+      const one = matched[i]!;
+      if (one[0].events.broadcast(message, one[1])) tally.delivered++;
+      else tallies.broadcastsDropped++;
+    }
+  }
+
+  #match(key: string, leaseOrdinal: number): readonly (readonly [Subscriber, string[]])[] {
+    if (this.#matched?.key === key) return this.#matched.all;
+    const found: Subscription[] = [];
+    this.#matcher.match(key, () => noArguments, found);
+    this.#work += matchWork + found.length;
+    const patterns = new Map<Subscriber, string[]>();
+    for (const { subscriber, routingKey, from } of found) {
+      if (from > leaseOrdinal) continue;
+      const known = patterns.get(subscriber);
+      if (known === undefined) patterns.set(subscriber, [routingKey]);
+      else known.push(routingKey);
+    }
+    const all = [...patterns];
+    if (leaseOrdinal >= this.#allFrom) this.#matched = { key, all };
+    return all;
+  }
+}
