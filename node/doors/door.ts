@@ -41,6 +41,8 @@ export interface DoorPort extends ListenPort {
   readonly addressKey?: Key;
   /** The nodes of `warren start` take the ports below that of the first one, because the usual number is just below that of another port. */
   readonly countsDown?: boolean;
+  /** `warren start` opens the port if it is free, though it is closed by default: at `usual`, or at `offset` above another `--port` than the default. */
+  readonly launched?: { readonly usual: number; readonly offset: number };
 }
 
 interface WithPorts {

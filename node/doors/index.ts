@@ -6,9 +6,10 @@ import type { Door, DoorPort } from './door.ts';
 import { httpDoor } from './http/door.ts';
 import type { HttpSources } from './http/sources.ts';
 import { kafkaDoor } from './kafka/door.ts';
+import { mqttDoor } from './mqtt/door.ts';
 import { sqsDoor } from './sqs/door.ts';
 
-export const doors: readonly Door<HttpSources>[] = [amqpDoor, kafkaDoor, httpDoor, sqsDoor];
+export const doors: readonly Door<HttpSources>[] = [amqpDoor, kafkaDoor, mqttDoor, httpDoor, sqsDoor];
 
 /** The ports of all doors, closed ones included. */
 export const doorPorts = (settings: Settings): DoorPort[] => doors.flatMap((door) => door.ports(settings));

@@ -8,6 +8,7 @@ import { encryptionSettings } from './encryption.ts';
 import { feedSettings } from './feed.ts';
 import { httpSettings } from './http.ts';
 import { kafkaSettings } from './kafka.ts';
+import { mqttSettings } from './mqtt.ts';
 import { nodeSettings } from './node.ts';
 import { oauthSettings } from './oauth.ts';
 import { peerSettings } from './peers.ts';
@@ -31,6 +32,7 @@ export const owners = [
   { title: 'AMQP clients', table: amqpSettings },
   { title: 'HTTP', table: httpSettings },
   { title: "Kafka's clients", table: kafkaSettings },
+  { title: 'MQTT clients', table: mqttSettings },
   { title: 'TLS', table: tlsSettings },
   { title: 'Logins by OAuth 2', table: oauthSettings },
   { title: 'Proxies', table: proxySettings },

@@ -23,6 +23,7 @@ type ZoneName =
   | 'amqp server'
   | 'amqp'
   | 'kafka'
+  | 'mqtt'
   | 'bulkhead'
   | 'cli'
   | 'migration'
@@ -65,6 +66,7 @@ const inNode: readonly ZoneName[] = [
   'amqp server',
   'amqp',
   'kafka',
+  'mqtt',
   'http',
   'answers',
   'broker',
@@ -182,7 +184,7 @@ const zones: readonly Zone[] = [
   {
     name: 'door',
     files: /^node\/doors\/[a-z0-9-]+\/door\.ts$/,
-    imports: ['amqp server', 'kafka', 'http', 'listener', 'process', 'cluster/index'],
+    imports: ['amqp server', 'kafka', 'mqtt', 'http', 'listener', 'process', 'cluster/index'],
     types: ['amqp', 'operations'],
     modules: 'none',
     globals: 'ports',
@@ -210,6 +212,14 @@ const zones: readonly Zone[] = [
     types: ['cluster/index'],
     modules: 'computing',
     globals: 'ports',
+  },
+  {
+    name: 'mqtt',
+    files: /^node\/doors\/mqtt\//,
+    imports: ['mqtt', 'api', 'listener', 'message', 'errors'],
+    types: ['cluster/index'],
+    modules: 'none',
+    globals: 'pure',
   },
   // An AMQP client of another broker.
   {

@@ -1,0 +1,60 @@
+// MQTT in the list of doors.
+
+import type { Settings } from '../../settings/index.ts';
+import { tokenBytesMax } from '../../settings/oauth.ts';
+import { readPort } from '../../settings/ports.ts';
+import type { ConnectionDoor } from '../door.ts';
+import type { MqttOptions } from './service.ts';
+
+export const mqttDoor: ConnectionDoor = {
+  kind: 'connections',
+  name: 'MQTT',
+  rights: {
+    'publish messages': ['PUBLISH', 'CONNECT with a will'],
+    'receive messages': ['CONNECT without a clean session'],
+    'settle received messages': ['PUBACK'],
+    'declare and delete queues': ['CONNECT that begins or deletes a lasting session'],
+    'bind and unbind': ['SUBSCRIBE', 'UNSUBSCRIBE'],
+    'connect, and use channels': ['CONNECT', 'PUBREL', 'PINGREQ', 'DISCONNECT'],
+  },
+  ports: (settings) => [
+    {
+      ...readPort(settings, 'mqtt.port', 'mqtt.host', 'amqp.host'),
+      ...{ protocol: 'mqtt', hasTls: false, purpose: "MQTT's clients", launched: { usual: 1883, offset: 16_000 } },
+    },
+    {
+      ...readPort(settings, 'mqtt.tls.port', 'mqtt.tls.host', 'mqtt.host', 'amqp.host'),
+      protocol: 'mqtt',
+      hasTls: true,
+    },
+  ],
+  async open(settings, node) {
+    const { createMqttServer } = await import('./server.ts');
+    return createMqttServer(mqttOptions(settings), node);
+  },
+};
+
+export function mqttOptions(settings: Settings): MqttOptions {
+  const certificateName = settings['tls.login.name'] === 'common-name' ? 'commonName' : 'subject';
+  return {
+    connectionsMax: settings['mqtt.connections.max'],
+    handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
+    closeMilliseconds: settings['amqp.close.milliseconds'],
+    sendTimeoutMilliseconds: settings['amqp.send.timeout.milliseconds'],
+    socketBufferBytesMax: settings['mqtt.write.buffer.bytes'],
+    vhost: settings['mqtt.vhost'] || settings['default.vhost'],
+    allowsAnonymous: settings['mqtt.anonymous'] === 'on',
+    certificateName: settings['mqtt.certificate.login'] === 'on' ? certificateName : null,
+    connectBytesMax: Math.max(settings['mqtt.connect.bytes.max'], 2 * tokenBytesMax(settings)),
+    packetBytesMax: settings['mqtt.packet.bytes.max'],
+    assemblyBytesMax: settings['mqtt.assembly.bytes.max'],
+    backlogBytesMax: settings['mqtt.backlog.bytes.max'],
+    topicBytesMax: settings['mqtt.topic.bytes.max'],
+    subscriptionsMax: settings['mqtt.subscriptions.max'],
+    prefetch: settings['mqtt.prefetch'],
+    sessionExpirySeconds: settings['mqtt.session.expiry.seconds'],
+    subscriberBytesMax: settings['mqtt.subscriber.bytes.max'],
+    subscribersBytesMax: settings['mqtt.subscribers.bytes.max'],
+    lingerMilliseconds: settings['publish.deadline.milliseconds'],
+  };
+}

@@ -1,0 +1,90 @@
+// Settings: MQTT's clients.
+
+import {
+  bytes,
+  choice,
+  common,
+  GiB,
+  hostAllowed,
+  hostPattern,
+  integer,
+  KiB,
+  list,
+  MiB,
+  type Table,
+  text,
+} from './spec.ts';
+
+const hosts = (doc: string) => list([], 16, hostPattern, `${hostAllowed}, or several, separated by commas`, doc);
+
+export const mqttSettings = {
+  'mqtt.host': hosts('addresses to listen on for MQTT clients; default: those of amqp.host'),
+  'mqtt.port': common(integer(0, 0, 65535, 'port for MQTT clients, usually 1883; 0: none')),
+  'mqtt.tls.host': hosts('addresses to listen on for MQTT clients that use TLS; default: those of mqtt.host'),
+  'mqtt.tls.port': common(integer(0, 0, 65535, 'port for MQTT clients that use TLS, usually 8883; 0: none')),
+  'mqtt.vhost': text(
+    '',
+    /^[^\0]{0,255}$/,
+    'a name of at most 255 characters',
+    'virtual host of MQTT clients whose user name is not VHOST:USER; default: default.vhost',
+  ),
+  'mqtt.anonymous': choice(
+    'on',
+    ['on', 'off'],
+    'on: an MQTT client without a user name logs in as guest with the password guest, where that is allowed',
+  ),
+  'mqtt.certificate.login': choice(
+    'off',
+    ['on', 'off'],
+    'on: an MQTT client with a certificate and without a user name is the user that the certificate names (tls.login.name)',
+  ),
+  'mqtt.connections.max': common(integer(20_000, 1, 1_000_000, 'MQTT connections to this node')),
+  'mqtt.session.expiry.seconds': common(
+    integer(
+      86_400,
+      0,
+      315_360_000,
+      'a new session that is not clean is deleted after this time without its client; 0: never',
+    ),
+  ),
+  'mqtt.prefetch': integer(1_000, 1, 32_767, 'messages of QoS 1 that one client has not acknowledged'),
+  'mqtt.subscriptions.max': integer(1_000, 1, 10_000, 'subscriptions of one session'),
+  'mqtt.topic.bytes.max': integer(255, 1, 255, 'longest topic or filter'),
+  'mqtt.packet.bytes.max': bytes(16 * MiB, 1 * KiB, 255 * MiB, 'largest packet from a client'),
+  'mqtt.connect.bytes.max': bytes(
+    128 * KiB,
+    1 * KiB,
+    256 * KiB,
+    'largest packet before the login; default with tokens: at least twice their largest size',
+  ),
+  'mqtt.assembly.bytes.max': bytes(
+    256 * MiB,
+    1 * MiB,
+    64 * GiB,
+    'memory for packets of all connections that have not arrived whole; beyond it large packets arrive one after another',
+  ),
+  'mqtt.backlog.bytes.max': bytes(
+    64 * KiB,
+    1 * KiB,
+    16 * MiB,
+    'packets of one client that may wait behind a subscription or a paused publish; then the node pauses reading from it',
+  ),
+  'mqtt.write.buffer.bytes': bytes(
+    128 * KiB,
+    16 * KiB,
+    256 * MiB,
+    'bytes in the socket of one client before its messages wait',
+  ),
+  'mqtt.subscriber.bytes.max': bytes(
+    16 * MiB,
+    16 * KiB,
+    1 * GiB,
+    'messages that wait for one slow client with a clean session; beyond it QoS 0 is dropped, and QoS 1 ends the connection',
+  ),
+  'mqtt.subscribers.bytes.max': bytes(
+    256 * MiB,
+    1 * MiB,
+    64 * GiB,
+    'the same for all clients of a process together; beyond it mqtt.write.buffer.bytes may wait for each',
+  ),
+} as const satisfies Table;

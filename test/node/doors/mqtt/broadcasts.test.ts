@@ -1,0 +1,195 @@
+// Subscriptions of clean sessions: they get the messages of all nodes and protocols, and are no queue for anybody else.
+
+import { describe, expect, it } from 'vitest';
+import { defaultLimits, isOwnQueue } from '../../../../cluster/index.ts';
+import { foreign, MqttWorld } from '../../../support/mqtt-world.ts';
+
+const queuesOf = (world: MqttWorld) => Array.from(world.cluster.node(1).cluster.metadata.queues(), ({ name }) => name);
+const hubsOf = (world: MqttWorld) => queuesOf(world).filter((name) => name.startsWith('amq.broadcast.'));
+const numbers = (count: number) => Array.from({ length: count }, (_, at) => `${at}`);
+
+describe.each([true, false])('with a clean session %s', (clean) => {
+  it('a message comes once, with the highest QoS that it and its subscriptions have', async () => {
+    const world = await MqttWorld.start();
+    const [listener, sender] = [await world.connect(2, { clientId: 'l', clean }), await world.connect(1)];
+    await listener.subscribe('#', 0);
+    await listener.subscribe(['a.b/+', '$s/yes', 'x/*']);
+    for (const topic of ['a.b/c', 'a/b/c', '$s/no', '$s/yes', 'x/y', 'x/*', '/']) sender.publish(topic, 'm');
+    sender.publish('a.b/d', 'm', { qos: 0 });
+    expect(await listener.heard()).toEqual([
+      'a.b/c m q1',
+      'a/b/c m q0',
+      '$s/yes m q1',
+      'x/y m q0',
+      'x/* m q1',
+      '/ m q0',
+      'a.b/d m q0',
+    ]);
+    await listener.unsubscribe('#', 'never');
+    await listener.subscribe('x/*', 0);
+    for (const topic of ['a/b/c', 'x/*']) sender.publish(topic, 'n');
+    expect(await listener.heard()).toEqual(['x/* n q0']);
+  });
+
+  it('a large message arrives whole, and in its place', async () => {
+    const world = await MqttWorld.start();
+    const [listener, sender] = [await world.connect(2, { clientId: 'l', clean }), await world.connect(1)];
+    await listener.subscribe('t');
+    const bodies = ['a', numbers(200_000).join(), 'b'];
+    for (const body of bodies) sender.publish('t', body);
+    await world.until(() => listener.messages.length === 3);
+    expect(listener.bodies.map((body, at) => body === bodies[at])).toEqual([true, true, true]);
+  });
+});
+
+describe('broadcasts', () => {
+  it('come from other protocols: publishes, transactions, dead letters and delaying exchanges', async () => {
+    const world = await MqttWorld.start();
+    const [listener, other] = [await world.connect(2), world.other()];
+    await listener.subscribe('t/#');
+    const { channel } = other;
+    channel.publish(foreign('t.plain', 'm'), 1);
+    channel.publish(foreign('t.transient', 'm', { contentType: 'x', headers: { a: 1 }, deliveryMode: 1 }), 2);
+    await other.ask<void>((reply) => channel.commit([foreign('t.committed', 'm')], [], reply));
+    expect(await listener.heard()).toEqual(['t/plain m q1', 't/transient m q0', 't/committed m q1']);
+    const dead = { 'x-message-ttl': 1, 'x-dead-letter-exchange': 'amq.topic' };
+    await other.declare('t.dead', { arguments: dead });
+    await other.declare('t.kept', {
+      arguments: { ...dead, 'x-dead-letter-strategy': 'at-least-once', 'x-overflow': 'reject-publish' },
+    });
+    const late = {
+      name: 'late',
+      type: 'x-delayed-message',
+      durable: true,
+      autoDelete: false,
+      internal: false,
+    } as const;
+    await other.ask<void>((reply) =>
+      channel.declareExchange({ ...late, arguments: { 'x-delayed-type': 'fanout' } }, reply),
+    );
+    await other.ask<void>((reply) =>
+      channel.bind(
+        { source: 'late', destination: { kind: 'exchange', name: 'amq.topic' }, routingKey: '', arguments: {} },
+        reply,
+      ),
+    );
+    for (const queue of ['t.dead', 't.kept']) other.publish(queue, 'm');
+    channel.publish(foreign('t.late', 'm', { headers: { 'x-delay': 3_000 } }, 'late'), 9);
+    await world.run(2_000);
+    expect((await listener.heard()).sort()).toEqual(['t/dead m q1', 't/kept m q1']);
+    await world.run(10_000);
+    expect(await listener.heard()).toEqual(['t/late m q1']);
+    // The subscriber is no queue for a dead letter that must reach one.
+    expect(
+      world.cluster
+        .node(1)
+        .cluster.measures()
+        .queues.reduce((sum, { departing }) => sum + departing, 0),
+    ).toBe(1);
+  });
+
+  it('are no route, count for no limit and in no total, and follow no policy', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-queues', value: 1 });
+    const definition = { 'max-length': 0, expires: 10 };
+    await world.change({
+      kind: 'setPolicy',
+      isOperator: false,
+      vhost: '/',
+      name: 'all',
+      pattern: '^amq',
+      applyTo: 'all',
+      priority: 0,
+      definition,
+    });
+    const [listener, other] = [await world.connect(), world.other()];
+    await listener.subscribe('#');
+    await other.declare('q');
+    await listener.retain('t', 'm');
+    await world.run(2_000);
+    expect(other.channel.publish(foreign('t', 'n'), 1)).toBe('unroutable');
+    const own = queuesOf(world).filter(isOwnQueue);
+    expect(own.map((name) => other.publish(name, 'planted').answer)).toEqual(['unroutable', 'unroutable']);
+    await listener.subscribe('t');
+    expect(await listener.heard()).toEqual(['t m q1', 't n q1', 't m q1 retain']);
+    const { queues } = world.cluster.node(1).cluster.measures();
+    const sum = (name: 'queues' | 'consumers' | 'lastValues') => queues.reduce((total, row) => total + row[name], 0);
+    expect([sum('queues'), sum('consumers'), sum('lastValues'), world.brokers[1]!.consumerCount]).toEqual([1, 0, 1, 0]);
+  });
+
+  it('have one queue for a process, which goes with its last subscriber or its node', async () => {
+    const world = await MqttWorld.start();
+    const devices = [await world.connect(1), await world.connect(1), await world.connect(2)];
+    for (const device of devices) await device.subscribe(['a', 'b']);
+    expect(hubsOf(world)).toHaveLength(2);
+    devices[0]!.close();
+    await devices[1]!.unsubscribe('a', 'b');
+    world.kill(2);
+    await world.until(() => hubsOf(world).length === 0, 30_000);
+    await devices[1]!.subscribe('a');
+    devices[1]!.publish('a', 'again');
+    expect(await devices[1]!.heard()).toEqual(['a again q1']);
+  });
+
+  it('pause a flood for a slow process, and hold up nobody for a silent one', async () => {
+    const world = await MqttWorld.start({
+      limits: { pipe: { ...defaultLimits.pipe, batchBytesMax: 8_192, windowBytes: 32_768 } },
+    });
+    const [listener, sender] = [await world.connect(2), await world.connect(1)];
+    await listener.subscribe('t');
+    const flood = () => numbers(3_000).map((body) => sender.publish('t', body.padEnd(100)));
+    flood();
+    await world.until(() => listener.messages.length === 3_000);
+    expect(listener.bodies.map((body) => body.trim())).toEqual(numbers(3_000));
+    world.cluster.pause(2);
+    flood();
+    await world.until(() => sender.answers.length === 6_000, 1_000);
+    expect(world.cluster.node(1).cluster.measures().broadcastsDropped).toBeGreaterThan(2_000);
+  });
+
+  it('drop transient messages while the process is behind, and no others', async () => {
+    const world = await MqttWorld.start({ nodes: 1, broker: { broadcastBacklogMax: 10 } });
+    const device = await world.connect();
+    await device.subscribe('t');
+    for (const body of numbers(100)) device.publish('t', body, { qos: Number(body) % 2 === 0 ? 1 : 0 });
+    await world.run();
+    const received = [0, 1].map((qos) => device.messages.filter((message) => message.qos === qos).length);
+    expect([...received, world.brokers[1]!.tallies.broadcastsDropped]).toEqual([5, 50, 45]);
+  });
+});
+
+describe('a slow subscriber', () => {
+  const mqtt = { socketBufferBytesMax: 1_000, subscriberBytesMax: 10_000, prefetch: 3 };
+
+  it('gets what has waited, within its window, and misses QoS 0 beyond its bound', async () => {
+    const world = await MqttWorld.start({ nodes: 1, mqtt });
+    const [slow, sender] = [await world.connect(), await world.connect()];
+    await slow.subscribe('t');
+    slow.acknowledges = false;
+    for (const body of numbers(10)) sender.publish('t', body);
+    for (const body of numbers(200)) sender.publish('t', body.padEnd(100), { qos: 0 });
+    await world.run();
+    expect(slow.bodies).toEqual(numbers(3));
+    slow.acknowledges = true;
+    for (const { messageId } of slow.messages) slow.send({ cmd: 'puback', messageId: messageId! });
+    await world.run();
+    const kept = 200 - world.brokers[1]!.tallies.broadcastsDropped;
+    expect([kept, slow.bodies.map((body) => body.trim())]).toEqual([95, [...numbers(10), ...numbers(95)]]);
+  });
+
+  it.each([
+    ['mqtt.subscriber.bytes.max', {}],
+    ['mqtt.subscribers.bytes.max', { subscriberBytesMax: 1e6, subscribersBytesMax: 5_000 }],
+  ])('with QoS 1 is disconnected at %s, and holds up nobody', async (setting, more) => {
+    const world = await MqttWorld.start({ nodes: 1, mqtt: { ...mqtt, prefetch: 1_000, ...more } });
+    const [slow, quick] = [await world.connect(), await world.connect()];
+    for (const device of [slow, quick]) await device.subscribe('t');
+    slow.stopReading();
+    for (const body of numbers(200)) {
+      quick.publish('t', body.padEnd(100));
+      await world.run(2);
+    }
+    expect([slow.isClosed, (await quick.heard()).length]).toEqual([true, 200]);
+    expect(world.warnings.join()).toContain(setting);
+  });
+});

@@ -1,0 +1,229 @@
+// An MQTT connection: CONNECT, bad input, acknowledgements, pauses, wills.
+
+import { generate } from 'mqtt-packet';
+import { describe, expect, it } from 'vitest';
+import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
+import { MqttWorld } from '../../../support/mqtt-world.ts';
+
+const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
+const login = (username: string, password = username) => ({ username, password: Buffer.from(password) });
+const will = (more: object = {}) => ({
+  will: { topic: 'w', payload: Buffer.from('gone'), qos: 1 as const, retain: false, ...more },
+});
+const mib = 1024 * 1024;
+
+describe('CONNECT', () => {
+  it('gets the return code of its refusal', async () => {
+    const world = await MqttWorld.start({ nodes: 1, mqtt: { allowsAnonymous: false } });
+    const codeOf = async (more: object) => {
+      const device = await world.connect(1, more);
+      await world.run();
+      return [device.connack?.code, device.isClosed];
+    };
+    expect(await codeOf(login('guest'))).toEqual([0, false]);
+    expect(await codeOf({ ...login('guest'), protocolId: 'MQIsdp', protocolVersion: 3, clientId: 'old' })).toEqual([
+      0,
+      false,
+    ]);
+    expect(await codeOf({ protocolVersion: 5 })).toEqual([1, true]);
+    expect(await codeOf({ ...login('guest'), clientId: 'x'.repeat(234) })).toEqual([2, true]);
+    expect(await codeOf({ ...login('guest'), clientId: 'x'.repeat(233), clean: false })).toEqual([0, false]);
+    expect(await codeOf(login('guest', 'wrong'))).toEqual([4, true]);
+    expect(await codeOf({})).toEqual([5, true]);
+    expect(await codeOf(login('nowhere:guest', 'guest'))).toEqual([5, true]);
+    const withoutId = world.socket().send(hex('10 0c 0004 4d515454 04 00 0000 0000'));
+    await world.run();
+    expect(withoutId.connack?.code).toBe(2);
+  });
+
+  it('is refused until every node knows subscriptions', async () => {
+    const { shard, metadata } = machineVersions;
+    const older = since.subscriptions - 1;
+    const world = await MqttWorld.start({
+      nodes: 1,
+      versions: { shard: shard.slice(0, older), metadata: metadata.slice(0, older) },
+    });
+    expect((await world.connect()).connack?.code).toBe(3);
+    expect(world.warnings.join()).toContain('MQTT 3.1.1 is available once every node runs this release');
+  });
+
+  it('finds the virtual host in the user name, and keeps virtual hosts apart', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    await world.change({ kind: 'setVhost', name: 'team' });
+    const [inside, outside] = [
+      await world.connect(1, { ...login('team:guest', 'guest'), clientId: 'c' }),
+      await world.connect(1, { clientId: 'c' }),
+    ];
+    await inside.retain('t', 'secret');
+    for (const device of [inside, outside]) await device.subscribe('#');
+    inside.publish('t', 'live');
+    expect([await inside.heard(), await outside.heard()]).toEqual([['t secret q1 retain', 't live q1'], []]);
+    expect([inside.isClosed, outside.isClosed]).toEqual([false, false]);
+  });
+
+  it('may be followed by packets at once, which keep their order', async () => {
+    const world = await MqttWorld.start();
+    const device = world.socket().send({ cmd: 'connect', clientId: 'c' }, { cmd: 'pingreq' });
+    device.publish('t', 'before', { retain: true, qos: 0 });
+    device.send({ cmd: 'subscribe', messageId: 9, subscriptions: [{ topic: 't', qos: 1 }] });
+    device.publish('t', 'after');
+    await world.run(500);
+    expect(await device.heard()).toEqual(['t before q0 retain', 't after q1']);
+    expect(device.answers.map(({ cmd }) => cmd)).toEqual(['pingresp', 'suback', 'puback']);
+  });
+});
+
+describe('bad input', () => {
+  it('ends only its connection, and the log says why', async () => {
+    const world = await MqttWorld.start({ nodes: 1, mqtt: { packetBytesMax: 2_000, subscriptionsMax: 2 } });
+    const bystander = await world.connect();
+    const publish = (topic: string) =>
+      generate({ cmd: 'publish', topic, payload: '', qos: 0, dup: false, retain: false });
+    const cases = [
+      [generate({ cmd: 'connect', clientId: 'c' }), 'sent CONNECT'],
+      [hex('36 05 0001 61 0001'), 'QoS 3'],
+      [hex('32 05 0001 61 0000'), 'identifier is 0'],
+      [hex('30 02 0009'), 'ends within its topic'],
+      [hex('30 00'), 'ends within its topic'],
+      [hex('30 01 00'), 'ends within its topic'],
+      [hex('30 03 0001 ff'), 'not valid UTF-8'],
+      [hex('30 03 0001 00'), 'control character'],
+      [hex('30 02 0000'), 'is empty'],
+      [publish('a/+'), 'has a wildcard'],
+      [publish('a'.repeat(256)), 'mqtt.topic.bytes.max'],
+      [hex('30 d10f'), 'mqtt.packet.bytes.max'],
+      [hex('30 ffffffff01'), 'more than four bytes'],
+      [hex('80 06 0001 0001 61 00'), 'has the flags 0'],
+      [hex('82 02 0001'), 'ends within the topic filter'],
+      [hex('82 06 0001 0001 61 03'), 'QoS is 3'],
+      [hex('82 08 0001 0003 232f61 00'), '# before its end'],
+      [hex('a2 0b 0001 000161 000162 000163'), 'mqtt.subscriptions.max'],
+      [hex('40 01 00'), 'instead of 2'],
+      [hex('c0 01 00'), 'instead of none'],
+      [hex('50 02 0001'), 'sent PUBREC'],
+      [hex('f0 00'), 'type 15'],
+    ] as const;
+    for (const [bytes, reason] of cases) {
+      const device = (await world.connect()).send(bytes);
+      await world.until(() => device.isClosed);
+      expect(world.warnings.at(-1)).toContain(reason);
+    }
+    const browser = world.socket().send(Buffer.from(`GET / HTTP/1.1\r\n${'x'.repeat(99)}`));
+    await world.until(() => browser.isClosed);
+    expect(await bystander.subscribe(['a', 'b'.repeat(256)])).toEqual([1, 0x80]);
+    expect(await bystander.subscribe(['$share/g/a', 'a'])).toEqual([0x80, 1]);
+    expect(await bystander.subscribe(['b', 'c'])).toEqual([1, 0x80]);
+  });
+});
+
+describe('publishes', () => {
+  it('are acknowledged in their order, and only once they are stored', async () => {
+    const world = await MqttWorld.start();
+    await (await world.connect(1, { clientId: 'c', clean: false })).subscribe('stored');
+    const device = await world.connect();
+    for (const node of [2, 3]) world.cluster.pause(node);
+    for (const topic of ['nowhere', 'stored', 'nowhere']) device.publish(topic, '');
+    await world.run(200);
+    expect(device.idsOf('puback')).toEqual([1]);
+    for (const node of [2, 3]) world.cluster.resume(node);
+    await world.until(() => device.answers.length === 3);
+    expect(device.idsOf('puback')).toEqual([1, 2, 3]);
+  });
+
+  it('that a queue refuses end the connection without an acknowledgement', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const other = world.other();
+    await other.declare('q', { arguments: { 'x-max-length': 1, 'x-overflow': 'reject-publish' } });
+    await other.ask<void>((reply) =>
+      other.channel.bind(
+        { source: 'amq.topic', destination: { kind: 'queue', name: 'q' }, routingKey: 't', arguments: {} },
+        reply,
+      ),
+    );
+    const device = await world.connect();
+    for (const topic of ['t', 't', 'nowhere']) device.publish(topic, '');
+    await world.until(() => device.isClosed);
+    expect(device.idsOf('puback')).toEqual([1]);
+  });
+
+  it('of QoS 2 count once until their PUBREL', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const device = await world.connect();
+    expect(await device.subscribe('t', 2)).toEqual([1]);
+    for (const body of ['a', 'a']) device.publish('t', body, { qos: 2, messageId: 5 });
+    device.send({ cmd: 'pubrel', messageId: 5 }).publish('t', 'b', { qos: 2, messageId: 5 });
+    expect(await device.heard()).toEqual(['t a q1', 't b q1']);
+    expect([device.idsOf('pubrec'), device.idsOf('pubcomp')]).toEqual([[5, 5, 5], [5]]);
+  });
+
+  it('count also if their client disconnects without waiting', async () => {
+    const world = await MqttWorld.start();
+    const listener = await world.connect(2);
+    await listener.subscribe('t');
+    const device = await world.connect(1, will({ topic: 't' }));
+    device.publish('t', 'a', { qos: 0, retain: true });
+    device
+      .send({ cmd: 'subscribe', messageId: 9, subscriptions: [{ topic: 'x', qos: 1 }] })
+      .publish('t', 'b', { qos: 0 });
+    device.send({ cmd: 'disconnect' }).close();
+    expect(await listener.heard()).toEqual(['t a q0', 't b q0']);
+    expect(world.listeners[1]!.clients.size).toBe(0);
+  });
+});
+
+describe('a publisher that a disk alarm stops', () => {
+  it('gets its PINGRESP, also behind a full backlog, and loses nothing', async () => {
+    const world = await MqttWorld.start({
+      limits: { disk: { freeBytesMin: 4 * mib, reserveBytes: mib, checkMilliseconds: 100 } },
+    });
+    const [listener, device] = [
+      await world.connect(1, { clientId: 'l', clean: false }),
+      await world.connect(1, { keepalive: 6 }),
+    ];
+    await listener.subscribe('t');
+    const { disk } = world.cluster.node(2);
+    disk.put('filler', Buffer.alloc(40 * mib));
+    disk.capacity = disk.usedBytes() + 2 * mib;
+    await world.until(() => world.cluster.node(1).cluster.alarm !== null);
+    const bodies = Array.from({ length: 2_000 }, (_, at) => `${at}`);
+    for (const body of bodies.slice(0, 3)) device.publish('t', body, { retain: body !== '2' });
+    device.send({ cmd: 'pingreq' });
+    await world.run();
+    expect(device.answers.map(({ cmd }) => cmd)).toEqual(['pingresp']);
+    for (const body of bodies.slice(3)) device.publish('t', body);
+    await world.run(12_000);
+    expect([device.isClosed, device.idsOf('puback'), device.idsOf('pingresp').length > 6]).toEqual([false, [], true]);
+    disk.capacity = disk.usedBytes() + 100 * mib;
+    await world.until(() => listener.messages.length === bodies.length);
+    expect(listener.bodies).toEqual(bodies);
+  });
+});
+
+describe('a will', () => {
+  it('is published at every end but DISCONNECT: after a loss, a silence and bad input', async () => {
+    const world = await MqttWorld.start();
+    const listener = await world.connect(2);
+    await listener.subscribe('w');
+    (await world.connect(1, will())).send({ cmd: 'disconnect' });
+    expect(await listener.heard()).toEqual([]);
+    (await world.connect(1, will())).close();
+    expect(await listener.heard()).toEqual(['w gone q1']);
+    (await world.connect(1, will({ qos: 0 }))).send(hex('f000'));
+    expect(await listener.heard()).toEqual(['w gone q0']);
+    await world.connect(1, { ...will(), keepalive: 6 });
+    await world.run(8_800);
+    expect(await listener.heard()).toEqual([]);
+    await world.run(1_100);
+    expect(await listener.heard()).toEqual(['w gone q1']);
+  });
+
+  it('of a connection that is taken over is retained before its successor publishes', async () => {
+    const world = await MqttWorld.start();
+    const terms = { clientId: 'c', ...will({ retain: true }) };
+    for (const node of [1, 2, 2]) await (await world.connect(node, terms)).retain('w', 'here');
+    const listener = await world.connect(3);
+    await world.run();
+    await listener.subscribe('w');
+    expect(await listener.heard()).toEqual(['w here q1 retain']);
+  });
+});

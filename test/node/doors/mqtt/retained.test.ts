@@ -1,0 +1,103 @@
+// Retained messages: every node knows them, and a subscriber misses none.
+
+import { describe, expect, it } from 'vitest';
+import { defaultLimits, retainedQueue } from '../../../../cluster/index.ts';
+import { MqttWorld } from '../../../support/mqtt-world.ts';
+
+describe('retained messages', () => {
+  it('are replaced and deleted, and come with each subscription, also at nodes without a replica', async () => {
+    const world = await MqttWorld.start({ nodes: 5 });
+    const sender = await world.connect();
+    for (const [topic, body] of [
+      ['a/b', 'old'],
+      ['a/b', 'new'],
+      ['a/c', 'gone'],
+      ['a/c', ''],
+      ['$s/b', 'special'],
+    ] as const)
+      await sender.retain(topic, body);
+    sender.publish('a', 'transient', { qos: 0, retain: true });
+    sender.publish('a/b', 'not retained');
+    await world.run();
+    for (const node of [1, 2, 3, 4, 5]) {
+      const listener = await world.connect(node, { clientId: `l${node}`, clean: node % 2 === 0 });
+      await listener.subscribe('#');
+      expect((await listener.heard()).sort()).toEqual(['a transient q0 retain', 'a/b new q1 retain']);
+      await listener.subscribe(['+/b', '$s/#'], 0);
+      expect(await listener.heard()).toEqual(['a/b new q0 retain', '$s/b special q0 retain']);
+    }
+  });
+
+  it('survive a power loss of all nodes, large ones too', async () => {
+    const world = await MqttWorld.start();
+    const large = 'x'.repeat(600_000);
+    await (await world.connect()).retain('t', large);
+    for (const node of [1, 2, 3]) world.kill(node);
+    await world.cluster.restart(1);
+    await world.restart(2);
+    const listener = await world.connect(2);
+    await listener.subscribe('t');
+    await world.run();
+    expect(listener.bodies.map((body) => body === large)).toEqual([true]);
+  });
+
+  it.each([true, false])('reach a subscription that begins while they are stored, clean session %s', async (clean) => {
+    // A full pipe makes the store slower than the subscription at another node.
+    const world = await MqttWorld.start({
+      limits: { pipe: { ...defaultLimits.pipe, batchBytesMax: 200, batchesInFlightMax: 1 } },
+    });
+    const [sender, listener] = [await world.connect(1), await world.connect(2, { clientId: 'l', clean })];
+    await listener.subscribe('first');
+    for (let at = 0; at < 400; at++) sender.publish(`t/${at}`, 'm', { retain: true });
+    await world.until(() => sender.answers.length > 20);
+    await listener.subscribe('t/#');
+    expect(sender.answers.length).toBeLessThan(400);
+    await world.until(() => sender.answers.length === 400);
+    await world.run();
+    expect(new Set(listener.messages.map(({ topic }) => topic)).size).toBe(400);
+  });
+
+  it('come page by page, before newer messages, while their client publishes', async () => {
+    const world = await MqttWorld.start({ mqtt: { socketBufferBytesMax: 2_000, prefetch: 50 } });
+    const [sender, listener] = [await world.connect(1), await world.connect(2)];
+    for (let at = 0; at < 3_000; at++) sender.publish(`t/${at}`, 'old', { retain: true });
+    await world.until(() => sender.answers.length === 3_000);
+    listener.acknowledges = false;
+    await listener.subscribe('t/+');
+    await listener.retain('t/0', 'new');
+    await listener.retain('t/999', 'new');
+    expect(listener.messages).toHaveLength(50);
+    listener.acknowledges = true;
+    for (const { messageId } of listener.messages) listener.send({ cmd: 'puback', messageId: messageId! });
+    await world.until(() => listener.messages.length === 3_002);
+    expect(new Set(listener.messages.map(({ topic }) => topic)).size).toBe(3_000);
+    expect((await listener.heard()).slice(-2)).toEqual(['t/0 new q1', 't/999 new q1']);
+  });
+
+  it('have a limit: QoS 1 is refused, QoS 0 is only published, and known topics go on', async () => {
+    const world = await MqttWorld.start({ nodes: 1, broker: { retainedMax: 1 } });
+    const [listener, sender] = [await world.connect(), await world.connect()];
+    await listener.subscribe('#');
+    await sender.retain('a', '1');
+    sender.publish('b', '2', { qos: 0, retain: true });
+    await sender.retain('a', '3');
+    await sender.retain('c', '4');
+    expect([sender.isClosed, sender.idsOf('puback')]).toEqual([true, [1, 3]]);
+    expect(await listener.heard()).toEqual(['a 1 q1', 'b 2 q0', 'a 3 q1']);
+    expect(world.warnings.filter((line) => line.includes('retained.messages.max'))).toHaveLength(2);
+  });
+
+  it('go with their queue, which comes back', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const [device, other] = [await world.connect(), world.other()];
+    await device.retain('a', 'old');
+    const remove = (ifEmpty: boolean) =>
+      other.ask((reply) => other.channel.deleteQueue(retainedQueue, false, ifEmpty, reply));
+    await expect(remove(true)).rejects.toThrow('not empty');
+    expect(await other.get(retainedQueue)).toBeNull();
+    expect(await remove(false)).toEqual({ messages: 1 });
+    await device.retain('b', 'new');
+    await device.subscribe('#');
+    expect(await device.heard()).toEqual(['b new q1 retain']);
+  });
+});
