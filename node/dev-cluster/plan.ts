@@ -113,6 +113,10 @@ function firstPorts({ settings, ports: checked }: NodeConfig, shift: number): Do
     .map((port) => {
       if (checked.some(({ key, isGiven }) => key === port.key && isGiven === true))
         return { ...port, isOptional: false };
+      if (port.launched !== undefined) {
+        const { usual: number, offset } = port.launched;
+        return { ...port, port: shift === 0 ? number : usualPort + shift + offset, isOptional: true };
+      }
       const byDefault = usual.find(({ key }) => key === port.key)!.port;
       return byDefault === 0 ? port : { ...port, port: byDefault + shift };
     })

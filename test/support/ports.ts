@@ -7,7 +7,8 @@ import { httpPortOffset, peerPortOffset, usualPort } from '../../node/dev-cluste
 const firstBase = 2600;
 const lastBase = 5600;
 const kafkaPortOffset = 9092 - usualPort;
-const offsets = [0, kafkaPortOffset, httpPortOffset, peerPortOffset];
+export const mqttPortOffset = 16_000;
+const offsets = [0, kafkaPortOffset, mqttPortOffset, httpPortOffset, peerPortOffset];
 
 /** Returns a base port for a launcher with up to ten nodes. All of their ports are free, and no other test gets them while this process runs. */
 export async function freeBasePort(): Promise<number> {

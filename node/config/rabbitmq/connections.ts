@@ -20,7 +20,7 @@ const address = /^(?:(.+):)?([0-9]+)$/;
 const socket = /^(unix|local):/;
 
 /** A port, or ADDRESS:PORT. A port alone leaves the addresses as they are. */
-function listener(value: string, port: Key, host: Key): Reading {
+export function listener(value: string, port: Key, host: Key): Reading {
   if (socket.test(value)) return { unused: 'Warren does not listen on Unix sockets' };
   const [, name, number] = address.exec(value) ?? [];
   if (number === undefined) return { error: 'must be a port or ADDRESS:PORT' };

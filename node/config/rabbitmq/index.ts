@@ -6,6 +6,7 @@ import { accessRules } from './access.ts';
 import { clusterRules } from './cluster.ts';
 import { connectionRules } from './connections.ts';
 import { managementRules } from './management.ts';
+import { mqttRules } from './mqtt.ts';
 import { oauthLists, oauthRules } from './oauth.ts';
 import { pluginRules } from './plugins.ts';
 import type { Others, Rules } from './rule.ts';
@@ -19,6 +20,7 @@ const rules: Rules = {
   ...oauthRules,
   ...clusterRules,
   ...managementRules,
+  ...mqttRules,
   ...pluginRules,
 };
 const isFamily = (name: string): boolean => /[._]$/.test(name);

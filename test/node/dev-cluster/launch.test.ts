@@ -171,10 +171,17 @@ describe('the settings of the nodes', () => {
     expect(portsOf('kafka.outside.port', outside, 6000)).toEqual([9192, 9193, 9194]);
   });
 
+  it('have ports for MQTT from 1883 on, or above another --port, unless the user has closed or chosen them', () => {
+    expect(portsOf('mqtt.port', {})).toEqual([1883, 1884, 1885]);
+    expect(portsOf('mqtt.port', {}, 2000)).toEqual([18_000, 18_001, 18_002]);
+    expect(portsOf('mqtt.port', { WARREN_MQTT_PORT: '1900' }, 2000)).toEqual([1900, 1901, 1902]);
+    expect(portsOf('mqtt.port', { WARREN_MQTT_PORT: '0' })).toEqual([0, 0, 0]);
+  });
+
   it('move the default port of a further door with --port, but not a chosen one', () => {
-    onTestFinished(addLineDoor(1883));
-    expect(portsOf('lines.port', {})).toEqual([1883, 1884, 1885]);
-    expect(portsOf('lines.port', {}, 5772)).toEqual([1983, 1984, 1985]);
+    onTestFinished(addLineDoor(1783));
+    expect(portsOf('lines.port', {})).toEqual([1783, 1784, 1785]);
+    expect(portsOf('lines.port', {}, 5772)).toEqual([1883, 1884, 1885]);
     expect(portsOf('kafka.port', { WARREN_KAFKA_PORT: '9092' }, 5772)).toEqual([9092, 9093, 9094]);
   });
 
@@ -195,7 +202,7 @@ describe('a launcher', () => {
     for (const [at, name] of ['n1', 'n2', 'n3'].entries()) {
       expect(lines[first + at]).toMatch(
         new RegExp(
-          `^${name}  pid \\d+  amqp 127.0.0.1:${port + at}  http 127.0.0.1:${port + 10000 + at}  kafka 127.0.0.1:${port + 3420 + at}  peers 127.0.0.1:${port + 20000 + at}  data ${join(root, name)}$`,
+          `^${name}  pid \\d+  amqp 127.0.0.1:${port + at}  http 127.0.0.1:${port + 10000 + at}  kafka 127.0.0.1:${port + 3420 + at}  mqtt 127.0.0.1:${port + 16_000 + at}  peers 127.0.0.1:${port + 20000 + at}  data ${join(root, name)}$`,
         ),
       );
     }

@@ -151,6 +151,18 @@ http.port = 15674
     expect(errorOf('rabbit.colour = red')).toMatch(/unknown key/);
   });
 
+  it('opens MQTT as it did for the plugin', () => {
+    const file =
+      'mqtt.listeners.tcp.default = 1884\nmqtt.allow_anonymous = false\nmqtt.vhost = a\nmqtt.max_session_expiry_interval_seconds = infinity';
+    expect(settingsOf(file)).toMatchObject({
+      'mqtt.port': 1884,
+      'mqtt.anonymous': 'off',
+      'mqtt.vhost': 'a',
+      'mqtt.session.expiry.seconds': 0,
+    });
+    expect(settingsOf(`${file}\nmqtt.listeners.tcp = none`)['mqtt.port']).toBe(0);
+  });
+
   it('is taken with keys that have no effect here, and the log tells them once, by reason', () => {
     const file = 'hipe_compile = false\ntcp_listen_options.backlog = 4096\ntcp_listen_options.nodelay = true\n';
     const quiet = 'log.console = true\nlog.file = false\nauth_backends.1 = internal\ndefault_permissions.read = .*\n';
@@ -158,8 +170,8 @@ http.port = 15674
       'hipe_compile: a node runs on Node.js\n' +
         'tcp_listen_options.backlog, tcp_listen_options.nodelay: a node tunes its sockets itself',
     );
-    expect(unusedOf('vm_memory_high_watermark.relative = 0.4\nmqtt.prefetch = 10')).toMatch(
-      /^vm_memory_high_watermark.relative: messages are on disk.*\nmqtt.prefetch: Warren has no MQTT$/,
+    expect(unusedOf('vm_memory_high_watermark.relative = 0.4\nstomp.default_user = 10')).toMatch(
+      /^vm_memory_high_watermark.relative: messages are on disk.*\nstomp.default_user: Warren has no STOMP$/,
     );
     expect(unusedOf(quiet)).toBe('');
   });

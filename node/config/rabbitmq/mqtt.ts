@@ -1,0 +1,26 @@
+// Keys of rabbitmq.conf: the plugin for MQTT. `mqtt.vhost` and `mqtt.prefetch` have the same names here.
+
+import { listener } from './connections.ts';
+import { type Rules, same, size, unused, usually, word } from './rule.ts';
+
+const none = (key: 'mqtt.port' | 'mqtt.tls.port') => word(key, { none: '0' });
+
+export const mqttRules: Rules = {
+  'mqtt.listeners.tcp': none('mqtt.port'),
+  'mqtt.listeners.tcp.': (value, others) =>
+    others.value('mqtt.listeners.tcp') === 'none' ? same : listener(value, 'mqtt.port', 'mqtt.host'),
+  'mqtt.listeners.ssl': none('mqtt.tls.port'),
+  'mqtt.listeners.ssl.': (value, others) =>
+    others.value('mqtt.listeners.ssl') === 'none' ? same : listener(value, 'mqtt.tls.port', 'mqtt.tls.host'),
+  'mqtt.allow_anonymous': word('mqtt.anonymous', { true: 'on', false: 'off' }),
+  'mqtt.ssl_cert_login': word('mqtt.certificate.login', { true: 'on', false: 'off' }),
+  'mqtt.max_session_expiry_interval_seconds': (value) => ({
+    sets: [['mqtt.session.expiry.seconds', value === 'infinity' ? '0' : value === '0' ? '1' : value]],
+  }),
+  'mqtt.max_packet_size_authenticated': size('mqtt.packet.bytes.max'),
+  'mqtt.exchange': usually(['amq.topic'], 'MQTT uses amq.topic'),
+  'mqtt.default_user': usually(['guest'], 'clients without a user name are guest'),
+  'mqtt.durable_queue_type': unused('all queues are replicated alike'),
+  'mqtt.proxy_protocol': usually(['false'], 'name the load balancers in proxies.tcp'),
+  'mqtt.': unused('"warren node --help all" lists the settings of MQTT'),
+};
