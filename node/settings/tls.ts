@@ -18,7 +18,10 @@ export const tlsSettings = {
   ),
   'tls.key.password.file': path('', 'file with tls.key.password'),
   'tls.ca.file': common(
-    path('', 'file with authorities that sign certificates of AMQP and Kafka clients; without it clients show none'),
+    path(
+      '',
+      'file with authorities that sign certificates of AMQP, Kafka and MQTT clients; without it clients show none',
+    ),
   ),
   'tls.crl.file': path(
     '',
@@ -28,7 +31,7 @@ export const tlsSettings = {
     choice(
       'optional',
       ['optional', 'required'],
-      'whether AMQP and Kafka clients that use TLS must show a certificate that an authority of tls.ca.file has signed',
+      'whether AMQP, Kafka and MQTT clients that use TLS must show a certificate that an authority of tls.ca.file has signed',
     ),
   ),
   'tls.login.name': choice(

@@ -48,6 +48,9 @@ const ofMessages = [
   set('maximum message size: the body, by AMQP', 'amqp.message.bytes.max'),
   set('a request by HTTP', 'http.body.bytes.max'),
   set('a request of a Kafka client', 'kafka.request.bytes.max'),
+  set('a packet of an MQTT client', 'mqtt.packet.bytes.max'),
+  set('bytes of an MQTT topic', 'mqtt.topic.bytes.max'),
+  set('retained messages of a virtual host', 'retained.messages.max'),
   set('an AMQP frame, which must hold all properties and headers of a message', 'amqp.frame.bytes.max'),
   fixed('levels of tables and arrays in headers', tableDepthMax),
   fixed('a name of a queue or exchange, or a routing key', `${nameBytesMax} bytes`),
@@ -64,6 +67,8 @@ const ofClients = [
   set('channels on a connection', 'amqp.channels.max'),
   set('consumers on a channel', 'amqp.consumers.max'),
   set("connections of Kafka's clients to a node", 'kafka.connections.max'),
+  set('MQTT connections to a node', 'mqtt.connections.max'),
+  set('subscriptions of an MQTT session', 'mqtt.subscriptions.max'),
   set('HTTP connections to each address of a node', 'http.connections.max'),
   set('a token of OAuth 2', 'oauth.token.bytes.max'),
 ];
