@@ -241,7 +241,7 @@ function checkFiles({ nodes }: Facts): Check {
           : `${counted(used)} of ${counted(limit)} on ${name}`,
       )
       .join(', '),
-    'raise the limit ("ulimit -n", LimitNOFILE in the unit of systemd), or lower amqp.connections.max',
+    'raise the limit ("ulimit -n", LimitNOFILE in the unit of systemd), or lower connections.max of each door, such as amqp.connections.max and mqtt.connections.max',
   );
 }
 

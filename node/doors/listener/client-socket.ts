@@ -341,7 +341,10 @@ export class ClientSocket implements SocketHost {
     this.#silentTicks = this.#hasReceived || this.#isUnread() ? 0 : this.#silentTicks + 1;
     this.#hasReceived = false;
     if (this.#silentTicks >= this.#silentTicksMax) {
-      this.#host.log.warn({ remoteAddress: this.remoteAddress }, 'missed heartbeats from client');
+      this.#host.log.warn(
+        { remoteAddress: this.remoteAddress, user: this.#connection.user },
+        'missed heartbeats from client',
+      );
       this.destroy();
       return;
     }

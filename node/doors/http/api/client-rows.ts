@@ -156,8 +156,10 @@ function consumerRow(
 }
 
 /** The connection name that the client has set. */
-const ownName = ({ clientProperties: { connection_name: name } }: ClientFacts) =>
-  typeof name === 'string' ? { user_provided_name: name } : {};
+const ownName = ({ protocol, clientProperties }: ClientFacts) => {
+  const name = protocol.startsWith('MQTT') ? clientProperties.client_id || undefined : clientProperties.connection_name;
+  return typeof name === 'string' ? { user_provided_name: name } : {};
+};
 
 const known = <Fields extends Description>(fields: Fields) =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<Fields>;
